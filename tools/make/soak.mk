@@ -2,7 +2,7 @@
 
 SOAK_TESTS := crash expiry-latency sim sim-leaders chaos-failpoints chaos-power chaos-leaders leader-stability bit-flips
 LONG_TEST  := go -C server test -count=1 -v -timeout 0
-CHAOS      := bin/holdfast-chaos run --pictures .cache/chaos
+CHAOS      := bin/holdfast-chaos run --visualization-dir .cache/chaos
 
 ROUNDS ?= 200
 LEASES ?= 30
@@ -16,18 +16,18 @@ crash:
 # Measure how long after its deadline a lease expires, LEASES times per scenario.
 .PHONY: expiry-latency
 expiry-latency:
-	$(LONG_TEST) ./test/crash -run TestLateness -args -leases $(LEASES)
+	$(LONG_TEST) ./test/crash -run TestExpiryLatency -args -leases $(LEASES)
 
 # Run ROUNDS cluster simulations in virtual time, with all fault types.
 .PHONY: sim
 sim:
-	$(LONG_TEST) ./test/sim -run 'TestWorlds|TestPlainLocks|TestTheRest' -args -rounds $(ROUNDS)
+	$(LONG_TEST) ./test/sim -run 'TestRandomFaults|TestSimpleLocks|TestElectionAfterPermanentNodeLoss' -args -rounds $(ROUNDS)
 
 # Run simulations until the leader has changed CHANGES times.
 .PHONY: sim-leaders
 sim-leaders: CHANGES = 10000
 sim-leaders:
-	$(LONG_TEST) ./test/sim -run TestWorlds -args -leaders $(CHANGES)
+	$(LONG_TEST) ./test/sim -run TestRandomFaults -args -leaders $(CHANGES)
 
 # Some faults require root, strace and iptables-legacy. The report lists those that were unavailable.
 .PHONY: chaos-build
@@ -37,27 +37,27 @@ chaos-build: build
 # Inject the main faults with a fixed seed, and then other faults with a random seed.
 .PHONY: chaos-quick
 chaos-quick: chaos-build
-	$(CHAOS) --minutes 1 --seed 1 --faults kill-leader,kill-all,pause-leader,pause-client,partition,partition-one-way,replies-lost
-	$(CHAOS) --minutes 1 --faults kill-follower,transfer-storm,power-loss-all,disk-error,disk-stall,network-loss,requests-doubled
+	$(CHAOS) --minutes 1 --seed 1 --faults kill-leader,kill-all,pause-leader,pause-client,partition,partition-one-way,responses-lost
+	$(CHAOS) --minutes 1 --faults kill-follower,transfer-storm,power-loss-all,disk-error,disk-stall,network-loss,requests-duplicated
 
 # Crash a node at each failpoint, TIMES times.
 .PHONY: chaos-failpoints
 chaos-failpoints: TIMES = 50
 chaos-failpoints: chaos-build
 	go -C server build -tags failpoints -o $(ROOT)/bin/holdfast-failpoints ./cmd/holdfast
-	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --hold 100ms --calm 200ms --server bin/holdfast-failpoints --failpoints --faults kill-at-failpoint
+	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --fault-duration 100ms --fault-interval 200ms --server bin/holdfast-failpoints --failpoints --faults kill-at-failpoint
 
 # Simulate a power loss on all nodes simultaneously, TIMES times.
 .PHONY: chaos-power
 chaos-power: TIMES = 100
 chaos-power: chaos-build
-	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --hold 100ms --calm 1500ms --faults power-loss-all
+	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --fault-duration 100ms --fault-interval 1500ms --faults power-loss-all
 
 # Transfer leadership continuously, in TIMES bursts.
 .PHONY: chaos-leaders
 chaos-leaders: TIMES = 25
 chaos-leaders: chaos-build
-	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --hold 10s --faults transfer-storm
+	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --fault-duration 10s --faults transfer-storm
 
 # Verify that full load for the duration LOAD causes no election. Requires an idle machine.
 .PHONY: leader-stability

@@ -1,3 +1,2 @@
-// Package arch holds the test of who may import whom (docs/design/architecture.md, section 4). It has
-// no other content.
+// Package arch tests the import rules described in docs/design/architecture.md.
 package arch

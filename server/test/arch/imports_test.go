@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	server = "../.." // root of the module
-	module = "github.com/holdfast-dev/holdfast/server"
-	ours   = "github.com/holdfast-dev/holdfast/"
+	serverDir  = "../.."
+	module     = "github.com/holdfast-dev/holdfast/server"
+	repoPrefix = "github.com/holdfast-dev/holdfast/"
 )
 
 // layers lists the server's packages from the top down. A package may import packages in its own
@@ -37,26 +37,25 @@ var layers = [][]string{
 // within reports whether pkg is parent or one of its subpackages.
 func within(pkg, parent string) bool { return strings.HasPrefix(pkg+"/", parent+"/") }
 
-// impure is what the lock table and the wait-for graph must not know: they are a pure function of
-// (state, time, command).
-var impure = []string{
+// impureImports are forbidden in the lock table, which must be a pure function of state, time and
+// command.
+var impureImports = []string{
 	"time", "os", "net", "net/http", "sync", "sync/atomic", "log", "log/slog", "math/rand", "math/rand/v2",
 	"crypto/rand", "context", "io/fs", "os/signal", "runtime", "unsafe",
 }
 
-// pure is the package that must be deterministic, together with its subpackages.
-const pure = "internal/locktable"
+// purePackage is the package that must be deterministic, together with its subpackages.
+const purePackage = "internal/locktable"
 
-// libraries of others that the pure packages may use: a hash function, and a sorted map that is
-// walked in order. Neither knows a clock, a file or a lock where we use it.
-var libraries = []string{"github.com/cespare/xxhash/v2", "github.com/tidwall/btree"}
+// pureLibraries are the third-party packages that the lock table may import. The parts that it uses
+// are deterministic and perform no I/O or locking.
+var pureLibraries = []string{"github.com/cespare/xxhash/v2", "github.com/tidwall/btree"}
 
-// imports returns what each package of the server module imports outside its tests, by its path
-// below the module.
+// imports returns the non-test imports of each server package, keyed by its relative path.
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
-	err := filepath.WalkDir(server, func(file string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(serverDir, func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -66,12 +65,12 @@ func imports(t *testing.T) map[string][]string {
 		if d.IsDir() || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return nil
 		}
-		dir, err := filepath.Rel(server, filepath.Dir(file))
+		dir, err := filepath.Rel(serverDir, filepath.Dir(file))
 		if err != nil {
 			return err
 		}
 		pkg := filepath.ToSlash(dir)
-		found[pkg] = append(found[pkg], "") // known, whatever it imports
+		found[pkg] = append(found[pkg], "") // include packages without imports
 		found[pkg] = append(found[pkg], importsOf(t, file)...)
 		return nil
 	})
@@ -85,7 +84,7 @@ func imports(t *testing.T) map[string][]string {
 	return found
 }
 
-// importsOf returns what one file imports.
+// importsOf returns the import paths of a file.
 func importsOf(t *testing.T, file string) []string {
 	t.Helper()
 	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
@@ -116,45 +115,45 @@ func TestPackagesImportDownwardsOnly(t *testing.T) {
 	for pkg, names := range imports(t) {
 		from, known := layer(pkg)
 		if !known {
-			t.Errorf("%s has no layer: give it one here and in docs/design/architecture.md, section 4", pkg)
+			t.Errorf("%s has no layer: add it to layers and to docs/design/architecture.md", pkg)
 			continue
 		}
 		for _, name := range names {
-			below, isOurs := strings.CutPrefix(name, module+"/")
-			if !isOurs {
+			imported, inServer := strings.CutPrefix(name, module+"/")
+			if !inServer {
 				continue
 			}
-			to, known := layer(below)
+			to, known := layer(imported)
 			if !known || to < from {
-				t.Errorf("%s must not import %s: the way is %s", pkg, below, "cmd -> serve -> rpc -> "+
+				t.Errorf("%s must not import %s: the import direction is %s", pkg, imported, "cmd -> serve -> rpc -> "+
 					"{proposer, waiters, watch} -> raftnode -> locktable")
 			}
 		}
 	}
 }
 
-func TestTheCoreIsPure(t *testing.T) {
+func TestLockTableIsPure(t *testing.T) {
 	for pkg, names := range imports(t) {
-		if !within(pkg, pure) {
+		if !within(pkg, purePackage) {
 			continue
 		}
 		for _, name := range names {
 			switch {
-			case slices.Contains(impure, name):
+			case slices.Contains(impureImports, name):
 				t.Errorf("%s imports %s: it must be a function of state, time and command alone", pkg, name)
 			case strings.Contains(name, "protobuf"), strings.Contains(name, "/proto/"):
-				t.Errorf("%s imports %s: only raftnode's codec and rpc know the wire", pkg, name)
-			case strings.HasPrefix(name, ours) && !within(name, module+"/"+pure):
+				t.Errorf("%s imports %s: wire formats belong in raftnode/logcodec and rpc", pkg, name)
+			case strings.HasPrefix(name, repoPrefix) && !within(name, module+"/"+purePackage):
 				t.Errorf("%s imports %s: the lock table may import only its own subpackages", pkg, name)
-			case strings.Contains(strings.SplitN(name, "/", 2)[0], ".") && !strings.HasPrefix(name, ours) &&
-				!slices.Contains(libraries, name):
-				t.Errorf("%s imports %s: is it pure? then it can be one of the libraries above", pkg, name)
+			case strings.Contains(strings.SplitN(name, "/", 2)[0], ".") && !strings.HasPrefix(name, repoPrefix) &&
+				!slices.Contains(pureLibraries, name):
+				t.Errorf("%s imports %s: add it to pureLibraries if it is deterministic", pkg, name)
 			}
 		}
 	}
 }
 
-func TestOnlyRaftnodeKnowsTheRaftLibrary(t *testing.T) {
+func TestOnlyRaftnodeImportsRaft(t *testing.T) {
 	for pkg, names := range imports(t) {
 		for _, name := range names {
 			if strings.HasPrefix(name, "github.com/hashicorp/raft") && !within(pkg, "internal/raftnode") {
@@ -164,25 +163,25 @@ func TestOnlyRaftnodeKnowsTheRaftLibrary(t *testing.T) {
 	}
 }
 
-// The SDK is for users' programs, the model for checking us: neither may lean on the server.
-func TestWhatStandsBesideTheServerDoesNotImportIt(t *testing.T) {
+// SDK users must not depend on the server, and the checkers must not share its bugs.
+func TestSDKAndCheckersDoNotImportServer(t *testing.T) {
 	for dir, allowed := range map[string]string{
-		"sdk-go":               ours + "proto/",
-		"conformance/model":    ours + "conformance/model",
-		"conformance/check":    ours + "conformance/model",
-		"conformance/blackbox": ours + "conformance/",
+		"sdk-go":               repoPrefix + "proto/",
+		"conformance/model":    repoPrefix + "conformance/model",
+		"conformance/check":    repoPrefix + "conformance/model",
+		"conformance/blackbox": repoPrefix + "conformance/",
 	} {
-		files, err := filepath.Glob(filepath.Join(server, "..", filepath.FromSlash(dir), "*.go"))
+		files, err := filepath.Glob(filepath.Join(serverDir, "..", filepath.FromSlash(dir), "*.go"))
 		if err != nil || len(files) == 0 {
-			t.Fatalf("no program in %s: %v", dir, err)
+			t.Fatalf("no Go files in %s: %v", dir, err)
 		}
 		for _, file := range files {
 			if strings.HasSuffix(file, "_test.go") {
 				continue
 			}
 			for _, name := range importsOf(t, file) {
-				if strings.HasPrefix(name, ours) && !strings.HasPrefix(name, allowed) &&
-					!strings.HasPrefix(name, ours+dir+"/") {
+				if strings.HasPrefix(name, repoPrefix) && !strings.HasPrefix(name, allowed) &&
+					!strings.HasPrefix(name, repoPrefix+dir+"/") {
 					t.Errorf("%s imports %s", path.Join(dir, filepath.Base(file)), name)
 				}
 			}
@@ -190,11 +189,10 @@ func TestWhatStandsBesideTheServerDoesNotImportIt(t *testing.T) {
 	}
 }
 
-// The load generator measures what users get, so it has no shortcut: the SDK, and the contract where
-// single calls are wanted.
-func TestTheLoadGeneratorUsesWhatIsPublic(t *testing.T) {
+// The load generator must measure the same code path that applications use.
+func TestLoadGeneratorUsesOnlyPublicAPI(t *testing.T) {
 	for _, name := range imports(t)["internal/loadgen"] {
-		if strings.HasPrefix(name, ours) && name != ours+"sdk-go" && !strings.HasPrefix(name, ours+"proto/gen/go/holdfast/v1") {
+		if strings.HasPrefix(name, repoPrefix) && name != repoPrefix+"sdk-go" && !strings.HasPrefix(name, repoPrefix+"proto/gen/go/holdfast/v1") {
 			t.Errorf("internal/loadgen imports %s", name)
 		}
 	}

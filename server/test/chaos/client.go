@@ -15,86 +15,86 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// ClientConfig is what a client process is told.
+// ClientConfig configures a client process.
 type ClientConfig struct {
-	Name      string
-	Endpoints []string
-	Register  string // base URL of the fenced storage
+	Name        string
+	Endpoints   []string
+	RegisterURL string // base URL of the register server
 }
 
 const (
-	ttl       = 5 * time.Second
-	waitMost  = 5 * time.Second
-	stepLimit = 20 * time.Second // after which a step that has no answer is given up
+	ttl         = 5 * time.Second
+	maxWait     = 5 * time.Second
+	stepTimeout = 20 * time.Second // limit for one workload step, including retries
 )
 
-// client is a program that uses locks as programs do, through the public SDK.
+// client runs the workloads of one client process through the public Go SDK.
 type client struct {
-	config ClientConfig
-	shared *shared
-	stop   chan struct{}
+	config   ClientConfig
+	reporter *reporter
+	stop     chan struct{}
 
 	mu      sync.Mutex
 	current *holdfast.Client
 }
 
-// RunClient works until it is told to stop on the standard input, and tells what it does on its output.
-// Other lines on the input are what it is to do besides: see command.
+// RunClient runs the workloads until it reads "stop" or EOF from in. Other input lines inject
+// client-side faults or start bursts of load. It writes a gob record of every RPC to out.
 func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Writer) error {
-	c := &client{config: config, shared: newShared(out), stop: make(chan struct{})}
-	var all sync.WaitGroup
+	c := &client{config: config, reporter: newReporter(out), stop: make(chan struct{})}
+	var wg sync.WaitGroup
 	go func() {
 		lines := bufio.NewScanner(in)
 		for lines.Scan() {
 			if lines.Text() == "stop" {
 				break
 			}
-			c.command(ctx, lines.Text())
+			c.handleCommand(ctx, lines.Text())
 		}
-		close(c.stop) // a harness that has gone wants no more either
+		close(c.stop) // also reached on EOF, when the harness has exited
 	}()
-	for i, work := range []func(context.Context, *holdfast.Client) error{c.plain, c.plain, c.tree, c.tree, c.store} {
-		all.Go(func() { c.repeat(ctx, i, work) })
+	for i, work := range []func(context.Context, *holdfast.Client) error{c.simpleLockStep, c.simpleLockStep, c.hierarchyStep, c.hierarchyStep, c.registerStep} {
+		wg.Go(func() { c.repeat(ctx, i, work) })
 	}
-	all.Wait()
-	ctx, cancel := context.WithTimeout(ctx, stepLimit)
+	wg.Wait()
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if current := c.client(ctx); current != nil {
-		_ = current.Close(ctx) // what it could not close expires
+	if current := c.sdkClient(ctx); current != nil {
+		_ = current.Close(ctx) // on failure the session expires
 	}
 	return nil
 }
 
-// client is the present one; a new one is made when its session has ended.
-func (c *client) client(ctx context.Context) *holdfast.Client {
+// sdkClient returns the current SDK client, creating one if needed. It returns nil on failure.
+func (c *client) sdkClient(ctx context.Context) *holdfast.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current == nil {
-		made, err := c.newClient(ctx)
+		created, err := c.newClient(ctx)
 		if err != nil {
 			return nil
 		}
-		c.current = made
+		c.current = created
 	}
 	return c.current
 }
 
 func (c *client) newClient(ctx context.Context) (*holdfast.Client, error) {
 	return holdfast.New(ctx, holdfast.Endpoints(c.config.Endpoints...), holdfast.WithTTL(ttl),
-		holdfast.WithTransport(func() http.RoundTripper { return newRecorder(c.config.Name, c.shared) }))
+		holdfast.WithTransport(func() http.RoundTripper { return newRecorder(c.config.Name, c.reporter) }))
 }
 
-// lost gives a client up whose session has ended.
-func (c *client) lost(which *holdfast.Client) {
+// discard drops an SDK client whose session has ended, unless it was already replaced.
+func (c *client) discard(expired *holdfast.Client) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current == which {
+	if c.current == expired {
 		c.current = nil
 	}
 }
 
-// rest waits, and tells whether there is more to do.
-func (c *client) rest(d time.Duration) bool {
+// sleep waits for d. It returns false if the client is stopped first.
+func (c *client) sleep(d time.Duration) bool {
 	select {
 	case <-c.stop:
 		return false
@@ -103,33 +103,33 @@ func (c *client) rest(d time.Duration) bool {
 	}
 }
 
-// repeat does one kind of work until the end.
-func (c *client) repeat(ctx context.Context, line int, work func(context.Context, *holdfast.Client) error) {
-	for c.rest(rand.N(80 * time.Millisecond)) {
-		current := c.client(ctx)
+// repeat runs a workload step in a loop until the client is stopped.
+func (c *client) repeat(ctx context.Context, worker int, work func(context.Context, *holdfast.Client) error) {
+	for c.sleep(rand.N(80 * time.Millisecond)) {
+		current := c.sdkClient(ctx)
 		if current == nil {
 			continue
 		}
-		step, cancel := context.WithTimeout(ctx, stepLimit)
+		step, cancel := context.WithTimeout(ctx, stepTimeout)
 		err := work(step, current)
 		cancel()
 		if err == nil {
 			continue
 		}
-		if isOneOf(err, gone) {
-			c.lost(current)
+		if isOneOf(err, sessionLostErrors) {
+			c.discard(current)
 		}
-		if isOneOf(err, wrong) {
-			c.shared.tell(message{Trouble: fmt.Sprintf("%s, line %d: %v", c.config.Name, line, err)})
+		if isOneOf(err, forbiddenErrors) {
+			c.reporter.report(message{Violation: fmt.Sprintf("%s, worker %d: %v", c.config.Name, worker, err)})
 		}
 	}
 }
 
 var (
-	// gone says that a session, or what was held in it, is no more.
-	gone = []error{holdfast.ErrSessionExpired, holdfast.ErrSessionNotFound, holdfast.ErrLost, holdfast.ErrClosed}
-	// wrong is what no fault of the menu may lead to.
-	wrong = []error{holdfast.ErrInternal, holdfast.ErrInvalidArgument, holdfast.ErrInvalidName, holdfast.ErrInvalidMode,
+	// sessionLostErrors indicate that the session or one of its grants has ended.
+	sessionLostErrors = []error{holdfast.ErrSessionExpired, holdfast.ErrSessionNotFound, holdfast.ErrLost, holdfast.ErrClosed}
+	// forbiddenErrors are violations, because no injected fault should cause them.
+	forbiddenErrors = []error{holdfast.ErrInternal, holdfast.ErrInvalidArgument, holdfast.ErrInvalidName, holdfast.ErrInvalidMode,
 		holdfast.ErrInvalidTTL, holdfast.ErrRequestIDReused, holdfast.ErrStaleRequest, holdfast.ErrPermissionDenied,
 		holdfast.ErrForked, holdfast.ErrRevoked, holdfast.ErrCompacted}
 )
@@ -138,31 +138,31 @@ func isOneOf(err error, list []error) bool {
 	return slices.ContainsFunc(list, func(e error) bool { return errors.Is(err, e) })
 }
 
-// plain asks for one of two locks without ancestors: what Porcupine understands. It never gives up, since
-// Porcupine knows of no cancelled requests.
-func (c *client) plain(ctx context.Context, sdk *holdfast.Client) error {
+// simpleLockStep acquires and releases one of the two top-level locks that Porcupine checks. It
+// ignores cancellation, which the Porcupine model does not support.
+func (c *client) simpleLockStep(ctx context.Context, sdk *holdfast.Client) error {
 	ctx = context.WithoutCancel(ctx)
 	lock := sdk.Lock([]string{"p", "q"}[rand.IntN(2)])
 	if rand.IntN(3) == 0 {
 		lock = lock.Shared()
 	}
-	h, err := lock.Acquire(ctx, holdfast.WithWaitLimit([]time.Duration{0, time.Second, waitMost}[rand.IntN(3)]))
+	h, err := lock.Acquire(ctx, holdfast.WithWaitLimit([]time.Duration{0, time.Second, maxWait}[rand.IntN(3)]))
 	if err != nil {
 		return err
 	}
-	c.rest(rand.N(30 * time.Millisecond))
+	c.sleep(rand.N(30 * time.Millisecond))
 	return h.Release(ctx)
 }
 
-// tree asks for several names of a tree in various modes, converts, asks for more while it holds some,
-// and meets deadlocks.
-func (c *client) tree(ctx context.Context, sdk *holdfast.Client) error {
+// hierarchyStep locks a hierarchical name in a random mode, and may then upgrade it or acquire a
+// second lock. Concurrent steps can deadlock.
+func (c *client) hierarchyStep(ctx context.Context, sdk *holdfast.Client) error {
 	names := []string{"t", "t/a", "t/a/b", "t/a/c", "t/b", "t/bc", "u"}
 	pick := func() *holdfast.Lock {
 		modes := []holdfast.Mode{holdfast.Exclusive, holdfast.Shared, holdfast.IntentionShared, holdfast.IntentionExclusive}
 		return sdk.Lock(names[rand.IntN(len(names))]).Mode(modes[rand.IntN(len(modes))])
 	}
-	options := []holdfast.AcquireOption{holdfast.WithWaitLimit(rand.N(waitMost)), holdfast.WithPriority(rand.IntN(3) - 1)}
+	options := []holdfast.AcquireOption{holdfast.WithWaitLimit(rand.N(maxWait)), holdfast.WithPriority(rand.IntN(3) - 1)}
 	if rand.IntN(4) == 0 {
 		options = append(options, holdfast.WithLease(500*time.Millisecond))
 	}
@@ -171,7 +171,7 @@ func (c *client) tree(ctx context.Context, sdk *holdfast.Client) error {
 		return err
 	}
 	defer func() { _ = h.Release(context.WithoutCancel(ctx)) }()
-	c.rest(rand.N(20 * time.Millisecond))
+	c.sleep(rand.N(20 * time.Millisecond))
 	switch rand.IntN(4) {
 	case 0:
 		err = h.Upgrade(ctx, holdfast.WithWaitLimit(time.Second))
@@ -184,44 +184,45 @@ func (c *client) tree(ctx context.Context, sdk *holdfast.Client) error {
 		}
 	}
 	if h.Err() != nil {
-		return nil // its lease has passed
+		return nil // the lease expired
 	}
 	return err
 }
 
-// store does under a lock what must not be done by two at once: it reads a number and writes the next
-// one. It does not ask before the write whether it still holds the lock.
-func (c *client) store(ctx context.Context, sdk *holdfast.Client) error {
-	h, err := sdk.Lock("store").Acquire(ctx, holdfast.WithWaitLimit(waitMost))
+// registerStep increments the registers under a lock. It deliberately does not check the handle
+// before writing, so only the fencing token protects the write.
+func (c *client) registerStep(ctx context.Context, sdk *holdfast.Client) error {
+	h, err := sdk.Lock("store").Acquire(ctx, holdfast.WithWaitLimit(maxWait))
 	if err != nil {
 		return err
 	}
-	err = addOne(c.config.Register, h.Token(), func() { c.rest(rand.N(40 * time.Millisecond)) })
+	err = increment(c.config.RegisterURL, h.Token(), func() { c.sleep(rand.N(40 * time.Millisecond)) })
 	if err != nil {
-		c.shared.tell(message{Trouble: c.config.Name + ": " + err.Error()})
+		c.reporter.report(message{Violation: c.config.Name + ": " + err.Error()})
 	}
 	return h.Release(context.WithoutCancel(ctx))
 }
 
-// command is one more thing to do, by name and number.
-func (c *client) command(ctx context.Context, line string) {
-	var what string
+// handleCommand executes a line from the harness. The line has a name followed by a percentage or a
+// count, such as "lost 30" or "herd 150".
+func (c *client) handleCommand(ctx context.Context, line string) {
+	var name string
 	var n int
-	if _, err := fmt.Sscan(line, &what, &n); err != nil {
+	if _, err := fmt.Sscan(line, &name, &n); err != nil {
 		return
 	}
-	switch what {
+	switch name {
 	case "lost":
-		c.shared.suffer(replies{lost: n})
-	case "late":
-		c.shared.suffer(replies{late: n})
-	case "doubled":
-		c.shared.suffer(replies{doubled: n})
+		c.reporter.setRates(faultRates{lost: n})
+	case "delayed":
+		c.reporter.setRates(faultRates{delayed: n})
+	case "duplicated":
+		c.reporter.setRates(faultRates{duplicated: n})
 	case "herd":
-		go c.herd(ctx, n)
+		go c.thunderingHerd(ctx, n)
 	case "expiry":
-		go c.expiry(ctx, n)
+		go c.massExpiry(ctx, n)
 	case "deadlocks":
-		go c.deadlocks(ctx, n)
+		go c.deadlockStorm(ctx, n)
 	}
 }

@@ -1,5 +1,4 @@
-// Package chaos breaks clusters of real server processes, with real files and sockets, and judges what
-// their clients were told: package check replays the log that the nodes have on their disks, Porcupine
-// judges plain locks without it, and a storage that checks fencing tokens counts what it lost. DESIGN.md
-// tells how.
+// Package chaos injects process, network and disk faults into clusters of real server processes. It
+// verifies the recorded client history against the Raft log, checks linearizability with Porcupine,
+// and counts lost updates in a register protected by fencing tokens. See DESIGN.md.
 package chaos

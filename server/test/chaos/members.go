@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// revive starts a node with the data it has, and waits until it serves.
-func (r *round) revive(i int) error {
+// startAndWait starts node i from its data directory and waits until it is ready.
+func (r *round) startAndWait(i int) error {
 	if err := r.start(i); err != nil {
 		return err
 	}
@@ -22,64 +22,66 @@ func (r *round) revive(i int) error {
 func (r *round) start(i int) error {
 	r.node(i).JoinAt(r.node((i + 1) % len(r.cluster.Nodes)).PeerAddr)
 	if r.node(i).PID() == 0 {
-		r.keepLog(i)
+		r.archiveLog(i)
 	}
 	return r.node(i).Start()
 }
 
 func (r *round) awaitReady(i int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	return r.node(i).WaitReady(ctx)
 }
 
-// replace throws a node's data away, has a new node take its place, and removes the old one.
+// replace wipes node i, removes it from the cluster and starts a new member at the same address.
 func (r *round) replace(i int) error {
 	n := r.cluster.Nodes[i]
 	n.Kill()
 	if err := wipe(n.Dir); err != nil {
 		return err
 	}
-	delete(r.flawed, i)
-	old := r.member(n.PeerAddr)
-	gone := within(patience, func() bool { return old == "" || r.remove(old) })
-	if !gone {
-		return errors.New("the old node cannot be removed")
+	delete(r.corrupted, i)
+	old := r.memberID(n.PeerAddr)
+	removed := waitFor(recoveryTimeout, func() bool { return old == "" || r.removeMember(old) })
+	if !removed {
+		return errors.New("timed out removing the old member")
 	}
-	return r.revive(i)
+	return r.startAndWait(i)
 }
 
-// swapNodes kills two nodes or more, and gives each the data of the next: so they come back at each other's addresses.
+// swapNodes kills two or more nodes and rotates their data directories, so that they restart at
+// each other's addresses.
 func swapNodes(r *round) (func() error, error) {
-	ring := r.order()
+	ring := r.shuffledNodes()
 	if len(ring) < 2 {
 		return nil, nil
 	}
-	ring = ring[:2+r.chance.IntN(len(ring)-1)]
+	ring = ring[:2+r.rng.IntN(len(ring)-1)]
 	for _, i := range ring {
 		r.node(i).Kill()
 	}
 	return func() error {
-		aside, err := os.MkdirTemp(r.places.dir, "aside")
+		tmp, err := os.MkdirTemp(r.testbed.dir, "swap")
 		for k := 1; k < len(ring) && err == nil; k++ {
 			i, j := ring[k-1], ring[k]
 			a, b := r.node(i).Dir, r.node(j).Dir
-			err = errors.Join(moveAll(a, aside), moveAll(b, a), moveAll(aside, b))
-			r.flawed[i], r.flawed[j] = r.flawed[j], r.flawed[i]
+			err = errors.Join(moveAll(a, tmp), moveAll(b, a), moveAll(tmp, b))
+			r.corrupted[i], r.corrupted[j] = r.corrupted[j], r.corrupted[i]
 		}
-		return errors.Join(err, os.Remove(aside))
+		return errors.Join(err, os.Remove(tmp))
 	}, nil
 }
 
-// moveAll moves what is in one directory to another, and so that a power cut leaves it there.
+// moveAll moves a directory's contents and syncs them, so that the move survives a later power
+// loss.
 func moveAll(from, to string) error {
 	names, _ := filepath.Glob(filepath.Join(from, "*"))
 	return errors.Join(run(append([]string{"mv", "-t", to}, names...)...), run("sync", "-f", from, to))
 }
 
-// member is the id of the node that the cluster knows at an address.
-func (r *round) member(peer string) (id string) {
-	within(patience, func() bool {
+// memberID returns the ID of the member with the given peer address, or "" if there is none.
+func (r *round) memberID(peer string) (id string) {
+	waitFor(recoveryTimeout, func() bool {
 		leader := r.leader()
 		if leader < 0 {
 			return false
@@ -95,7 +97,7 @@ func (r *round) member(peer string) (id string) {
 	return id
 }
 
-func (r *round) remove(id string) bool {
+func (r *round) removeMember(id string) bool {
 	leader := r.leader()
 	if leader < 0 {
 		return false
@@ -113,7 +115,7 @@ func (r *round) remove(id string) bool {
 	return err == nil
 }
 
-// transfer asks the leader to hand over to a node. It may fail; then there is one change less.
+// transfer requests a leadership transfer to the given node. Failures are ignored.
 func (r *round) transfer(to int) {
 	s, err := r.status(r.cluster.Nodes[to])
 	if err != nil || s.GetLeaderId() == s.GetNodeId() {

@@ -22,86 +22,86 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// now is an instant of the machine's monotonic clock, which all processes of a run share.
+// now reads the host's monotonic clock, which is comparable across processes.
 func now() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {
-		panic(err) // Linux has it
+		panic(err) // CLOCK_MONOTONIC is always available on Linux
 	}
 	return time.Duration(t.Nano())
 }
 
-// message is what a client process tells the harness. A call is told before it is sent, so that a client
-// that is killed leaves nothing in the log of which nobody knows.
+// message is a record sent from a client process to the harness. Each call is reported before it is
+// sent and again when it returns, so the history includes the in-flight calls of killed clients.
 type message struct {
-	ID       int // of the call within its client
-	Attempts []check.Attempt
-	Over     bool   // the call has returned; the attempts say what came of it
-	Heard    *heard // an outcome that came by Events
-	Trouble  string // something that must not be, as the client sees it
+	ID        int // identifies the call within its client process
+	Attempts  []check.Attempt
+	Returned  bool          // the call has returned and Attempts holds its results
+	Event     *outcomeEvent // an outcome received on the Events stream
+	Violation string        // a violation detected by the client
 }
 
-// heard is the outcome of a wait.
-type heard struct {
+// outcomeEvent is the outcome of a queued request.
+type outcomeEvent struct {
 	Session, Request uint64
 	At               time.Duration
-	Seen             check.Attempt // outcome and grant
+	Attempt          check.Attempt // outcome and grant
 }
 
-// replies is what the network does with some of the answers to a client, in percent.
-type replies struct{ lost, late, doubled int }
+// faultRates holds the percentages of responses to drop or delay, and of requests to duplicate.
+type faultRates struct{ lost, delayed, duplicated int }
 
-// recorder is the transport of a client: it tells the harness of each call, and lets some of them suffer.
+// recorder is an HTTP transport that reports each call to the harness and injects message faults.
 type recorder struct {
 	client string
 	inner  http.RoundTripper
 
-	shared *shared
+	reporter *reporter
 }
 
-// shared is what all connections of a client have in common.
-type shared struct {
+// reporter sends records to the harness. All recorders of a client process share one.
+type reporter struct {
 	mu    sync.Mutex
 	out   *gob.Encoder
 	calls int
-	rules replies
+	rates faultRates
 }
 
-func newShared(out io.Writer) *shared { return &shared{out: gob.NewEncoder(out)} }
+func newReporter(out io.Writer) *reporter { return &reporter{out: gob.NewEncoder(out)} }
 
-func (s *shared) tell(m message) {
+func (s *reporter) report(m message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.out.Encode(m) // a harness that has gone takes its clients along
+	_ = s.out.Encode(m) // fails only if the harness exited, which also stops the client
 }
 
-func (s *shared) next() (id int, rules replies) {
+func (s *reporter) nextCall() (id int, rates faultRates) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls++
-	return s.calls, s.rules
+	return s.calls, s.rates
 }
 
-func (s *shared) suffer(rules replies) {
+func (s *reporter) setRates(rates faultRates) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rules = rules
+	s.rates = rates
 }
 
-func newRecorder(client string, s *shared) http.RoundTripper {
-	return &recorder{client: client, shared: s, inner: &http.Transport{
+func newRecorder(client string, s *reporter) http.RoundTripper {
+	return &recorder{client: client, reporter: s, inner: &http.Transport{
 		DialContext: (&net.Dialer{Timeout: time.Second}).DialContext, MaxIdleConnsPerHost: 16, IdleConnTimeout: 30 * time.Second,
 	}}
 }
 
-var errReplyLost = errors.New("the reply was lost on its way")
+var errResponseLost = errors.New("injected fault: response lost")
 
 // RoundTrip implements http.RoundTripper.
 func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	if strings.HasSuffix(req.URL.Path, "/Events") {
 		return r.events(req)
 	}
-	kind, ok := procedures[req.URL.Path]
+	proc, ok := procedures[req.URL.Path]
 	if !ok {
 		return r.inner.RoundTrip(req)
 	}
@@ -110,43 +110,43 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	_ = req.Body.Close()
-	asked := kind.request()
-	if err := proto.Unmarshal(body, asked); err != nil {
+	request := proc.request()
+	if err := proto.Unmarshal(body, request); err != nil {
 		return nil, err
 	}
-	commands := kind.commands(asked)
-	id, rules := r.shared.next()
+	commands := proc.commands(request)
+	id, rates := r.reporter.nextCall()
 	m := message{ID: id, Attempts: make([]check.Attempt, len(commands))}
 	for i, c := range commands {
 		m.Attempts[i] = check.Attempt{Client: r.client, Call: now(), Command: c, WireOnly: true}
 	}
-	r.shared.tell(m)
-	if rand.IntN(100) < rules.doubled {
-		go r.again(req, body)
+	r.reporter.report(m)
+	if rand.IntN(100) < rates.duplicated {
+		go r.sendDuplicate(req, body)
 	}
-	res, answer, err := r.send(req, body)
-	m.Over = true
+	res, response, err := r.send(req, body)
+	m.Returned = true
 	for i := range m.Attempts {
 		m.Attempts[i].Return = now()
 	}
-	if err == nil && rand.IntN(100) < rules.lost {
-		r.shared.tell(m)
-		return nil, errReplyLost
+	if err == nil && rand.IntN(100) < rates.lost {
+		r.reporter.report(m)
+		return nil, errResponseLost
 	}
-	if err == nil && rand.IntN(100) < rules.late {
+	if err == nil && rand.IntN(100) < rates.delayed {
 		time.Sleep(rand.N(2 * time.Second))
 		for i := range m.Attempts {
 			m.Attempts[i].Return = now()
 		}
 	}
 	if err == nil {
-		fill(m.Attempts, kind, res.StatusCode, answer)
+		fillResults(m.Attempts, proc, res.StatusCode, response)
 	}
-	r.shared.tell(m)
+	r.reporter.report(m)
 	return res, err
 }
 
-// send sends a call and takes its whole answer.
+// send performs the request and buffers the response body.
 func (r *recorder) send(req *http.Request, body []byte) (*http.Response, []byte, error) {
 	clone := req.Clone(req.Context())
 	clone.Body = io.NopCloser(bytes.NewReader(body))
@@ -154,63 +154,64 @@ func (r *recorder) send(req *http.Request, body []byte) (*http.Response, []byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	answer, err := io.ReadAll(res.Body)
+	response, err := io.ReadAll(res.Body)
 	_ = res.Body.Close()
 	if err != nil {
 		return nil, nil, err
 	}
-	res.Body = io.NopCloser(bytes.NewReader(answer))
-	return res, answer, nil
+	res.Body = io.NopCloser(bytes.NewReader(response))
+	return res, response, nil
 }
 
-// again sends a call once more, as a network may, some time later. Nobody waits for the answer.
-func (r *recorder) again(req *http.Request, body []byte) {
+// sendDuplicate resends a request after up to a second. The response is recorded but does not reach
+// the SDK.
+func (r *recorder) sendDuplicate(req *http.Request, body []byte) {
 	var m message
-	kind := procedures[req.URL.Path]
-	asked := kind.request()
-	if proto.Unmarshal(body, asked) != nil {
+	proc := procedures[req.URL.Path]
+	request := proc.request()
+	if proto.Unmarshal(body, request) != nil {
 		return
 	}
 	time.Sleep(rand.N(time.Second))
-	m.ID, _ = r.shared.next()
-	for _, c := range kind.commands(asked) {
+	m.ID, _ = r.reporter.nextCall()
+	for _, c := range proc.commands(request) {
 		m.Attempts = append(m.Attempts, check.Attempt{Client: r.client, Call: now(), Command: c, WireOnly: true})
 	}
-	r.shared.tell(m)
+	r.reporter.report(m)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(req.Context()), 5*time.Second)
 	defer cancel()
-	res, answer, err := r.send(req.Clone(ctx), body)
-	m.Over = true
+	res, response, err := r.send(req.Clone(ctx), body)
+	m.Returned = true
 	for i := range m.Attempts {
 		m.Attempts[i].Return = now()
 	}
 	if err == nil {
 		_ = res.Body.Close()
-		fill(m.Attempts, kind, res.StatusCode, answer)
+		fillResults(m.Attempts, proc, res.StatusCode, response)
 	}
-	r.shared.tell(m)
+	r.reporter.report(m)
 }
 
-// fill notes what an answer says.
-func fill(attempts []check.Attempt, kind procedure, status int, answer []byte) {
+// fillResults decodes a response into attempts. If decoding fails, their status remains unknown.
+func fillResults(attempts []check.Attempt, proc procedure, status int, response []byte) {
 	commands := commandsOf(attempts)
-	var all []seen
+	var all []observation
 	if status == http.StatusOK {
-		said := kind.response()
-		if proto.Unmarshal(answer, said) == nil {
-			all = kind.results(said, commands)
+		decoded := proc.response()
+		if proto.Unmarshal(response, decoded) == nil {
+			all = proc.results(decoded, commands)
 		}
-	} else if e := errorIn(answer); e != nil {
+	} else if e := decodeError(response); e != nil {
 		for _, c := range commands {
-			all = append(all, refusedBy(e, c, 0))
+			all = append(all, observeError(e, c, 0))
 		}
 	}
 	for i, s := range all {
-		attempts[i].Status, attempts[i].Time, attempts[i].Result = s.fate, s.time, s.result
+		attempts[i].Status, attempts[i].Time, attempts[i].Result = s.status, s.time, s.result
 	}
 }
 
-// events lets a stream of events through, and notes the outcomes in it.
+// events opens an Events stream and records the outcomes that the SDK reads from it.
 func (r *recorder) events(req *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
@@ -223,22 +224,23 @@ func (r *recorder) events(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	var asked v1.EventsRequest
-	if len(body) >= 5 && proto.Unmarshal(body[5:], &asked) == nil {
-		res.Body = &listener{ReadCloser: res.Body, recorder: r, session: asked.GetSessionId()}
+	var request v1.EventsRequest
+	if len(body) >= 5 && proto.Unmarshal(body[5:], &request) == nil {
+		res.Body = &eventTap{ReadCloser: res.Body, recorder: r, session: request.GetSessionId()}
 	}
 	return res, nil
 }
 
-// listener reads along in a stream: each message has five bytes before it, flags and length.
-type listener struct {
+// eventTap decodes a Connect stream as it is read. Each message has a five-byte prefix: one byte of
+// flags and a big-endian length.
+type eventTap struct {
 	io.ReadCloser
 	recorder *recorder
 	session  uint64
 	pending  []byte
 }
 
-func (l *listener) Read(p []byte) (int, error) {
+func (l *eventTap) Read(p []byte) (int, error) {
 	n, err := l.ReadCloser.Read(p)
 	l.pending = append(l.pending, p[:n]...)
 	for len(l.pending) >= 5 {
@@ -248,21 +250,21 @@ func (l *listener) Read(p []byte) (int, error) {
 		}
 		var event v1.EventsResponse
 		if l.pending[0] == 0 && proto.Unmarshal(l.pending[5:end], &event) == nil {
-			l.note(&event)
+			l.record(&event)
 		}
 		l.pending = l.pending[end:]
 	}
 	return n, err
 }
 
-func (l *listener) note(e *v1.EventsResponse) {
+func (l *eventTap) record(e *v1.EventsResponse) {
 	if e.GetKind() != v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME {
 		return
 	}
 	a := check.Attempt{Client: l.recorder.client, Status: check.Completed, Time: e.GetStamp().GetTimeMs()}
-	a.Result.At, a.Result.Outcome = at(e.GetStamp()), word(e.GetOutcome(), "OUTCOME_")
-	a.Result.Grant, a.Result.Ended = grantOf(e.GetGrant()), word(e.GetEnded(), "END_REASON_")
-	l.recorder.shared.tell(message{Heard: &heard{Session: l.session, Request: e.GetRequestId(), At: now(), Seen: a}})
+	a.Result.At, a.Result.Outcome = indexOf(e.GetStamp()), enumName(e.GetOutcome(), "OUTCOME_")
+	a.Result.Grant, a.Result.Ended = grantOf(e.GetGrant()), enumName(e.GetEnded(), "END_REASON_")
+	l.recorder.reporter.report(message{Event: &outcomeEvent{Session: l.session, Request: e.GetRequestId(), At: now(), Attempt: a}})
 }
 
 func commandsOf(attempts []check.Attempt) (list []model.Command) {

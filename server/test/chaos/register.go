@@ -15,32 +15,32 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/fence"
 )
 
-// registers are what the lock "store" protects: two numbers that every writer raises by one. One of them
-// checks fencing tokens as HF-6.4 says, the other takes whatever comes.
+// registers is the resource protected by the lock "store": two counters that each holder
+// increments. One checks fencing tokens (HF-6.4). The other is a control that accepts every write.
 type registers struct {
-	mu     sync.Mutex
-	fenced register
-	bare   register
-	server *http.Server
-	url    string
+	mu       sync.Mutex
+	fenced   register
+	unfenced register
+	server   *http.Server
+	url      string
 }
 
-// register is one number. What it knows of tokens beside its mark is for the figures only.
+// register is a counter with statistics. Only mark is used for fencing.
 type register struct {
-	checks bool
-	value  int64
-	mark   fence.Mark
-	newest int64 // token that was seen
+	fencing  bool
+	value    int64
+	mark     fence.Mark
+	maxToken int64 // highest token seen
 
-	writes  int64 // acknowledged
-	lost    int64 // acknowledged writes that a later one did not know of
-	late    int64 // accepted with a token older than one seen
-	refused int64
+	writes   int64 // accepted writes
+	lost     int64 // writes based on an outdated read
+	stale    int64 // writes accepted with a token below maxToken
+	rejected int64
 }
 
 func newRegisters(address string) (*registers, error) {
 	r := &registers{}
-	r.fenced.checks = true
+	r.fenced.fencing = true
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
@@ -51,21 +51,21 @@ func newRegisters(address string) (*registers, error) {
 	return r, nil
 }
 
-// ServeHTTP answers GET and POST of /fenced and /bare with a token, and for POST a value.
+// ServeHTTP reads (GET) or writes (POST) /fenced or /unfenced. It returns 409 for a stale token.
 func (r *registers) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	token, _ := strconv.ParseInt(req.FormValue("token"), 10, 64)
 	value, _ := strconv.ParseInt(req.FormValue("value"), 10, 64)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	of := &r.fenced
-	if req.URL.Path == "/bare" {
-		of = &r.bare
+	reg := &r.fenced
+	if req.URL.Path == "/unfenced" {
+		reg = &r.unfenced
 	}
-	if !of.access(token, value, req.Method == http.MethodPost) {
+	if !reg.access(token, value, req.Method == http.MethodPost) {
 		http.Error(w, "stale token", http.StatusConflict)
 		return
 	}
-	_, _ = fmt.Fprint(w, of.value)
+	_, _ = fmt.Fprint(w, reg.value)
 }
 
 func (r *register) access(token, value int64, write bool) bool {
@@ -73,17 +73,17 @@ func (r *register) access(token, value int64, write bool) bool {
 	if write {
 		kind = fence.Write
 	}
-	if r.checks {
+	if r.fencing {
 		mark, ok := r.mark.Admit(token, kind)
 		if !ok {
-			r.refused++
+			r.rejected++
 			return false
 		}
 		r.mark = mark
 	}
 	if write {
-		if token < r.newest {
-			r.late++
+		if token < r.maxToken {
+			r.stale++
 		}
 		if value != r.value+1 {
 			r.lost++
@@ -91,16 +91,16 @@ func (r *register) access(token, value int64, write bool) bool {
 		r.value = value
 		r.writes++
 	}
-	r.newest = max(r.newest, token)
+	r.maxToken = max(r.maxToken, token)
 	return true
 }
 
-// addOne raises both registers by one, and thinks between reading and writing. A stale token is no error:
-// it is what tokens are for.
-func addOne(base string, token int64, think func()) error {
+// increment reads both registers, calls delay, and writes each value plus one. Rejection of a stale
+// token is expected and is not an error.
+func increment(base string, token int64, delay func()) error {
 	var read [2]int64
-	for i, which := range []string{"/fenced", "/bare"} {
-		value, err := access(http.MethodGet, base+which, token, 0)
+	for i, path := range []string{"/fenced", "/unfenced"} {
+		value, err := access(http.MethodGet, base+path, token, 0)
 		if errors.Is(err, fence.ErrStale) {
 			return nil
 		}
@@ -109,16 +109,16 @@ func addOne(base string, token int64, think func()) error {
 		}
 		read[i] = value
 	}
-	think()
-	for i, which := range []string{"/fenced", "/bare"} {
-		if _, err := access(http.MethodPost, base+which, token, read[i]+1); err != nil && !errors.Is(err, fence.ErrStale) {
+	delay()
+	for i, path := range []string{"/fenced", "/unfenced"} {
+		if _, err := access(http.MethodPost, base+path, token, read[i]+1); err != nil && !errors.Is(err, fence.ErrStale) {
 			return err
 		}
 	}
 	return nil
 }
 
-var storage = &http.Client{Timeout: 20 * time.Second}
+var registerClient = &http.Client{Timeout: 20 * time.Second}
 
 func access(method, address string, token, value int64) (int64, error) {
 	form := url.Values{"token": {strconv.FormatInt(token, 10)}, "value": {strconv.FormatInt(value, 10)}}
@@ -126,9 +126,9 @@ func access(method, address string, token, value int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	res, err := storage.Do(req)
+	res, err := registerClient.Do(req)
 	if err != nil {
-		return 0, fmt.Errorf("storage: %w", err)
+		return 0, fmt.Errorf("register request: %w", err)
 	}
 	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)

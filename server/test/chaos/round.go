@@ -19,76 +19,76 @@ import (
 )
 
 const (
-	patience   = 60 * time.Second // for the cluster to be well again
-	clientsPer = 3                // processes
-	firstPort  = 7480
+	recoveryTimeout = 60 * time.Second // limit for the cluster to become healthy
+	numClients      = 3                // running client processes
+	firstPort       = 7480
 )
 
-// round is one cluster, from its birth until its history is judged.
+// round manages one cluster from startup to the verification of its history.
 type round struct {
-	config  Config
-	places  *places
-	chance  *rand.Rand
-	cluster *devcluster.Cluster
-	http    *http.Client
-	store   *registers
-	clients []*process
-	usage   []usage      // of each node, before the load
-	grown   usage        // the most by which a node had more when all was over
-	flawed  map[int]bool // nodes that go on with a log that a fault has damaged
+	config    Config
+	testbed   *testbed
+	rng       *rand.Rand
+	cluster   *devcluster.Cluster
+	http      *http.Client
+	registers *registers
+	clients   []*clientProcess
+	baseline  []usage      // resource usage per node before the load started
+	growth    usage        // largest increase over the baseline at the end of the round
+	corrupted map[int]bool // nodes whose log may have undetected corruption
 
-	mu       sync.Mutex
-	troubles []string
-	strikes  []strike
-	found    map[string]int // what faults have led to, by name
-	kept     keptLog        // of logs as they were at some time, since a disk may lose them
+	mu         sync.Mutex
+	violations []string
+	injections []injection
+	effects    map[string]int // counts of tolerated fault effects, for the report
+	archive    logArchive
 }
 
-// strike is one fault that was injected.
-type strike struct {
+// injection records when a fault was active.
+type injection struct {
 	fault    string
 	from, to time.Duration
 }
 
-func (r *round) trouble(format string, args ...any) {
+func (r *round) violationf(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.troubles = append(r.troubles, fmt.Sprintf(format, args...))
+	r.violations = append(r.violations, fmt.Sprintf(format, args...))
 	fmt.Fprintf(r.config.Out, "VIOLATION: "+format+"\n", args...)
 }
 
-func (r *round) broken() bool {
+func (r *round) failed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.troubles) > 0
+	return len(r.violations) > 0
 }
 
-func (r *round) finds(what string) {
+func (r *round) countEffect(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.found[what]++
+	r.effects[name]++
 }
 
-// newRound starts a cluster and its load.
-func newRound(ctx context.Context, config Config, p *places, nodes int, seed uint64) (*round, error) {
-	r := &round{config: config, places: p, chance: rand.New(rand.NewPCG(seed, 1)),
-		found: map[string]int{}, flawed: map[int]bool{}, kept: keptLog{},
+// newRound starts a cluster and its clients. The caller must stop a non-nil round even on error.
+func newRound(ctx context.Context, config Config, tb *testbed, nodes int, seed uint64) (*round, error) {
+	r := &round{config: config, testbed: tb, rng: rand.New(rand.NewPCG(seed, 1)),
+		effects: map[string]int{}, corrupted: map[int]bool{}, archive: logArchive{},
 		http: &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}}
-	setup := devcluster.Config{Binary: config.Binary, Dir: p.dir, Nodes: nodes, ClientPort: firstPort,
+	setup := devcluster.Config{Binary: config.Binary, Dir: tb.dir, Nodes: nodes, ClientPort: firstPort,
 		NodeArgs: func(i int) []string { return logArgs(nodes, i) }}
-	if p.points != nil {
-		if err := os.MkdirAll(p.points.dir, 0o700); err != nil {
+	if tb.coverage != nil {
+		if err := os.MkdirAll(tb.coverage.dir, 0o700); err != nil {
 			return nil, err
 		}
-		setup.Env = append(os.Environ(), failpoint.DirEnv+"="+p.points.dir)
+		setup.Env = append(os.Environ(), failpoint.DirEnv+"="+tb.coverage.dir)
 	}
-	home := "127.0.0.1"
-	if p.can(network) {
-		home = p.home()
+	harnessIP := "127.0.0.1"
+	if tb.supports(capNetwork) {
+		harnessIP = tb.bridgeIP()
 		for i := range nodes {
-			setup.Hosts = append(setup.Hosts, p.host(i))
+			setup.Hosts = append(setup.Hosts, tb.nodeIP(i))
 		}
-		setup.Prefix = p.within
+		setup.Prefix = tb.execPrefix
 	} else {
 		port, err := devcluster.FreePorts(nodes)
 		if err != nil {
@@ -96,9 +96,9 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 		}
 		setup.ClientPort = port
 	}
-	if p.can(disks) {
+	if tb.supports(capDisks) {
 		for i := range nodes {
-			if err := p.makeDisk(i); err != nil {
+			if err := tb.makeDisk(i); err != nil {
 				return nil, err
 			}
 		}
@@ -107,18 +107,18 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 	if r.cluster, err = devcluster.New(setup); err != nil {
 		return nil, err
 	}
-	start, cancel := context.WithTimeout(ctx, patience)
+	start, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if err := r.cluster.Start(start); err != nil {
 		return r, err
 	}
-	if r.store, err = newRegisters(home + ":0"); err != nil {
+	if r.registers, err = newRegisters(harnessIP + ":0"); err != nil {
 		return r, err
 	}
 	for _, n := range r.cluster.Nodes {
-		r.usage = append(r.usage, r.usageOf(n))
+		r.baseline = append(r.baseline, r.usageOf(n))
 	}
-	for i := range clientsPer {
+	for i := range numClients {
 		if err := r.startClient(fmt.Sprintf("c%d", i+1)); err != nil {
 			return r, err
 		}
@@ -126,14 +126,13 @@ func newRound(ctx context.Context, config Config, p *places, nodes int, seed uin
 	return r, nil
 }
 
-// status asks a node how the cluster is.
 func (r *round) status(n *devcluster.Node) (*v1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	return holdfastv1connect.NewClusterServiceClient(r.http, n.ClientURL).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
-// leader is the number of the node that says it leads, -1 if none does.
+// leader returns the index of a node that reports itself as leader, or -1.
 func (r *round) leader() int {
 	for i, n := range r.cluster.Nodes {
 		if n.PID() == 0 {
@@ -146,32 +145,34 @@ func (r *round) leader() int {
 	return -1
 }
 
-// victim is the leader or any follower.
-func (r *round) victim(leads bool) int {
+// pickNode returns the leader if wantLeader is set and there is one, and otherwise a random
+// follower.
+func (r *round) pickNode(wantLeader bool) int {
 	leader := r.leader()
-	if leads && leader >= 0 {
+	if wantLeader && leader >= 0 {
 		return leader
 	}
 	for {
-		if i := r.chance.IntN(len(r.cluster.Nodes)); i != leader || len(r.cluster.Nodes) == 1 {
+		if i := r.rng.IntN(len(r.cluster.Nodes)); i != leader || len(r.cluster.Nodes) == 1 {
 			return i
 		}
 	}
 }
 
-// within waits until something is so.
-func within(d time.Duration, ok func() bool) bool {
-	for end := time.Now().Add(d); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
+// waitFor polls ok every 50ms and reports whether it became true within d.
+func waitFor(d time.Duration, ok func() bool) bool {
+	for deadline := time.Now().Add(d); !ok(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
 			return false
 		}
 	}
 	return true
 }
 
-// well tells whether all nodes run, know a leader, have a vote, are noted at their addresses, and have caught up. Without
-// the votes the next fault could take the majority away for good.
-func (r *round) well() bool {
+// healthy reports whether every node knows a leader, is a voter registered at its current address,
+// and has caught up. If a node were still a learner, the next fault could cause permanent loss of
+// quorum.
+func (r *round) healthy() bool {
 	var applied []uint64
 	for _, n := range r.cluster.Nodes {
 		s, err := r.status(n)
@@ -202,46 +203,46 @@ func voters(s *v1.GetStatusResponse) (n int) {
 	return n
 }
 
-// torment injects one fault after the other for as long as the round is to last.
-func (r *round) torment(ctx context.Context, length time.Duration, next func() fault) {
-	for end := time.Now().Add(length); time.Now().Before(end) && ctx.Err() == nil && !r.broken(); {
-		time.Sleep(r.upTo(r.config.Calm))
-		r.strike(next())
+// injectFaults injects faults one at a time until the duration elapses or a violation occurs.
+func (r *round) injectFaults(ctx context.Context, duration time.Duration, next func() fault) {
+	for deadline := time.Now().Add(duration); time.Now().Before(deadline) && ctx.Err() == nil && !r.failed(); {
+		time.Sleep(r.randomDuration(r.config.FaultInterval))
+		r.injectFault(next())
 	}
 }
 
-func (r *round) upTo(d time.Duration) time.Duration {
-	return time.Duration(r.chance.Int64N(int64(d) + 1))
+func (r *round) randomDuration(d time.Duration) time.Duration {
+	return time.Duration(r.rng.Int64N(int64(d) + 1))
 }
 
-// strike injects a fault, ends it after a while, and has the cluster recover.
-func (r *round) strike(f fault) {
-	s := strike{fault: f.name, from: now()}
+// injectFault starts a fault, reverts it after a random time and waits for the cluster to recover.
+func (r *round) injectFault(f fault) {
+	s := injection{fault: f.name, from: now()}
 	undo, err := f.inject(r)
 	if err != nil {
-		r.trouble("%s could not be injected: %v", f.name, err)
+		r.violationf("inject %s: %v", f.name, err)
 		return
 	}
 	if undo == nil {
 		return
 	}
-	r.note("%s", f.name)
-	time.Sleep(r.config.Hold/6 + r.upTo(r.config.Hold*5/6))
+	r.logSchedule("%s", f.name)
+	time.Sleep(r.config.FaultDuration/6 + r.randomDuration(r.config.FaultDuration*5/6))
 	if err := undo(); err != nil {
-		r.trouble("%s could not be ended: %v", f.name, err)
+		r.violationf("revert %s: %v", f.name, err)
 	}
 	s.to = now()
 	r.mu.Lock()
-	r.strikes = append(r.strikes, s)
+	r.injections = append(r.injections, s)
 	r.mu.Unlock()
-	r.note("end of %s", f.name)
-	r.restore(f)
-	r.note("well after %s", f.name)
+	r.logSchedule("end of %s", f.name)
+	r.recoverCluster(f)
+	r.logSchedule("recovered from %s", f.name)
 }
 
-// note writes the schedule of a round, beside the logs of its nodes.
-func (r *round) note(format string, args ...any) {
-	f, err := os.OpenFile(filepath.Join(r.places.dir, "schedule.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+// logSchedule appends a timestamped line to schedule.log in the run's directory.
+func (r *round) logSchedule(format string, args ...any) {
+	f, err := os.OpenFile(filepath.Join(r.testbed.dir, "schedule.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return
 	}
@@ -249,68 +250,69 @@ func (r *round) note(format string, args ...any) {
 	_, _ = fmt.Fprintf(f, "%s "+format+"\n", append([]any{time.Now().UTC().Format("15:04:05.000")}, args...)...)
 }
 
-// restore starts what has ended, replaces what is damaged, and waits until the cluster is well again. What
-// a fault must not do is a violation.
-func (r *round) restore(f fault) {
-	var ended []int
+// recoverCluster restarts stopped nodes, replaces corrupt ones and waits until the cluster is
+// healthy. An exit or failed restart that the fault does not allow is a violation.
+func (r *round) recoverCluster(f fault) {
+	var restarted []int
 	for i, n := range r.cluster.Nodes {
 		if n.PID() != 0 {
 			continue
 		}
-		if !f.ends && !r.flawed[i] {
-			r.trouble("%s: %s has ended by itself:\n%s", f.name, n.Name, n.LogTail())
+		if !f.mayExit && !r.corrupted[i] {
+			r.violationf("%s: %s exited unexpectedly:\n%s", f.name, n.Name, n.LogTail())
 			return
 		}
 		if err := r.start(i); err != nil {
-			r.trouble("%s: %v", f.name, err)
+			r.violationf("%s: %v", f.name, err)
 			return
 		}
-		ended = append(ended, i)
+		restarted = append(restarted, i)
 	}
-	for _, i := range ended { // after all have started: some alone have no majority
+	// Wait only after starting all nodes, because a node needs a quorum to become ready.
+	for _, i := range restarted {
 		switch err := r.awaitReady(i); {
-		case err == nil && f.ends:
+		case err == nil && f.mayExit:
 			continue
-		case err == nil: // it was excused by damage that it does not have
-			r.trouble("%s: %s has ended by itself, and starts again", f.name, r.node(i).Name)
+		case err == nil: // a successful restart shows that corruption did not cause the exit
+			r.violationf("%s: %s exited unexpectedly although its data is intact", f.name, r.node(i).Name)
 			return
-		case !f.damages && !r.flawed[i]:
-			r.trouble("%s: %v", f.name, err)
+		case !f.mayCorrupt && !r.corrupted[i]:
+			r.violationf("%s: %v", f.name, err)
 			return
 		}
-		if !r.replaceDamaged(f, i) {
+		if !r.replaceCorrupt(f, i) {
 			return
 		}
 	}
-	well := func() bool {
-		for _, i := range ended { // some damage is met only when the log is cut
-			if (f.damages || r.flawed[i]) && r.node(i).PID() == 0 && !r.replaceDamaged(f, i) {
+	healthy := func() bool {
+		for _, i := range restarted { // some corruption is detected only during log compaction
+			if (f.mayCorrupt || r.corrupted[i]) && r.node(i).PID() == 0 && !r.replaceCorrupt(f, i) {
 				return true
 			}
 		}
-		return r.well()
+		return r.healthy()
 	}
-	if !within(patience, well) {
-		r.trouble("the cluster is not well %v after %s: %s", patience, f.name, r.states())
+	if !waitFor(recoveryTimeout, healthy) {
+		r.violationf("cluster is still unhealthy %v after %s: %s", recoveryTimeout, f.name, r.describeNodes())
 	}
 }
 
-func (r *round) replaceDamaged(f fault, i int) bool {
-	if f.damages {
-		r.finds(f.name + ": damage was noticed")
+func (r *round) replaceCorrupt(f fault, i int) bool {
+	if f.mayCorrupt {
+		r.countEffect(f.name + ": corruption detected")
 	} else {
-		r.finds("damage was noticed during a later fault")
+		r.countEffect("corruption detected during a later fault")
 	}
-	r.keepLog(i)
+	r.archiveLog(i)
 	err := r.replace(i)
 	if err != nil {
-		r.trouble("%s: %s could not be replaced: %v", f.name, r.node(i).Name, err)
+		r.violationf("%s: %s could not be replaced: %v", f.name, r.node(i).Name, err)
 	}
 	return err == nil
 }
 
-// states tells how each node is.
-func (r *round) states() string {
+// describeNodes formats the status of each node for a failure message.
+func (r *round) describeNodes() string {
 	var all []string
 	for _, n := range r.cluster.Nodes {
 		s, err := r.status(n)
@@ -320,38 +322,39 @@ func (r *round) states() string {
 	return strings.Join(all, "; ")
 }
 
-// settle ends the load, waits until all nodes agree, and tells at which index.
-func (r *round) settle() (index uint64) {
+// quiesce stops the clients, waits for the nodes to converge and checks for resource leaks. It
+// returns the final log index.
+func (r *round) quiesce() (index uint64) {
 	for _, c := range r.clients {
-		c.say("stop")
+		c.sendCommand("stop")
 		_ = c.in.Close()
 	}
 	for _, c := range r.clients {
 		select {
 		case <-c.done:
-		case <-time.After(patience):
-			r.trouble("client %s does not end", c.name)
+		case <-time.After(recoveryTimeout):
+			r.violationf("client %s did not exit", c.name)
 			_ = c.cmd.Process.Kill()
 			<-c.done
 		}
 	}
-	if !within(patience, func() bool { index = r.agreed(); return index > 0 }) {
-		r.trouble("the nodes do not agree %v after the last fault: %s", patience, r.states())
+	if !waitFor(recoveryTimeout, func() bool { index = r.convergedIndex(); return index > 0 }) {
+		r.violationf("nodes did not converge within %v of the last fault: %s", recoveryTimeout, r.describeNodes())
 	}
 	for i, n := range r.cluster.Nodes {
 		u := r.usageOf(n)
-		if grown := u.beyond(r.usage[i]); grown != "" {
-			r.trouble("%s has %s after all clients have gone", n.Name, grown)
+		if growth := u.leakSince(r.baseline[i]); growth != "" {
+			r.violationf("%s has %s after all clients exited", n.Name, growth)
 		}
-		r.grown.goroutines = max(r.grown.goroutines, u.goroutines-r.usage[i].goroutines)
-		r.grown.files = max(r.grown.files, u.files-r.usage[i].files)
+		r.growth.goroutines = max(r.growth.goroutines, u.goroutines-r.baseline[i].goroutines)
+		r.growth.files = max(r.growth.files, u.files-r.baseline[i].files)
 	}
 	return index
 }
 
-// agreed is the index at which all nodes have the same state, with no session left in it; 0 if they
-// have not.
-func (r *round) agreed() uint64 {
+// convergedIndex returns the common applied index, or 0 if the indexes differ or sessions remain.
+// Different state hashes at the same index are a violation.
+func (r *round) convergedIndex() uint64 {
 	var first *v1.GetStatusResponse
 	for _, n := range r.cluster.Nodes {
 		s, err := r.status(n)
@@ -365,14 +368,14 @@ func (r *round) agreed() uint64 {
 			return 0
 		}
 		if s.GetStateHash() != first.GetStateHash() {
-			r.trouble("at %d %s has another state than %s", s.GetStamp().GetIndex(), s.GetNodeId(), first.GetNodeId())
+			r.violationf("state hash mismatch at index %d between %s and %s", s.GetStamp().GetIndex(), s.GetNodeId(), first.GetNodeId())
 		}
 	}
 	return first.GetStamp().GetIndex()
 }
 
-// end ends all that runs.
-func (r *round) end() {
+// stop terminates the clients, the nodes and the register server.
+func (r *round) stop() {
 	for _, c := range r.clients {
 		_ = c.cmd.Process.Kill()
 		<-c.done
@@ -385,27 +388,27 @@ func (r *round) end() {
 		}
 		r.cluster.Stop(ctx)
 	}
-	if r.store != nil {
-		_ = r.store.server.Close()
+	if r.registers != nil {
+		_ = r.registers.server.Close()
 	}
 }
 
-// keepData puts logs and data of a failed round where the next one, or its end, does not remove them.
-func (r *round) keepData() {
-	kept := r.config.Dir + ".failed"
-	if err := run("cp", "-r", r.config.Dir, kept); err == nil {
-		fmt.Fprintf(r.config.Out, "data and logs are kept in %s\n", kept)
+// saveArtifacts copies the data and logs of a failed round before clean deletes them.
+func (r *round) saveArtifacts() {
+	saved := r.config.Dir + ".failed"
+	if err := run("cp", "-r", r.config.Dir, saved); err == nil {
+		fmt.Fprintf(r.config.Out, "data and logs saved to %s\n", saved)
 	}
 }
 
-// clean makes room for the next round.
+// clean deletes the round's data and logs.
 func (r *round) clean() {
 	if r.cluster == nil {
 		return
 	}
 	for i, n := range r.cluster.Nodes {
-		if r.places.can(disks) {
-			r.places.removeDisk(i)
+		if r.testbed.supports(capDisks) {
+			r.testbed.removeDisk(i)
 		}
 		_ = wipe(n.Dir)
 		_ = wipe(filepath.Dir(n.LogFile))

@@ -17,160 +17,160 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
-// Config of a run.
+// Config configures a chaos run.
 type Config struct {
-	Binary string // holdfast
-	Self   string // the executable whose `client` command RunClient is
-	Dir    string // for data and logs; empty means one that is removed when all was well
-	Faults string // names with commas between them, or "all"
-	Length time.Duration
-	Round  time.Duration // with faults, of each cluster
-	Hold   time.Duration // of a fault, at most
-	Calm   time.Duration // between two of them, at most
-	Times  int           // to inject each fault, after which the run ends early; 0 means no end
-	Nodes  int           // 3 or 5; 0 takes turns
-	Seed   uint64
+	Binary        string        // path of the holdfast binary
+	ClientBinary  string        // path of a binary whose "client" command calls RunClient
+	Dir           string        // data and log directory; if empty, a temporary one
+	Faults        string        // comma-separated fault names, or "all"
+	Duration      time.Duration // time during which new rounds are started
+	RoundDuration time.Duration // time for which faults are injected into each cluster
+	FaultDuration time.Duration // maximum time before a fault is reverted
+	FaultInterval time.Duration // maximum time between recovery and the next fault
+	Times         int           // stop after this many injections of each fault; 0 means no limit
+	Nodes         int           // cluster size, 3 or 5; 0 uses both
+	Seed          uint64
 
-	Failpoints bool   // the servers have some
-	Pictures   string // where Porcupine leaves a picture of what it refuses
-	Out        io.Writer
+	Failpoints       bool   // the server was built with the failpoints tag
+	VisualizationDir string // directory for Porcupine's visualizations of failures
+	Out              io.Writer
 }
 
-// Names are those of all faults.
-func Names() (names []string) {
-	for _, f := range menu {
+// FaultNames returns the names of all faults.
+func FaultNames() (names []string) {
+	for _, f := range allFaults {
 		names = append(names, f.name)
 	}
 	return names
 }
 
-// chosen are the faults that a configuration names.
-func (c Config) chosen() (list []fault, err error) {
+// selectedFaults parses c.Faults.
+func (c Config) selectedFaults() (list []fault, err error) {
 	if c.Faults == "all" {
-		return menu, nil
+		return allFaults, nil
 	}
 	for name := range strings.SplitSeq(c.Faults, ",") {
-		i := slices.IndexFunc(menu, func(f fault) bool { return f.name == name })
+		i := slices.IndexFunc(allFaults, func(f fault) bool { return f.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no fault %q; there are %s", name, strings.Join(Names(), ", "))
+			return nil, fmt.Errorf("unknown fault %q (available: %s)", name, strings.Join(FaultNames(), ", "))
 		}
-		list = append(list, menu[i])
+		list = append(list, allFaults[i])
 	}
 	return list, nil
 }
 
-// Run lives through one cluster after the other, each tormented and judged, and reports. It fails if a
-// promise was broken, a fault of the menu was neither injected nor impossible here, or ctx ended first.
+// Run tests a series of fresh clusters and writes a report to config.Out. It returns an error if a
+// check fails, a selected and supported fault was never injected, or ctx is cancelled.
 func Run(ctx context.Context, config Config) error {
-	faults, err := config.chosen()
+	faults, err := config.selectedFaults()
 	if err != nil {
 		return err
 	}
 	keep := config.Dir != ""
 	if !keep {
-		if config.Dir, err = os.MkdirTemp(memory(), "holdfast-chaos"); err != nil {
+		if config.Dir, err = os.MkdirTemp(scratchDir(), "holdfast-chaos"); err != nil {
 			return err
 		}
 	}
-	var points *points
+	var coverage *failpointCoverage
 	if config.Failpoints {
-		points = newPoints(filepath.Join(config.Dir, "failpoints"), config.Times)
+		coverage = newFailpointCoverage(filepath.Join(config.Dir, "failpoints"), config.Times)
 	}
-	p := newPlaces(config.Dir, 5, points)
-	defer p.end()
-	t := newTotals(config, faults, p)
-	if len(t.able) == 0 {
+	tb := newTestbed(config.Dir, 5, coverage)
+	defer tb.close()
+	t := newTotals(config, faults, tb)
+	if len(t.supported) == 0 {
 		t.print()
-		return errors.New("none of these faults is possible here")
+		return errors.New("this host supports none of the selected faults")
 	}
-	fmt.Fprintf(config.Out, "seed %d, %v, data in %s\n", config.Seed, config.Length, config.Dir)
-	draw := deck(t.able, rand.New(rand.NewPCG(config.Seed, 0)))
-	end := time.Now().Add(config.Length)
-	for number := uint64(0); ctx.Err() == nil && t.goOn(time.Now().Before(end)); number++ {
-		if err := liveRound(ctx, config, p, number, draw, t); err != nil {
+	fmt.Fprintf(config.Out, "seed %d, %v, data in %s\n", config.Seed, config.Duration, config.Dir)
+	nextFault := newSchedule(t.supported, rand.New(rand.NewPCG(config.Seed, 0)))
+	deadline := time.Now().Add(config.Duration)
+	for number := uint64(0); ctx.Err() == nil && t.shouldContinue(time.Now().Before(deadline)); number++ {
+		if err := runRound(ctx, config, tb, number, nextFault, t); err != nil {
 			t.print()
 			return fmt.Errorf("round %d (seed %d; data in %s): %w", number, config.Seed, config.Dir, err)
 		}
 	}
 	t.print()
 	if missing := t.missing(); len(missing) > 0 && ctx.Err() == nil {
-		return fmt.Errorf("not injected, though possible here: %s", strings.Join(missing, ", "))
+		return fmt.Errorf("supported faults were never injected: %s", strings.Join(missing, ", "))
 	}
-	if t.plain == 0 && ctx.Err() == nil {
-		return errors.New("there was nothing for Porcupine to judge")
+	if t.simpleOps == 0 && ctx.Err() == nil {
+		return errors.New("no operations were checked for linearizability")
 	}
 	if !keep {
 		err = os.RemoveAll(config.Dir)
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("the run was cut short: %w", context.Cause(ctx))
+		return fmt.Errorf("run interrupted: %w", context.Cause(ctx))
 	}
 	return err
 }
 
-// deck deals the faults in any order, and again when all have been dealt.
-func deck(faults []fault, c *rand.Rand) func() fault {
-	var left []int
+// newSchedule returns a function that yields each fault once in random order, and then reshuffles.
+func newSchedule(faults []fault, rng *rand.Rand) func() fault {
+	var remaining []int
 	return func() fault {
-		if len(left) == 0 {
-			left = c.Perm(len(faults))
+		if len(remaining) == 0 {
+			remaining = rng.Perm(len(faults))
 		}
-		i := left[0]
-		left = left[1:]
+		i := remaining[0]
+		remaining = remaining[1:]
 		return faults[i]
 	}
 }
 
-func liveRound(ctx context.Context, config Config, p *places, number uint64, draw func() fault, t *totals) error {
+func runRound(ctx context.Context, config Config, tb *testbed, number uint64, nextFault func() fault, t *totals) error {
 	nodes := config.Nodes
 	if nodes == 0 {
 		nodes = []int{3, 3, 5}[number%3]
 	}
-	r, err := newRound(ctx, config, p, nodes, config.Seed+number)
+	r, err := newRound(ctx, config, tb, nodes, config.Seed+number)
 	if r != nil {
 		defer r.clean()
-		defer r.end()
+		defer r.stop()
 	}
 	if err != nil {
 		return err
 	}
-	r.torment(ctx, config.Round, draw)
-	committed := r.settle()
-	if !r.broken() {
-		r.end()
-		r.note("judging")
-		v, err := r.judge(committed)
-		r.note("judged")
+	r.injectFaults(ctx, config.RoundDuration, nextFault)
+	committed := r.quiesce()
+	if !r.failed() {
+		r.stop()
+		r.logSchedule("verification started")
+		v, err := r.verify(committed)
+		r.logSchedule("verification finished")
 		if err != nil {
-			r.trouble("%v", err)
+			r.violationf("%v", err)
 		}
 		t.add(r, v)
 	}
-	if r.store.fenced.lost > 0 || r.store.fenced.late > 0 {
-		r.trouble("the fenced register lost %d writes and took %d late ones", r.store.fenced.lost, r.store.fenced.late)
+	if r.registers.fenced.lost > 0 || r.registers.fenced.stale > 0 {
+		r.violationf("fenced register lost %d updates and accepted %d stale writes", r.registers.fenced.lost, r.registers.fenced.stale)
 	}
-	fmt.Fprintf(config.Out, "round %d: %d nodes, %d faults, %d operations\n", number, nodes, len(r.strikes), t.sum.Completed)
-	if r.broken() {
-		r.keepData()
-		return fmt.Errorf("%d violations, the first: %s", len(r.troubles), r.troubles[0])
+	fmt.Fprintf(config.Out, "round %d: %d nodes, %d faults, %d operations\n", number, nodes, len(r.injections), t.sum.Completed)
+	if r.failed() {
+		r.saveArtifacts()
+		return fmt.Errorf("%d violations, first: %s", len(r.violations), r.violations[0])
 	}
 	return nil
 }
 
-// goOn tells whether there is to be another cluster. When the time is over there is as long as each finds
-// time for a fault that had none: a slow machine must not fail a run.
-func (t *totals) goOn(inTime bool) bool {
-	before := t.waiting
-	t.waiting = len(t.missing())
-	return inTime && !t.enough() || t.waiting > 0 && t.waiting < before
+// shouldContinue reports whether to start another round. To tolerate slow machines, a run continues
+// past its deadline as long as each round injects a fault that was still missing.
+func (t *totals) shouldContinue(beforeDeadline bool) bool {
+	before := t.lastMissing
+	t.lastMissing = len(t.missing())
+	return beforeDeadline && !t.reachedTarget() || t.lastMissing > 0 && t.lastMissing < before
 }
 
-// enough tells whether every fault was injected as often as is wanted.
-func (t *totals) enough() bool {
-	for _, f := range t.able {
+// reachedTarget reports whether every fault was injected config.Times times.
+func (t *totals) reachedTarget() bool {
+	for _, f := range t.supported {
 		n := t.faults[f.name].injected
-		if f.needs == failpoints {
-			n = t.points.least()
+		if f.needs == capFailpoints {
+			n = t.coverage.minCrashes()
 		}
 		if n < t.config.Times {
 			return false
@@ -179,48 +179,48 @@ func (t *totals) enough() bool {
 	return t.config.Times > 0
 }
 
-// totals of a run.
+// totals accumulates the statistics of a run.
 type totals struct {
-	config     Config
-	impossible map[string]string // fault, and why
-	able       []fault
-	began      time.Time
-	waiting    int     // faults that had not been injected before the last cluster
-	points     *points // nil if the servers have none
+	config      Config
+	unsupported map[string]string // reason by fault name
+	supported   []fault
+	start       time.Time
+	lastMissing int                // number of faults not yet injected before the last round
+	coverage    *failpointCoverage // nil if the server was built without failpoints
 
-	rounds, leaders, plain int
-	sum                    check.Summary
-	faults                 map[string]*figures
-	found                  map[string]int
-	fenced, bare           register
-	grown                  usage
+	rounds, leaderChanges, simpleOps int
+	sum                              check.Summary
+	faults                           map[string]*faultStats
+	effects                          map[string]int
+	fenced, unfenced                 register
+	growth                           usage
 }
 
-// figures of one fault.
-type figures struct {
-	injected  int
-	attempts  int // made while it lasted
-	inASecond int // of those, answered within one
+// faultStats measures availability during one type of fault.
+type faultStats struct {
+	injected int
+	attempts int // attempts started while the fault was active
+	fast     int // attempts that completed within one second
 }
 
-func newTotals(config Config, faults []fault, p *places) *totals {
-	t := &totals{config: config, impossible: map[string]string{}, faults: map[string]*figures{}, found: map[string]int{},
-		began: time.Now(), waiting: len(faults) + 1, points: p.points}
+func newTotals(config Config, faults []fault, tb *testbed) *totals {
+	t := &totals{config: config, unsupported: map[string]string{}, faults: map[string]*faultStats{}, effects: map[string]int{},
+		start: time.Now(), lastMissing: len(faults) + 1, coverage: tb.coverage}
 	for _, f := range faults {
-		if !p.can(f.needs) {
-			t.impossible[f.name] = p.cannot[f.needs]
+		if !tb.supports(f.needs) {
+			t.unsupported[f.name] = tb.unsupported[f.needs]
 			continue
 		}
-		t.able = append(t.able, f)
-		t.faults[f.name] = &figures{}
+		t.supported = append(t.supported, f)
+		t.faults[f.name] = &faultStats{}
 	}
 	return t
 }
 
-func (t *totals) add(r *round, v verdict) {
+func (t *totals) add(r *round, v roundResult) {
 	t.rounds++
-	t.leaders += v.leaders
-	t.plain += v.plain
+	t.leaderChanges += v.leaderChanges
+	t.simpleOps += v.simpleOps
 	s := v.summary
 	t.sum.Entries += s.Entries
 	t.sum.Commands += s.Commands
@@ -232,36 +232,36 @@ func (t *totals) add(r *round, v verdict) {
 	t.sum.Grants += s.Grants
 	t.sum.Expired += s.Expired
 	t.sum.Deadlocks += s.Deadlocks
-	for name, n := range r.found {
-		t.found[name] += n
+	for name, n := range r.effects {
+		t.effects[name] += n
 	}
-	t.grown = usage{max(t.grown.goroutines, r.grown.goroutines), max(t.grown.files, r.grown.files)}
-	t.fenced.add(r.store.fenced)
-	t.bare.add(r.store.bare)
-	for _, strike := range r.strikes {
-		f := t.faults[strike.fault]
+	t.growth = usage{max(t.growth.goroutines, r.growth.goroutines), max(t.growth.files, r.growth.files)}
+	t.fenced.add(r.registers.fenced)
+	t.unfenced.add(r.registers.unfenced)
+	for _, injection := range r.injections {
+		f := t.faults[injection.fault]
 		f.injected++
 		for _, a := range v.attempts {
-			if a.Call >= strike.from && a.Call <= strike.to {
+			if a.Call >= injection.from && a.Call <= injection.to {
 				f.attempts++
 				if a.Status == check.Completed && a.Return-a.Call <= time.Second {
-					f.inASecond++
+					f.fast++
 				}
 			}
 		}
 	}
 }
 
-func (r *register) add(of register) {
-	r.writes += of.writes
-	r.lost += of.lost
-	r.late += of.late
-	r.refused += of.refused
+func (r *register) add(other register) {
+	r.writes += other.writes
+	r.lost += other.lost
+	r.stale += other.stale
+	r.rejected += other.rejected
 }
 
-// missing are faults that could have been injected and were not.
+// missing returns the supported faults that have not been injected.
 func (t *totals) missing() (names []string) {
-	for _, f := range t.able {
+	for _, f := range t.supported {
 		if t.faults[f.name].injected == 0 {
 			names = append(names, f.name)
 		}
@@ -271,34 +271,34 @@ func (t *totals) missing() (names []string) {
 
 func (t *totals) print() {
 	out, s := t.config.Out, t.sum
-	fmt.Fprintf(out, "\n%d clusters in %v, %d changes of leader\n", t.rounds, time.Since(t.began).Round(time.Second), t.leaders)
-	fmt.Fprintf(out, "%d entries, %d commands; attempts: %d answered, %d unknown (%d of them found in the log), %d not done; "+
-		"%d outcomes heard\n", s.Entries, s.Commands, s.Completed, s.Unknown, s.Resolved, s.NotDone, s.OutcomeEvents)
-	fmt.Fprintf(out, "%d grants, %d leases ended, %d deadlocks; %d operations judged by Porcupine too\n", s.Grants, s.Expired,
-		s.Deadlocks, t.plain)
-	fmt.Fprintf(out, "storage that checks tokens: %d writes, %d lost, %d taken late, %d accesses refused\n", t.fenced.writes,
-		t.fenced.lost, t.fenced.late, t.fenced.refused)
-	fmt.Fprintf(out, "storage that does not:      %d writes, %d lost, %d taken late\n", t.bare.writes, t.bare.lost, t.bare.late)
-	fmt.Fprintf(out, "when all clients had gone, no node had more than %d goroutines and %d files more than before\n\n",
-		t.grown.goroutines, t.grown.files)
+	fmt.Fprintf(out, "\n%d clusters in %v, %d leader changes\n", t.rounds, time.Since(t.start).Round(time.Second), t.leaderChanges)
+	fmt.Fprintf(out, "%d entries, %d commands; attempts: %d completed, %d unknown (%d of them found in the log), %d not done; "+
+		"%d outcome events\n", s.Entries, s.Commands, s.Completed, s.Unknown, s.Resolved, s.NotDone, s.OutcomeEvents)
+	fmt.Fprintf(out, "%d grants, %d leases expired, %d deadlocks; %d operations also checked by Porcupine\n", s.Grants, s.Expired,
+		s.Deadlocks, t.simpleOps)
+	fmt.Fprintf(out, "fenced register:  %d writes, %d lost, %d stale, %d accesses rejected\n", t.fenced.writes,
+		t.fenced.lost, t.fenced.stale, t.fenced.rejected)
+	fmt.Fprintf(out, "without fencing:  %d writes, %d lost, %d stale\n", t.unfenced.writes, t.unfenced.lost, t.unfenced.stale)
+	fmt.Fprintf(out, "maximum growth per node after clients exited: %d goroutines, %d open files\n\n",
+		t.growth.goroutines, t.growth.files)
 	fmt.Fprintf(out, "%-26s %8s %10s %12s\n", "fault", "injected", "attempts", "within 1 s")
-	for _, f := range t.able {
+	for _, f := range t.supported {
 		n := t.faults[f.name]
 		share := "-"
 		if n.attempts > 0 {
-			share = fmt.Sprintf("%.1f %%", 100*float64(n.inASecond)/float64(n.attempts))
+			share = fmt.Sprintf("%.1f %%", 100*float64(n.fast)/float64(n.attempts))
 		}
 		fmt.Fprintf(out, "%-26s %8d %10d %12s\n", f.name, n.injected, n.attempts, share)
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.impossible)) {
-		fmt.Fprintf(out, "%-26s not possible here: %s\n", name, t.impossible[name])
+	for _, name := range slices.Sorted(maps.Keys(t.unsupported)) {
+		fmt.Fprintf(out, "%-26s unsupported on this host: %s\n", name, t.unsupported[name])
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.found)) {
-		fmt.Fprintf(out, "%8d %s\n", t.found[name], name)
+	for _, name := range slices.Sorted(maps.Keys(t.effects)) {
+		fmt.Fprintf(out, "%8d %s\n", t.effects[name], name)
 	}
-	if t.points != nil {
+	if t.coverage != nil {
 		for _, name := range slices.Sorted(slices.Values(failpoint.Names)) {
-			fmt.Fprintf(out, "%8d died at %s\n", t.points.deaths[name], name)
+			fmt.Fprintf(out, "%8d crashes at %s\n", t.coverage.crashes[name], name)
 		}
 	}
 }

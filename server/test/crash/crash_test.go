@@ -20,20 +20,20 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 10, "how often a node is killed")
-	seed   = flag.Uint64("seed", 0, "schedule of the kills; 0 makes one up")
-	keep   = flag.String("keep", "", "directory for data and logs, which then stay")
+	rounds = flag.Int("rounds", 10, "number of times to kill a node")
+	seed   = flag.Uint64("seed", 0, "seed for the kill schedule (default: current time)")
+	keep   = flag.String("keep", "", "directory in which to keep data and logs")
 )
 
 const (
-	nodes               = 3
-	roundLimit          = 30 * time.Second // for a node to come back
-	goesOnWithin        = 10 * time.Second // in every round, on a machine that does much else
-	usuallyGoesOnWithin = 2 * time.Second  // in nine of ten rounds, if there are many
-	manyRounds          = 100
+	nodes           = 3
+	recoveryTimeout = 30 * time.Second // limit for a restarted node to catch up
+	maxFailover     = 10 * time.Second // enforced in every round; allows for a busy machine
+	maxFailoverP90  = 2 * time.Second  // enforced with at least minSamples samples
+	minSamples      = 100
 )
 
-// TestKillRounds kills a random node, again and again, and lets it come back each time.
+// TestKillRounds repeatedly kills and restarts a random node under load.
 func TestKillRounds(t *testing.T) {
 	if *seed == 0 {
 		*seed = uint64(time.Now().UnixNano())
@@ -49,24 +49,24 @@ func TestKillRounds(t *testing.T) {
 		if err := h.round(ctx, i); err != nil {
 			t.Errorf("round %d: %v", i, err)
 		}
-		if broken := h.load.oracle.broken(); len(broken) > 0 || t.Failed() {
+		if violations := h.load.oracle.allViolations(); len(violations) > 0 || t.Failed() {
 			cancel()
 			break
 		}
 	}
-	h.load.end()
-	if !t.Failed() && len(h.load.oracle.broken()) == 0 {
+	h.load.stopAndWait()
+	if !t.Failed() && len(h.load.oracle.allViolations()) == 0 {
 		if err := h.finish(ctx); err != nil {
 			t.Error(err)
 		}
 	}
-	for _, b := range h.load.oracle.broken() {
-		t.Errorf("broken: %s", b)
+	for _, b := range h.load.oracle.allViolations() {
+		t.Errorf("violation: %s", b)
 	}
 	h.report()
 }
 
-// harness is the cluster, its load, and what was measured.
+// harness holds the cluster, its workload and the measured recovery times.
 type harness struct {
 	t       *testing.T
 	cluster *devcluster.Cluster
@@ -74,10 +74,10 @@ type harness struct {
 	random  *mathrand.Rand
 	probe   *rawClient
 
-	started      time.Time
-	afterLeader  []time.Duration // from the kill of the leader to the first command done after it
-	afterOthers  []time.Duration
-	backInCircle []time.Duration // from the start of a killed node until it has caught up
+	started          time.Time
+	leaderRecovery   []time.Duration // from killing the leader to the next successful command
+	followerRecovery []time.Duration
+	catchUp          []time.Duration // from restarting a node until it has caught up
 }
 
 func newHarness(t *testing.T) *harness {
@@ -96,7 +96,7 @@ func newHarness(t *testing.T) *harness {
 	t.Cleanup(func() {
 		for _, n := range cluster.Nodes {
 			if t.Failed() {
-				t.Logf("%s: the log ends:\n%s", n.Name, n.LogTail())
+				t.Logf("%s: log tail:\n%s", n.Name, n.LogTail())
 			}
 			n.Kill()
 		}
@@ -112,7 +112,7 @@ func newHarness(t *testing.T) *harness {
 	return h
 }
 
-// build makes the real binary.
+// build compiles the holdfast binary and returns its path.
 func build(t *testing.T) string {
 	binary := filepath.Join(t.TempDir(), "holdfast")
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary,
@@ -123,49 +123,49 @@ func build(t *testing.T) string {
 	return binary
 }
 
-// round kills one node, waits until the service has gone on, lets the node come back, and looks
-// whether what is held is still held.
+// round kills a node, waits for failover, restarts the node and checks that no long-lived grant was
+// lost.
 func (h *harness) round(ctx context.Context, i int) error {
-	h.load.rest(h.pause())
-	victim, leads, err := h.victim(ctx)
+	h.load.sleep(h.randomDelay())
+	victim, isLeader, err := h.victim(ctx)
 	if err != nil {
 		return err
 	}
 	node := h.cluster.Nodes[victim]
 	killed := time.Now()
 	node.Kill()
-	took, err := h.goesOn(ctx, victim, killed, i)
+	elapsed, err := h.awaitFailover(ctx, victim, killed, i)
 	if err != nil {
-		return fmt.Errorf("%s (leader: %v) was killed: %w", node.Name, leads, err)
+		return fmt.Errorf("%s (leader: %v) was killed: %w", node.Name, isLeader, err)
 	}
-	if leads {
-		h.afterLeader = append(h.afterLeader, took)
+	if isLeader {
+		h.leaderRecovery = append(h.leaderRecovery, elapsed)
 	} else {
-		h.afterOthers = append(h.afterOthers, took)
+		h.followerRecovery = append(h.followerRecovery, elapsed)
 	}
-	own, hot := h.load.oracle.count("own"), h.load.oracle.count("hot")
-	h.load.rest(h.pause())
-	if err := h.comesBack(ctx, victim); err != nil {
+	uncontended, contended := h.load.oracle.count("own"), h.load.oracle.count("hot")
+	h.load.sleep(h.randomDelay())
+	if err := h.restart(ctx, victim); err != nil {
 		return err
 	}
-	if err := h.loadGoesOn(own, hot); err != nil {
+	if err := h.awaitLoadProgress(uncontended, contended); err != nil {
 		return err
 	}
-	for _, k := range h.load.keepers {
-		if err := k.verify(ctx); err != nil {
+	for _, holder := range h.load.longHolders {
+		if err := holder.verify(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// pause is how long a round waits before it goes on.
-func (h *harness) pause() time.Duration {
+// randomDelay returns the delay between two steps of a round.
+func (h *harness) randomDelay() time.Duration {
 	return time.Duration(h.random.IntN(400)) * time.Millisecond
 }
 
-// victim chooses a node: every second time the leader, else any.
-func (h *harness) victim(ctx context.Context) (index int, leads bool, err error) {
+// victim picks the leader half of the time, and otherwise a random node.
+func (h *harness) victim(ctx context.Context) (index int, isLeader bool, err error) {
 	leader, err := h.leader(ctx)
 	if err != nil {
 		return 0, false, err
@@ -177,18 +177,18 @@ func (h *harness) victim(ctx context.Context) (index int, leads bool, err error)
 	return index, index == leader, nil
 }
 
-// leader finds the node that says it leads.
+// leader waits for a node to report itself as leader and returns its index.
 func (h *harness) leader(ctx context.Context) (int, error) {
-	deadline := time.Now().Add(roundLimit)
+	deadline := time.Now().Add(recoveryTimeout)
 	for time.Now().Before(deadline) {
 		for i := range h.cluster.Nodes {
 			if s, err := h.status(ctx, i); err == nil && s.GetLeaderId() != "" && s.GetLeaderId() == s.GetNodeId() {
 				return i, nil
 			}
 		}
-		h.load.rest(10 * time.Millisecond)
+		h.load.sleep(10 * time.Millisecond)
 	}
-	return 0, fmt.Errorf("no node led within %v", roundLimit)
+	return 0, fmt.Errorf("no leader within %v", recoveryTimeout)
 }
 
 func (h *harness) status(ctx context.Context, i int) (*v1.GetStatusResponse, error) {
@@ -197,10 +197,11 @@ func (h *harness) status(ctx context.Context, i int) (*v1.GetStatusResponse, err
 	return h.load.endpoints[i].cluster.GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
-// goesOn waits until a command that was sent after the kill is done, and tells how long after it.
-func (h *harness) goesOn(ctx context.Context, dead int, killed time.Time, round int) (time.Duration, error) {
+// awaitFailover probes the surviving nodes until an acquire succeeds and returns the time since the
+// kill.
+func (h *harness) awaitFailover(ctx context.Context, dead int, killed time.Time, round int) (time.Duration, error) {
 	var last error
-	for n := 0; time.Since(killed) < goesOnWithin; n++ {
+	for n := 0; time.Since(killed) < maxFailover; n++ {
 		if n%nodes == dead {
 			continue
 		}
@@ -208,26 +209,26 @@ func (h *harness) goesOn(ctx context.Context, dead int, killed time.Time, round 
 		if last = h.probeOnce(ctx, h.load.endpoints[n%nodes], name); last == nil {
 			return time.Since(killed), nil
 		}
-		h.load.rest(5 * time.Millisecond)
+		h.load.sleep(5 * time.Millisecond)
 	}
-	return 0, fmt.Errorf("no command was done within %v, the last error being %w", goesOnWithin, last)
+	return 0, fmt.Errorf("no command succeeded within %v; last error: %w", maxFailover, last)
 }
 
-// loadGoesOn waits until both kinds of load have got further than they were.
-func (h *harness) loadGoesOn(own, hot int) error {
-	for deadline := time.Now().Add(goesOnWithin); ; {
-		if h.load.oracle.count("own") > own && h.load.oracle.count("hot") > hot {
+// awaitLoadProgress waits until the uncontended and contended grant counts exceed the given values.
+func (h *harness) awaitLoadProgress(uncontended, contended int) error {
+	for deadline := time.Now().Add(maxFailover); ; {
+		if h.load.oracle.count("own") > uncontended && h.load.oracle.count("hot") > contended {
 			return nil
 		}
 		if time.Now().After(deadline) || h.load.stopped() {
-			return fmt.Errorf("the load stood still for %v though the service went on (%d own, %d hot grants)",
-				goesOnWithin, own, hot)
+			return fmt.Errorf("workload stalled for %v after failover (%d uncontended, %d contended grants)",
+				maxFailover, uncontended, contended)
 		}
-		h.load.rest(5 * time.Millisecond)
+		h.load.sleep(5 * time.Millisecond)
 	}
 }
 
-// probeOnce acquires a lock that goes away by itself, since its ttl is short.
+// probeOnce acquires a lock with a 1s TTL and leaves it to expire.
 func (h *harness) probeOnce(ctx context.Context, e *endpoint, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 	defer cancel()
@@ -243,61 +244,62 @@ func (h *harness) probeOnce(ctx context.Context, e *endpoint, name string) error
 	return nil
 }
 
-// comesBack starts the killed node and waits until it has applied what was committed before.
-func (h *harness) comesBack(ctx context.Context, victim int) error {
+// restart starts a killed node and waits until it has caught up with the leader's earlier index.
+func (h *harness) restart(ctx context.Context, victim int) error {
 	leader, err := h.leader(ctx)
 	if err != nil {
 		return err
 	}
-	there, err := h.status(ctx, leader)
+	leaderStatus, err := h.status(ctx, leader)
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	start := time.Now()
 	if err := h.cluster.Nodes[victim].Start(); err != nil {
 		return err
 	}
-	limit, cancel := context.WithTimeout(ctx, roundLimit)
+	limit, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if err := h.cluster.Nodes[victim].WaitReady(limit); err != nil {
 		return err
 	}
 	for limit.Err() == nil {
 		s, err := h.status(ctx, victim)
-		if err == nil && s.GetLeaderId() != "" && s.GetStamp().GetIndex() >= there.GetStamp().GetIndex() {
-			h.backInCircle = append(h.backInCircle, time.Since(began))
+		if err == nil && s.GetLeaderId() != "" && s.GetStamp().GetIndex() >= leaderStatus.GetStamp().GetIndex() {
+			h.catchUp = append(h.catchUp, time.Since(start))
 			return nil
 		}
-		h.load.rest(10 * time.Millisecond)
+		h.load.sleep(10 * time.Millisecond)
 	}
-	return fmt.Errorf("%s did not catch up within %v", h.cluster.Nodes[victim].Name, roundLimit)
+	return fmt.Errorf("%s did not catch up within %v", h.cluster.Nodes[victim].Name, recoveryTimeout)
 }
 
-// finish releases everything and compares the replicas.
+// finish releases the long-lived grants, checks that no locks remain and compares the replicas.
 func (h *harness) finish(ctx context.Context) error {
-	for _, k := range h.load.keepers {
-		if err := k.verify(ctx); err != nil {
+	for _, holder := range h.load.longHolders {
+		if err := holder.verify(ctx); err != nil {
 			return err
 		}
-		if err := k.release(ctx); err != nil {
+		if err := holder.release(ctx); err != nil {
 			return err
 		}
 	}
 	for _, prefix := range []string{"own", "hot", "kept"} {
-		left, err := h.probe.list(ctx, prefix)
+		remaining, err := h.probe.list(ctx, prefix)
 		if err != nil {
 			return err
 		}
-		if len(left) > 0 {
-			return fmt.Errorf("%d locks below %s are held though all was released", len(left), prefix)
+		if len(remaining) > 0 {
+			return fmt.Errorf("%d locks below %s remain after all grants were released", len(remaining), prefix)
 		}
 	}
-	return h.compare(ctx)
+	return h.compareHashes(ctx)
 }
 
-// compare waits until all nodes stand at one index, and compares their state hashes (HF-10.5).
-func (h *harness) compare(ctx context.Context) error {
-	deadline := time.Now().Add(roundLimit)
+// compareHashes waits until all nodes are at the same index and compares their state hashes
+// (HF-10.5).
+func (h *harness) compareHashes(ctx context.Context) error {
+	deadline := time.Now().Add(recoveryTimeout)
 	for time.Now().Before(deadline) {
 		seen := make(map[uint64][]string)
 		for i := range h.cluster.Nodes {
@@ -315,37 +317,37 @@ func (h *harness) compare(ctx context.Context) error {
 			}
 			return nil
 		}
-		time.Sleep(10 * time.Millisecond) // three processes are asked, and none of them tells
+		time.Sleep(10 * time.Millisecond)
 	}
-	return fmt.Errorf("the nodes were not seen at one index within %v", roundLimit)
+	return fmt.Errorf("nodes did not reach the same index within %v", recoveryTimeout)
 }
 
-const killedNodeBack = "killed node caught up"
+const catchUpLabel = "killed node caught up"
 
-// report prints how long things took, and fails the test if many rounds were usually slow.
+// report logs the recovery times and enforces maxFailoverP90.
 func (h *harness) report() {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d rounds in %v, %d contended and %d uncontended grants, %d calls repeated, seed %d\n",
-		len(h.afterLeader)+len(h.afterOthers), time.Since(h.started).Round(time.Second),
+	fmt.Fprintf(&b, "%d rounds in %v, %d contended and %d uncontended grants, %d retries, seed %d\n",
+		len(h.leaderRecovery)+len(h.followerRecovery), time.Since(h.started).Round(time.Second),
 		h.load.oracle.count("hot"), h.load.oracle.count("own"), h.load.retries.Load(), *seed)
 	for _, d := range []struct {
-		what  string
+		name  string
 		times []time.Duration
 	}{
-		{"went on after the leader was killed", h.afterLeader},
-		{"went on after a follower was killed", h.afterOthers},
-		{killedNodeBack, h.backInCircle},
+		{"recovery from leader crash", h.leaderRecovery},
+		{"recovery from follower crash", h.followerRecovery},
+		{catchUpLabel, h.catchUp},
 	} {
 		if len(d.times) == 0 {
 			continue
 		}
 		slices.Sort(d.times)
-		at := func(q int) time.Duration { return d.times[(len(d.times)-1)*q/100].Round(time.Millisecond) }
-		if d.what != killedNodeBack && len(d.times) >= manyRounds && at(90) > usuallyGoesOnWithin {
-			h.t.Errorf("%s: one time in ten after more than %v", d.what, usuallyGoesOnWithin)
+		percentile := func(q int) time.Duration { return d.times[(len(d.times)-1)*q/100].Round(time.Millisecond) }
+		if d.name != catchUpLabel && len(d.times) >= minSamples && percentile(90) > maxFailoverP90 {
+			h.t.Errorf("%s: p90 exceeds %v", d.name, maxFailoverP90)
 		}
-		fmt.Fprintf(&b, "%-36s n=%-4d min %-6v median %-6v p90 %-6v p99 %-6v max %v\n", d.what, len(d.times),
-			at(0), at(50), at(90), at(99), at(100))
+		fmt.Fprintf(&b, "%-36s n=%-4d min %-6v median %-6v p90 %-6v p99 %-6v max %v\n", d.name, len(d.times),
+			percentile(0), percentile(50), percentile(90), percentile(99), percentile(100))
 	}
 	h.t.Log("\n" + b.String())
 }

@@ -1,11 +1,10 @@
-// Package crash kills real servers, again and again, under load, and checks what they promised:
-// no acknowledged grant is lost (HF-10.1), no two owners hold a name against the rules, tokens rise
-// for ever (HF-6.1), commands that are repeated count once (HF-7.1), and the service goes on
-// (HF-10.3).
+// Package crash repeatedly kills real server processes under load. It checks mutual exclusion,
+// durability of acknowledged grants (HF-10.1), monotonic fencing tokens (HF-6.1), deduplication of
+// retries (HF-7.1) and availability (HF-10.3). It also measures lease expiry latency (HF-2.7).
 //
-//	go test ./internal/crashtest                                 # a short run
-//	go test ./internal/crashtest -v -rounds 200 -timeout 60m     # the long one
-//	go test ./internal/crashtest -v -rounds 200 -seed 17         # the same schedule again
+//	go test                                                  # short run
+//	go test -v -run TestKillRounds -rounds 200 -timeout 60m  # long run
+//	go test -v -run TestKillRounds -seed 17                  # repeat a kill schedule
 //
-// The schedule of kills follows from the seed; what the load meets does not, since it is real.
+// The seed determines the kill schedule, but not the workload or its timing.
 package crash

@@ -7,24 +7,24 @@ import (
 	"testing"
 )
 
-// oracle is what stands behind the locks: it sees every acknowledged grant begin and end, and knows
-// what must never be.
+// oracle checks mutual exclusion and fencing token order as workers enter and leave their critical
+// sections. It is safe for concurrent use.
 type oracle struct {
 	mu         sync.Mutex
-	acked      int64            // greatest token that any client has been told
-	tokens     map[int64]string // every token, and whose it was
+	acked      int64            // highest token returned to any client
+	tokens     map[int64]string // the worker that received each token
 	registers  map[string]*register
-	grants     map[string]int // how many there were, by the first segment of the name
+	grants     map[string]int // grant counts by the first segment of the lock name
 	violations []string
 }
 
-// register is what one name protects. As HF-6.4 says, it remembers the greatest token seen with a
-// write, and the greatest seen at all.
+// register is the resource protected by one lock. It tracks the highest token of any access and of
+// any write (HF-6.4).
 type register struct {
-	writer  string
-	readers map[string]bool
-	seen    int64
-	written int64
+	writer        string
+	readers       map[string]bool
+	maxToken      int64
+	maxWriteToken int64
 }
 
 func newOracle() *oracle {
@@ -32,139 +32,138 @@ func newOracle() *oracle {
 		grants: make(map[string]int)}
 }
 
-// violated notes that a promise was broken.
-func (o *oracle) violated(format string, args ...any) {
+// violationf records a violation.
+func (o *oracle) violationf(format string, args ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.note(format, args...)
+	o.violationLocked(format, args...)
 }
 
-func (o *oracle) note(format string, args ...any) {
+func (o *oracle) violationLocked(format string, args ...any) {
 	o.violations = append(o.violations, fmt.Sprintf(format, args...))
 }
 
-// floor is the greatest token known before a request is sent for the first time. The token it is
-// granted must be greater, whatever its name.
+// floor returns the highest token acknowledged so far. A request first sent after this call must
+// receive a higher token, for any lock name.
 func (o *oracle) floor() int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.acked
 }
 
-// entered is called when a client has been told that it holds the names, shared or exclusive.
-func (o *oracle) entered(who string, names []string, shared bool, token, floor int64) {
+// entered records a grant. The floor must have been read before the request was sent.
+func (o *oracle) entered(worker string, names []string, shared bool, token, floor int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	kind, _, _ := strings.Cut(names[0], "/")
 	o.grants[kind]++
 	if token <= floor {
-		o.note("%s got token %d after %d had been given", who, token, floor)
+		o.violationLocked("%s got token %d after %d was issued", worker, token, floor)
 	}
 	if other, ok := o.tokens[token]; ok {
-		o.note("token %d was given to %s and to %s", token, other, who)
+		o.violationLocked("token %d was issued to %s and to %s", token, other, worker)
 	}
-	o.tokens[token] = who
+	o.tokens[token] = worker
 	o.acked = max(o.acked, token)
 	for _, name := range names {
-		o.enter(who, name, shared, token)
+		o.enterLocked(worker, name, shared, token)
 	}
 }
 
-func (o *oracle) enter(who, name string, shared bool, token int64) {
+func (o *oracle) enterLocked(worker, name string, shared bool, token int64) {
 	r := o.registers[name]
 	if r == nil {
 		r = &register{readers: make(map[string]bool)}
 		o.registers[name] = r
 	}
 	if r.writer != "" {
-		o.note("%s: %s entered with token %d while %s was writing", name, who, token, r.writer)
+		o.violationLocked("%s: %s entered with token %d while %s was writing", name, worker, token, r.writer)
 	}
-	if token <= r.written {
-		o.note("%s: %s entered with token %d after a write with %d", name, who, token, r.written)
+	if token <= r.maxWriteToken {
+		o.violationLocked("%s: %s entered with token %d after a write with %d", name, worker, token, r.maxWriteToken)
 	}
 	if !shared {
 		if len(r.readers) > 0 {
-			o.note("%s: %s began to write with token %d beside %d readers", name, who, token, len(r.readers))
+			o.violationLocked("%s: %s began to write with token %d despite %d readers", name, worker, token, len(r.readers))
 		}
-		if token <= r.seen {
-			o.note("%s: %s began to write with token %d after %d was seen", name, who, token, r.seen)
+		if token <= r.maxToken {
+			o.violationLocked("%s: %s began to write with token %d after %d was seen", name, worker, token, r.maxToken)
 		}
-		r.writer, r.written = who, token
+		r.writer, r.maxWriteToken = worker, token
 	} else {
-		r.readers[who] = true
+		r.readers[worker] = true
 	}
-	r.seen = max(r.seen, token)
+	r.maxToken = max(r.maxToken, token)
 }
 
-// leaves is called before a client sends the release.
-func (o *oracle) leaves(who string, names []string) {
+// leave records the end of a critical section. Call it before sending the release.
+func (o *oracle) leave(worker string, names []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, name := range names {
 		r := o.registers[name]
-		delete(r.readers, who)
-		if r.writer == who {
+		delete(r.readers, worker)
+		if r.writer == worker {
 			r.writer = ""
 		}
 	}
 }
 
-func (o *oracle) broken() []string {
+func (o *oracle) allViolations() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.violations
 }
 
-// count is the number of grants so far, by the first segment of the name.
+// count returns the number of grants for names whose first segment is kind.
 func (o *oracle) count(kind string) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.grants[kind]
 }
 
-// TestTheOracleSeesEachBreach gives the oracle one wrong history after the other.
-func TestTheOracleSeesEachBreach(t *testing.T) {
+func TestOracleDetectsViolations(t *testing.T) {
 	a := []string{"a"}
 	for name, c := range map[string]struct {
 		history func(*oracle)
 		want    string
 	}{
-		"nothing wrong": {func(o *oracle) {
+		"valid history": {func(o *oracle) {
 			o.entered("p", a, false, 5, 0)
-			o.leaves("p", a)
+			o.leave("p", a)
 			o.entered("q", a, true, 6, 5)
 			o.entered("r", a, true, 7, 5)
-			o.leaves("q", a)
-			o.leaves("r", a)
+			o.leave("q", a)
+			o.leave("r", a)
 			o.entered("p", a, false, 9, 7)
 		}, ""},
 		"two holders": {func(o *oracle) {
 			o.entered("p", a, false, 5, 0)
 			o.entered("q", a, false, 6, 0)
 		}, "entered with token 6 while p was writing"},
-		"a writer beside a reader": {func(o *oracle) {
+		"writer overlaps reader": {func(o *oracle) {
 			o.entered("p", a, true, 5, 0)
 			o.entered("q", a, false, 6, 0)
-		}, "began to write with token 6 beside 1 readers"},
-		"an old token": {func(o *oracle) {
+		}, "began to write with token 6 despite 1 readers"},
+		"stale token": {func(o *oracle) {
 			o.entered("p", a, false, 5, 0)
-			o.leaves("p", a)
+			o.leave("p", a)
 			o.entered("q", a, false, 4, 0)
 		}, "entered with token 4 after a write with 5"},
-		"a token below one that was known": {func(o *oracle) {
+		"token below the floor": {func(o *oracle) {
 			o.entered("p", []string{"b"}, false, 5, 0)
 			o.entered("q", a, false, 4, o.floor())
-		}, "got token 4 after 5 had been given"},
-		"a token twice": {func(o *oracle) {
+		}, "got token 4 after 5 was issued"},
+		"duplicate token": {func(o *oracle) {
 			o.entered("p", []string{"b"}, false, 5, 0)
 			o.entered("q", a, false, 5, 0)
-		}, "token 5 was given to p and to q"},
+		}, "token 5 was issued to p and to q"},
 	} {
 		o := newOracle()
 		c.history(o)
-		got := strings.Join(o.broken(), "\n")
+		got := strings.Join(o.allViolations(), "\n")
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
-			t.Errorf("%s: the oracle says %q, want %q", name, got, c.want)
+			t.Errorf("%s: violations = %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// pair is a table and a model that are given the same batches.
+// pair applies the same batches to a lock table and to the reference model.
 type pair struct {
 	tuning   locktable.Tuning
 	table    *locktable.Table
 	model    *model.Table
-	backlog  bool // the last batch left work over
-	mustWait int  // acquires of which the table foretold that they would
+	backlog  bool // the last batch left a backlog
+	mustWait int  // number of acquires that MustWait predicted would block
 }
 
 func newPair(tuning locktable.Tuning) *pair {
@@ -30,10 +30,11 @@ func newPair(tuning locktable.Tuning) *pair {
 	}
 }
 
-// restoreEvery is how often the table is replaced by one restored from its snapshot.
+// restoreEvery is the number of batches after which the table is restored from its own snapshot.
 const restoreEvery = 17
 
-// apply gives a batch to both, and tells how they differ, if they do.
+// apply applies a batch to the table and the model. It returns the table's effects and the first
+// difference, or "" if they agree.
 func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -44,27 +45,27 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 	for _, c := range b.Commands {
 		batch.Commands = append(batch.Commands, ToModel(c))
 	}
-	foretold := p.foretold(b)
+	predicted := p.predictsWait(b)
 	fx = p.table.Apply(b)
 	p.backlog = fx.Backlog
-	if foretold {
+	if predicted {
 		p.mustWait++
-		if difference := hasNotWaited(b, fx); difference != "" {
+		if difference := checkWaited(b, fx); difference != "" {
 			return fx, difference
 		}
 	}
 	want := p.model.Apply(batch)
-	if difference = differ(fx, want); difference != "" {
+	if difference = diffEffects(fx, want); difference != "" {
 		return fx, difference
 	}
-	if got, want := observable(p.table.Dump()), describe(p.model); got != want {
+	if got, want := observable(p.table.Dump()), dumpModel(p.model); got != want {
 		return fx, "state differs (- table, + model):\n" + lineDiff(got, want)
 	}
-	if difference := p.viewsDiffer(b.Index, fx.Backlog); difference != "" {
+	if difference := p.diffViews(b.Index, fx.Backlog); difference != "" {
 		return fx, difference
 	}
 	if err := p.table.CheckInvariants(); err != nil {
-		return fx, "check: " + err.Error()
+		return fx, "invariant violated: " + err.Error()
 	}
 	if b.Index%restoreEvery == 0 {
 		return fx, p.restore()
@@ -72,9 +73,9 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 	return fx, ""
 }
 
-// foretold tells whether the table says that the first command of a batch will wait, and nothing that
-// the batch does before it can change that.
-func (p *pair) foretold(b locktable.Batch) bool {
+// predictsWait reports whether MustWait holds for the batch's first command. It returns false if
+// expiry or backlog processing could free the lock first.
+func (p *pair) predictsWait(b locktable.Batch) bool {
 	if p.backlog || len(b.Commands) == 0 || b.Stamp > p.table.Time() {
 		return false
 	}
@@ -82,9 +83,9 @@ func (p *pair) foretold(b locktable.Batch) bool {
 	return ok && p.table.MustWait(c)
 }
 
-// hasNotWaited says so if a batch granted its first command at once, although others stood in its way.
-// That a deadlock frees the way is what waiting may lead to, and a retry is told what once was.
-func hasNotWaited(b locktable.Batch, fx locktable.Effects) string {
+// checkWaited describes the failure if a command that was predicted to block was granted
+// immediately. Deduplicated results and grants caused by deadlock resolution are allowed.
+func checkWaited(b locktable.Batch, fx locktable.Effects) string {
 	r := fx.Results[0]
 	if r.Outcome != locktable.Granted || r.First != 0 {
 		return ""
@@ -94,26 +95,26 @@ func hasNotWaited(b locktable.Batch, fx locktable.Effects) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("an acquire that had to wait was granted: %+v", b.Commands[0])
+	return fmt.Sprintf("acquire was granted although MustWait returned true: %+v", b.Commands[0])
 }
 
-// restore puts a table restored from the snapshot in the place of the table.
+// restore replaces the table with one restored from its snapshot, and describes any failure.
 func (p *pair) restore() string {
 	restored, err := snapshotAndRestore(p.table, p.tuning)
 	switch {
 	case err != nil:
 		return "restore: " + err.Error()
 	case restored.Hash() != p.table.Hash():
-		return "a restored table has another hash:\n" + lineDiff(p.table.Dump(), restored.Dump())
+		return "state hash changed after restore:\n" + lineDiff(p.table.Dump(), restored.Dump())
 	case restored.CheckInvariants() != nil:
-		return "check of a restored table: " + restored.CheckInvariants().Error()
+		return "invariant violated after restore: " + restored.CheckInvariants().Error()
 	}
 	p.table = restored
 	return ""
 }
 
-// differ compares what a batch did in the table with what it did in the model.
-func differ(got locktable.Effects, want model.Effects) string {
+// diffEffects compares the table's effects for a batch with the model's.
+func diffEffects(got locktable.Effects, want model.Effects) string {
 	var b strings.Builder
 	if got.Time != want.Time {
 		fmt.Fprintf(&b, "T: table %d, model %d\n", got.Time, want.Time)
@@ -130,7 +131,7 @@ func differ(got locktable.Effects, want model.Effects) string {
 			w = want.Results[i]
 		}
 		if !reflect.DeepEqual(g, w) {
-			fmt.Fprintf(&b, "result %d: %s", i, fields(g, w))
+			fmt.Fprintf(&b, "result %d: %s", i, diffFields(g, w))
 		}
 	}
 	for i := range max(len(got.Events), len(want.Events)) {
@@ -142,15 +143,15 @@ func differ(got locktable.Effects, want model.Effects) string {
 			w = want.Events[i]
 		}
 		if !reflect.DeepEqual(g, w) {
-			fmt.Fprintf(&b, "event %d (%s, %s): %s", i, g.Kind, w.Kind, fields(g, w))
+			fmt.Fprintf(&b, "event %d (%s, %s): %s", i, g.Kind, w.Kind, diffFields(g, w))
 			break
 		}
 	}
 	return b.String()
 }
 
-// fields lists the fields in which two values of one type differ.
-func fields(got, want any) string {
+// diffFields lists the fields that differ between two structs of the same type.
+func diffFields(got, want any) string {
 	var b strings.Builder
 	g, w := reflect.ValueOf(got), reflect.ValueOf(want)
 	for i := range g.NumField() {
@@ -162,7 +163,8 @@ func fields(got, want any) string {
 	return b.String() + "\n"
 }
 
-// observable takes from a dump what nobody can see: the outcome of a decided wait before it is told.
+// observable strips the outcomes of decided waits from a dump. Clients cannot observe them until
+// they are delivered.
 func observable(dump string) string {
 	lines := strings.Split(dump, "\n")
 	for i, line := range lines {
@@ -187,7 +189,7 @@ func lineDiff(got, want string) string {
 		}
 	}
 	if b.Len() == 0 {
-		return "the same lines in another order:\n" + got + "\n" + want
+		return "lines differ only in order:\n" + got + "\n" + want
 	}
 	return b.String()
 }

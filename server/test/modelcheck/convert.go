@@ -1,14 +1,3 @@
-// Package modelcheck compares the lock table with the independent model of
-// conformance/model, batch by batch, in many small worlds on virtual time: results and events field
-// by field, the whole state, views, the table's own Check, and now and then a snapshot and restore.
-//
-// A plain `go test` compares for some seconds, with seeds taken from the clock. For more:
-//
-//	go test -run TableAndModel -commands 10000000 -shards 2 -timeout 2h
-//	go test -run TableAndModel -world SEED        # the world that a failure names
-//	go test -fuzz FuzzTable -fuzzminimizetime 5s
-//
-// MODELCHECK_COMMANDS and MODELCHECK_SEED do the same as -commands and -seed.
 package modelcheck
 
 import (
@@ -18,7 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// ToModel tells a command in the words of the model.
+// ToModel converts a lock table command to a model command. It panics on an unknown type.
 func ToModel(command locktable.Command) model.Command {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
@@ -32,7 +21,7 @@ func ToModel(command locktable.Command) model.Command {
 		return model.Command{Kind: "CloseSession", Principal: c.Principal, Session: uint64(c.Session),
 			Abandon: c.Abandon}
 	case *locktable.Acquire:
-		m := ofCaller("Acquire", c.Caller)
+		m := callerCommand("Acquire", c.Caller)
 		m.Owner, m.Claims, m.Wait, m.Priority = c.Owner, claims(c.Claims), c.WaitLimit, c.Priority
 		m.Lease, m.MaxHold, m.LockDelay = c.Lease, c.MaxHold, c.LockDelay
 		m.ReleaseOwner, m.NoReentry = c.OnDeadlock == locktable.ReleaseOwner, c.NoReentry
@@ -40,21 +29,21 @@ func ToModel(command locktable.Command) model.Command {
 		m.Parents = grantRefs(c.Parents)
 		return m
 	case *locktable.Release:
-		m := ofCaller("Release", c.Caller)
+		m := callerCommand("Release", c.Caller)
 		m.Grant, m.Namespace = int64(c.Grant), c.Namespace
 		return m
 	case *locktable.Convert:
-		m := ofCaller("Convert", c.Caller)
+		m := callerCommand("Convert", c.Caller)
 		m.Grant, m.Name, m.Mode, m.Wait = int64(c.Grant), c.Name, model.Mode(c.Mode), c.WaitLimit
 		m.Parents = grantRefs(c.Parents)
 		m.Namespace, m.Priority, m.ReleaseOwner = c.Namespace, c.Priority, c.OnDeadlock == locktable.ReleaseOwner
 		return m
 	case *locktable.Renew:
-		m := ofCaller("Renew", c.Caller)
+		m := callerCommand("Renew", c.Caller)
 		m.Grant, m.Namespace = int64(c.Grant), c.Namespace
 		return m
 	case *locktable.Cancel:
-		m := ofCaller("Cancel", c.Caller)
+		m := callerCommand("Cancel", c.Caller)
 		m.Namespace, m.Nonce = c.Namespace, c.Nonce
 		return m
 	case *locktable.RevokeGrant:
@@ -73,7 +62,7 @@ func ToModel(command locktable.Command) model.Command {
 	panic(fmt.Sprintf("unknown command %T", command))
 }
 
-func ofCaller(kind string, c locktable.Caller) model.Command {
+func callerCommand(kind string, c locktable.Caller) model.Command {
 	return model.Command{Kind: kind, Principal: c.Principal, Session: uint64(c.Session),
 		Request: c.Request, Acked: c.Acked}
 }
@@ -92,7 +81,7 @@ func claims(all []locktable.Claim) (out []model.Claim) {
 	return out
 }
 
-// The words of the model for the values of the table.
+// These tables map the lock table's enums to the model's strings.
 var (
 	outcomes = [...]string{
 		locktable.OutcomeNone: "", locktable.Done: "DONE", locktable.Rejected: "REJECTED",
@@ -101,7 +90,7 @@ var (
 		locktable.DeadlockVictim: "DEADLOCK_VICTIM", locktable.SessionEnded: "SESSION_ENDED",
 		locktable.Revoked: "REVOKED",
 	}
-	refusals = [...]string{
+	rejections = [...]string{
 		locktable.NoRejection: "", locktable.SessionExpired: "SESSION_EXPIRED",
 		locktable.SessionNotFound: "SESSION_NOT_FOUND", locktable.NotHolder: "NOT_HOLDER",
 		locktable.StaleRequest: "STALE_REQUEST", locktable.RequestIDReused: "REQUEST_ID_REUSED",
@@ -127,7 +116,7 @@ var (
 	}
 )
 
-// FromEffects tells what a batch did in the words of the model.
+// FromEffects converts the effects of a batch to the model's representation.
 func FromEffects(fx locktable.Effects) model.Effects {
 	m := model.Effects{Time: fx.Time, Backlog: fx.Backlog}
 	for _, r := range fx.Results {
@@ -139,11 +128,11 @@ func FromEffects(fx locktable.Effects) model.Effects {
 	return m
 }
 
-// FromResult tells a result of the table in the words of the model.
+// FromResult converts a lock table result to the model's representation.
 func FromResult(r locktable.Result) model.Result {
 	m := model.Result{
 		At: model.Index(r.At), Arrival: model.Index(r.Arrival), First: r.First,
-		Outcome: outcomes[r.Outcome], Rejection: refusals[r.Rejection],
+		Outcome: outcomes[r.Outcome], Rejection: rejections[r.Rejection],
 		Session: uint64(r.Session), TTL: r.TTL, SessionDeadline: r.SessionDeadline,
 		Grant: grantFromTable(r.Grant), Ended: reasons[r.Ended], Detail: r.Detail,
 		Position: r.Position, BlockersTotal: r.BlockersTotal, Cycle: cycleFromTable(r.Cycle),
@@ -176,7 +165,6 @@ func cycleFromTable(cycle []locktable.CycleStep) (out []model.Step) {
 	return out
 }
 
-// fromEvent tells an event of the table in the words of the model.
 func fromEvent(e locktable.Event) model.Event {
 	return model.Event{
 		Kind: eventKinds[e.Kind], Owner: model.Owner{Session: uint64(e.Session), Key: e.Owner},

@@ -8,43 +8,44 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// chooser makes the choices from which a world comes: a random source, a fuzzer's bytes, rapid.
+// chooser supplies the generator's choices from a random source, fuzz input or rapid.
 type chooser interface {
 	// IntN returns a number from 0 to n-1.
 	IntN(n int) int
 }
 
-// generator makes batches for a small world, knowing what came of those before.
+// generator produces the batches of one scenario. It tracks earlier results so that most commands
+// refer to existing sessions and grants.
 type generator struct {
 	chooser
 	index      uint64
 	now        locktable.Millis
 	sessions   []*client
-	grants     []held
-	script     [][]locktable.Command // batches that belong together, to be given next
+	grants     []knownGrant
+	script     [][]locktable.Command // queued batches of the current script
 	scripts    int
-	hot        []string // names that everybody wants
-	cold       int      // of 10 acquires, how many want a name that few want
+	hot        []string // heavily contended lock names
+	cold       int      // number of claims in 10 that use a rarely contended name
 	epoch      uint32
-	nonces     []locktable.Command // sessionless acquires and openings, to be repeated
-	most       int                 // commands in a batch, but for scripts
+	nonces     []locktable.Command // commands with a nonce, saved for retries
+	batchLimit int                 // exclusive limit on the size of an unscripted batch
 	nesting    int                 // percentage of acquires that list parents
 	lastNested *locktable.Acquire
 }
 
-// client is a session as its client knows it.
+// client is the client-side state of a session.
 type client struct {
 	id        locktable.SessionID
 	principal string
 	namespace string
 	implicit  bool
 	next      uint64
-	sent      []locktable.Command // with request ids, to be repeated
+	sent      []locktable.Command // commands saved for retries
 	ended     bool
 }
 
-// held is a grant that was seen.
-type held struct {
+// knownGrant is a grant that the generator has observed. It may have ended since.
+type knownGrant struct {
 	id     locktable.GrantID
 	client *client
 	names  []string
@@ -53,22 +54,23 @@ type held struct {
 var (
 	ttls       = []locktable.Millis{1_000, 1_000, 2_000, 5_000, 30_000}
 	waits      = []locktable.Millis{0, 0, 50, 200, 1_000, 5_000, 60_000, 60_000}
-	steps      = []locktable.Millis{0, 0, 0, 1, 10, 50, 50, 100, 200, 400}
+	timeSteps  = []locktable.Millis{0, 0, 0, 1, 10, 50, 50, 100, 200, 400}
 	leases     = []locktable.Millis{0, 0, 0, 0, 100, 300, 1_000}
-	holds      = []locktable.Millis{0, 0, 0, 0, 0, 200, 1_000}
+	maxHolds   = []locktable.Millis{0, 0, 0, 0, 0, 200, 1_000}
 	delays     = []locktable.Millis{0, 0, 0, 100, 1_000}
 	priorities = []int32{0, 0, 0, 0, 1, 1, -1, 5, -100, 100}
 	modes      = []locktable.Mode{locktable.X, locktable.X, locktable.X, locktable.S, locktable.S,
 		locktable.IX, locktable.IS, locktable.SIX}
-	keys  = []string{"", "", "", "k", "a-key-that-no-grant-has-room-for"}
-	notes = []string{"", "", "m", "n"}
-	trees = [][]string{
+	keys           = []string{"", "", "", "k", "an-owner-key-too-long-for-inline"}
+	metadataValues = []string{"", "", "m", "n"}
+	trees          = [][]string{
 		{"a"},
 		{"a", "b"},
 		{"a", "a/b", "a/c", "a/b/d"},
 		{"a", "b", "c", "a/x", "b/x"},
 		{"r/a", "r/b", "r", "r/a/z", "q"},
-		{"a", "a-b", "a/b", "a/bc", "a/b" + strings.Repeat("/z", 16)}, // a sibling before the children; 18 claims
+		// "a-b" sorts before the children of "a", and the last name expands to 18 claims.
+		{"a", "a-b", "a/b", "a/bc", "a/b" + strings.Repeat("/z", 16)},
 	}
 )
 
@@ -80,15 +82,15 @@ func newGenerator(c chooser) *generator {
 	g := &generator{chooser: c}
 	g.hot = pick(g, trees)
 	g.cold = g.IntN(6)
-	g.most = pick(g, []int{3, 8, 20})
+	g.batchLimit = pick(g, []int{3, 8, 20})
 	g.nesting = pick(g, []int{0, 0, 20, 70})
 	return g
 }
 
-// batch makes the next batch.
+// batch generates the next batch.
 func (g *generator) batch() locktable.Batch {
 	g.index++
-	g.now += pick(g, steps)
+	g.now += pick(g, timeSteps)
 	switch {
 	case g.chance(4):
 		g.now += 1_000
@@ -99,24 +101,24 @@ func (g *generator) batch() locktable.Batch {
 	}
 	b := locktable.Batch{Index: g.index, Stamp: g.now, Version: 1}
 	if g.chance(2) {
-		b.Stamp -= 500 // a stamp that does not raise T
+		b.Stamp -= 500 // cluster time must not move backwards
 	}
 	if g.index == 1 {
-		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "world", SessionKey: uint64(g.IntN(10))})
+		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "model", SessionKey: uint64(g.IntN(10))})
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
 		}
 		return b
 	}
 	if len(g.script) == 0 && g.chance(6) {
-		g.direct()
+		g.addScript()
 	}
 	if len(g.script) > 0 && g.chance(85) {
 		b.Commands = append(b.Commands, g.script[0]...)
 		g.script = g.script[1:]
 		return b
 	}
-	for range g.IntN(g.most) {
+	for range g.IntN(g.batchLimit) {
 		if c := g.command(); c != nil {
 			b.Commands = append(b.Commands, c)
 		}
@@ -139,8 +141,8 @@ func (g *generator) open() locktable.Command {
 	return c
 }
 
-// someone returns a session, most often one that lives.
-func (g *generator) someone() *client {
+// pickClient returns a random session, preferably a live one, or nil if there are none.
+func (g *generator) pickClient() *client {
 	if len(g.sessions) == 0 {
 		return nil
 	}
@@ -152,7 +154,7 @@ func (g *generator) someone() *client {
 	return pick(g, g.sessions)
 }
 
-// acked is now and then one of the ids that were given.
+// acked occasionally returns an earlier request ID to acknowledge, and otherwise 0.
 func (g *generator) acked(c *client) uint64 {
 	if c.next > 0 && g.chance(6) {
 		return uint64(g.IntN(int(c.next)))
@@ -160,27 +162,28 @@ func (g *generator) acked(c *client) uint64 {
 	return 0
 }
 
-// caller names a session with a fresh request id, or with one that a hostile client would use.
+// caller returns a Caller with the next request ID. It occasionally substitutes an incorrect ID,
+// principal or session.
 func (g *generator) caller(c *client) locktable.Caller {
-	who := locktable.Caller{Principal: c.principal, Session: c.id}
+	caller := locktable.Caller{Principal: c.principal, Session: c.id}
 	c.next++
-	who.Request = c.next
+	caller.Request = c.next
 	switch {
 	case g.chance(8):
-		who.Request = 0
+		caller.Request = 0
 	case g.chance(3):
-		who.Request = uint64(g.IntN(int(c.next)+8)) + 1
+		caller.Request = uint64(g.IntN(int(c.next)+8)) + 1
 	case g.chance(1):
-		who.Request = c.next + 1_000
+		caller.Request = c.next + 1_000
 	}
-	who.Acked = g.acked(c)
+	caller.Acked = g.acked(c)
 	switch {
 	case g.chance(1):
-		who.Principal = "stranger"
+		caller.Principal = "intruder"
 	case g.chance(1):
-		who.Session = pick(g, []locktable.SessionID{0, c.id + 1, pick(g, g.sessions).id})
+		caller.Session = pick(g, []locktable.SessionID{0, c.id + 1, pick(g, g.sessions).id})
 	}
-	return who
+	return caller
 }
 
 // expectedNamespace is usually empty, and sometimes wrong (HF-5.3).
@@ -191,36 +194,36 @@ func (g *generator) expectedNamespace(c *client) string {
 	return pick(g, []string{c.namespace, c.namespace, "other"})
 }
 
-func (g *generator) remember(c *client, command locktable.Command) locktable.Command {
+func (g *generator) saveForRetry(c *client, command locktable.Command) locktable.Command {
 	c.sent = append(c.sent, command)
 	return command
 }
 
-// command makes one command.
+// command generates a random command. It may return nil.
 func (g *generator) command() locktable.Command {
-	c := g.someone()
+	c := g.pickClient()
 	if c == nil || c.ended && g.chance(70) {
 		return g.open()
 	}
 	switch n := g.IntN(1000); {
 	case n < 400:
-		return g.remember(c, g.acquire(c))
+		return g.saveForRetry(c, g.acquire(c))
 	case n < 550:
-		if grant, owner := g.grant(c); owner != nil {
-			return g.remember(owner, &locktable.Release{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner)})
+		if grant, owner := g.pickGrant(c); owner != nil {
+			return g.saveForRetry(owner, &locktable.Release{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner)})
 		}
 	case n < 640:
-		if grant, owner := g.grant(c); owner != nil {
-			return g.remember(owner, g.convert(owner, grant))
+		if grant, owner := g.pickGrant(c); owner != nil {
+			return g.saveForRetry(owner, g.convert(owner, grant))
 		}
 	case n < 690:
-		if grant, owner := g.grant(c); owner != nil {
-			return g.remember(owner, &locktable.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner)})
+		if grant, owner := g.pickGrant(c); owner != nil {
+			return g.saveForRetry(owner, &locktable.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner)})
 		}
 	case n < 740:
 		return g.cancel(c)
 	case n < 820:
-		return g.again(c)
+		return g.retry(c)
 	case n < 870:
 		return g.open()
 	case n < 900:
@@ -230,7 +233,7 @@ func (g *generator) command() locktable.Command {
 	case n < 965:
 		return g.sessionless()
 	case n < 980:
-		if grant, _ := g.grant(c); grant.id != 0 {
+		if grant, _ := g.pickGrant(c); grant.id != 0 {
 			return &locktable.RevokeGrant{Grant: grant.id, Reason: "why", Namespace: g.expectedNamespace(c),
 				Session: pick(g, []locktable.SessionID{0, grant.client.id, c.id})}
 		}
@@ -249,20 +252,21 @@ func (g *generator) command() locktable.Command {
 	return nil
 }
 
-// limits are low ones, or those of a full memory for some batches (HF-10.6).
+// limits lowers the quotas, or marks memory as full for a few commands (HF-10.6).
 func (g *generator) limits() locktable.Command {
 	if g.chance(25) {
-		g.say(g.command(), g.command(), g.command(), &locktable.SetMemoryFull{}, &locktable.SetLimits{Limits: locktable.DefaultLimits})
+		g.enqueue(g.command(), g.command(), g.command(), &locktable.SetMemoryFull{}, &locktable.SetLimits{Limits: locktable.DefaultLimits})
 		return &locktable.SetMemoryFull{Full: true}
 	}
 	return &locktable.SetLimits{Limits: locktable.Limits{WaitersPerName: uint32(1 + g.IntN(12)),
 		GrantsPerSession: uint32(1 + g.IntN(20)), SessionsPerPrincipal: uint32(3 + g.IntN(20))}}
 }
 
-// grant returns a grant that was seen, most often one of the client, and whom to send for it.
-func (g *generator) grant(c *client) (held, *client) {
+// pickGrant returns a known grant, preferably one of c's, and the client that should send the
+// command.
+func (g *generator) pickGrant(c *client) (knownGrant, *client) {
 	if len(g.grants) == 0 {
-		return held{}, nil
+		return knownGrant{}, nil
 	}
 	for range 8 {
 		if grant := pick(g, g.grants); grant.client == c {
@@ -271,14 +275,14 @@ func (g *generator) grant(c *client) (held, *client) {
 	}
 	grant := pick(g, g.grants)
 	if g.chance(10) {
-		return grant, c // of somebody else
+		return grant, c // c may not be the holder
 	}
 	return grant, grant.client
 }
 
-func (g *generator) names(most int) []locktable.Claim {
+func (g *generator) pickClaims(maxClaims int) []locktable.Claim {
 	var claims []locktable.Claim
-	for range 1 + g.IntN(most) {
+	for range 1 + g.IntN(maxClaims) {
 		name := pick(g, g.hot)
 		if g.IntN(10) < g.cold {
 			name = fmt.Sprint("cold/", g.IntN(20))
@@ -291,13 +295,13 @@ func (g *generator) names(most int) []locktable.Claim {
 }
 
 func (g *generator) acquire(c *client) *locktable.Acquire {
-	most := 1
+	maxClaims := 1
 	if g.chance(30) {
-		most = 4
+		maxClaims = 4
 	}
-	a := &locktable.Acquire{Caller: g.caller(c), Owner: pick(g, keys), Claims: g.names(most),
+	a := &locktable.Acquire{Caller: g.caller(c), Owner: pick(g, keys), Claims: g.pickClaims(maxClaims),
 		WaitLimit: pick(g, waits), Priority: pick(g, priorities),
-		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), MaxHold: pick(g, holds), LockDelay: pick(g, delays), Metadata: pick(g, notes)}, NoReentry: g.chance(8)}
+		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), MaxHold: pick(g, maxHolds), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, NoReentry: g.chance(8)}
 	if g.chance(10) {
 		a.OnDeadlock = locktable.ReleaseOwner
 	}
@@ -339,8 +343,8 @@ func (g *generator) parents() (refs []locktable.GrantRef) {
 func (g *generator) sessionless() locktable.Command {
 	names := []string{"default", "default", "default", "other"}
 	a := &locktable.Acquire{Caller: locktable.Caller{Principal: pick(g, []string{"p", "p", "q"})},
-		Claims: g.names(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
-		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, notes)}, Nonce: fmt.Sprint("a", g.IntN(30))}
+		Claims: g.pickClaims(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
+		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, Nonce: fmt.Sprint("a", g.IntN(30))}
 	if g.chance(30) {
 		return &locktable.Cancel{Caller: locktable.Caller{Principal: a.Principal}, Namespace: a.Namespace,
 			Nonce: a.Nonce}
@@ -349,7 +353,7 @@ func (g *generator) sessionless() locktable.Command {
 	return a
 }
 
-func (g *generator) convert(c *client, grant held) *locktable.Convert {
+func (g *generator) convert(c *client, grant knownGrant) *locktable.Convert {
 	v := &locktable.Convert{Caller: g.caller(c), Grant: grant.id, Name: pick(g, grant.names), Namespace: g.expectedNamespace(c),
 		Mode: pick(g, modes), WaitLimit: pick(g, waits), Priority: pick(g, priorities)}
 	switch {
@@ -371,29 +375,29 @@ func (g *generator) convert(c *client, grant held) *locktable.Convert {
 }
 
 func (g *generator) cancel(c *client) locktable.Command {
-	who := locktable.Caller{Principal: c.principal, Session: c.id}
-	who.Request = uint64(1 + g.IntN(int(c.next)+1))
+	caller := locktable.Caller{Principal: c.principal, Session: c.id}
+	caller.Request = uint64(1 + g.IntN(int(c.next)+1))
 	if g.chance(60) {
-		who.Request = uint64(max(1, int(c.next)-g.IntN(4)))
+		caller.Request = uint64(max(1, int(c.next)-g.IntN(4)))
 	}
 	if g.chance(10) {
-		who.Request = c.next + 1 + uint64(g.IntN(3))
+		caller.Request = c.next + 1 + uint64(g.IntN(3))
 	}
-	return &locktable.Cancel{Caller: who}
+	return &locktable.Cancel{Caller: caller}
 }
 
-// learn takes note of what came of a batch.
-func (g *generator) learn(b locktable.Batch, fx locktable.Effects) {
+// observe updates the known sessions and grants from the effects of a batch.
+func (g *generator) observe(b locktable.Batch, fx locktable.Effects) {
 	for i, r := range fx.Results {
 		if r.Session == 0 || r.Outcome == locktable.Rejected && r.SessionDeadline == 0 {
 			continue
 		}
 		switch c := b.Commands[i].(type) {
 		case *locktable.OpenSession:
-			g.meet(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace})
+			g.addClient(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace})
 		case *locktable.Acquire:
 			if c.Session == 0 {
-				g.meet(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace, implicit: true, next: 1})
+				g.addClient(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace, implicit: true, next: 1})
 			}
 		}
 	}
@@ -405,22 +409,22 @@ func (g *generator) learn(b locktable.Batch, fx locktable.Effects) {
 			}
 		case e.Grant.ID != 0 && (e.Kind == locktable.EventGranted || e.Kind == locktable.EventOutcome):
 			if c := g.client(e.Session); c != nil {
-				h := held{id: e.Grant.ID, client: c}
+				h := knownGrant{id: e.Grant.ID, client: c}
 				for _, n := range e.Grant.Claims {
 					h.names = append(h.names, n.Name)
 				}
 				g.grants = append(g.grants, h)
 			}
 		case e.Kind == locktable.EventGrantEnded && !g.chance(20):
-			g.grants = slices.DeleteFunc(g.grants, func(h held) bool { return h.id == e.Grant.ID })
+			g.grants = slices.DeleteFunc(g.grants, func(h knownGrant) bool { return h.id == e.Grant.ID })
 		}
 	}
-	if over := len(g.grants) - 24; over > 0 {
-		g.grants = g.grants[over:]
+	if excess := len(g.grants) - 24; excess > 0 {
+		g.grants = g.grants[excess:]
 	}
 }
 
-func (g *generator) meet(c *client) {
+func (g *generator) addClient(c *client) {
 	if g.client(c.id) == nil {
 		g.sessions = append(g.sessions, c)
 	}

@@ -10,85 +10,85 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// counts is what a run met.
-type counts struct {
-	worlds, batches, commands int
-	arrivals, contended       int // acquires and raising conversions that were new; not granted on arrival
-	restores, backlogs        int
-	foretold                  int // arrivals of which the table knew before that they must wait
-	kinds, outcomes, refusals map[string]int
-	ends                      map[string]int
-	victims, turned           map[int]int // cycles by length
+// coverage counts the cases that the scenarios exercised.
+type coverage struct {
+	scenarios, batches, commands int
+	arrivals, contended          int // new acquires and upgrades, and those not granted immediately
+	restores, backlogs           int
+	predictedWaits               int // acquires that MustWait predicted would block
+	kinds, outcomes, rejections  map[string]int
+	ends                         map[string]int
+	victims, reordered           map[int]int // resolved cycles by length
 }
 
-func newCounts() *counts {
-	return &counts{kinds: map[string]int{}, outcomes: map[string]int{}, refusals: map[string]int{},
-		ends: map[string]int{}, victims: map[int]int{}, turned: map[int]int{}}
+func newCoverage() *coverage {
+	return &coverage{kinds: map[string]int{}, outcomes: map[string]int{}, rejections: map[string]int{},
+		ends: map[string]int{}, victims: map[int]int{}, reordered: map[int]int{}}
 }
 
-func (n *counts) add(b locktable.Batch, fx locktable.Effects) {
-	n.batches++
-	n.commands += len(b.Commands)
+func (cov *coverage) add(b locktable.Batch, fx locktable.Effects) {
+	cov.batches++
+	cov.commands += len(b.Commands)
 	if b.Index%restoreEvery == 0 {
-		n.restores++
+		cov.restores++
 	}
 	if fx.Backlog {
-		n.backlogs++
+		cov.backlogs++
 	}
 	waited := map[locktable.Index]bool{}
 	for _, e := range fx.Events {
 		switch e.Kind {
 		case locktable.EventQueued:
 			waited[e.Arrival] = true
-			n.arrivals++
-			n.contended++
-			n.outcomes[outcomes[locktable.Queued]]++
+			cov.arrivals++
+			cov.contended++
+			cov.outcomes[outcomes[locktable.Queued]]++
 		case locktable.EventGranted, locktable.EventConverted:
-			n.arrivals++
+			cov.arrivals++
 		case locktable.EventOutcome:
-			n.outcomes[outcomes[e.Outcome]]++
+			cov.outcomes[outcomes[e.Outcome]]++
 		case locktable.EventGrantEnded:
-			n.ends["grant "+reasons[e.Ended]]++
+			cov.ends["grant "+reasons[e.Ended]]++
 		case locktable.EventSessionEnded:
-			n.ends["session "+reasons[e.Ended]]++
+			cov.ends["session "+reasons[e.Ended]]++
 		case locktable.EventDeadlock:
 			if e.Victim == (locktable.Index{}) {
-				n.turned[len(e.Cycle)]++
+				cov.reordered[len(e.Cycle)]++
 			} else {
-				n.victims[len(e.Cycle)]++
+				cov.victims[len(e.Cycle)]++
 			}
 		}
 	}
 	for i, r := range fx.Results {
-		n.kinds[strings.TrimPrefix(fmt.Sprintf("%T", b.Commands[i]), "*locktable.")]++
+		cov.kinds[strings.TrimPrefix(fmt.Sprintf("%T", b.Commands[i]), "*locktable.")]++
 		if r.Rejection != locktable.NoRejection {
-			n.refusals[refusals[r.Rejection]]++
+			cov.rejections[rejections[r.Rejection]]++
 		}
 		if r.Outcome == locktable.Held && r.First == 0 {
-			n.arrivals++
-			n.contended++
+			cov.arrivals++
+			cov.contended++
 		}
 		if !waited[r.At] && r.Outcome != locktable.Queued {
-			n.outcomes[outcomes[r.Outcome]]++
+			cov.outcomes[outcomes[r.Outcome]]++
 		}
 	}
 }
 
-func (n *counts) merge(o *counts) {
-	n.worlds += o.worlds
-	n.batches += o.batches
-	n.commands += o.commands
-	n.arrivals += o.arrivals
-	n.contended += o.contended
-	n.restores += o.restores
-	n.backlogs += o.backlogs
-	n.foretold += o.foretold
-	mergeMap(n.kinds, o.kinds)
-	mergeMap(n.outcomes, o.outcomes)
-	mergeMap(n.refusals, o.refusals)
-	mergeMap(n.ends, o.ends)
-	mergeMap(n.victims, o.victims)
-	mergeMap(n.turned, o.turned)
+func (cov *coverage) merge(o *coverage) {
+	cov.scenarios += o.scenarios
+	cov.batches += o.batches
+	cov.commands += o.commands
+	cov.arrivals += o.arrivals
+	cov.contended += o.contended
+	cov.restores += o.restores
+	cov.backlogs += o.backlogs
+	cov.predictedWaits += o.predictedWaits
+	mergeMap(cov.kinds, o.kinds)
+	mergeMap(cov.outcomes, o.outcomes)
+	mergeMap(cov.rejections, o.rejections)
+	mergeMap(cov.ends, o.ends)
+	mergeMap(cov.victims, o.victims)
+	mergeMap(cov.reordered, o.reordered)
 }
 
 func mergeMap[K comparable](to, from map[K]int) {
@@ -97,63 +97,63 @@ func mergeMap[K comparable](to, from map[K]int) {
 	}
 }
 
-// missing tells of what a run met too little: contention on arrival, an outcome less than least
-// times, a refusal or a length of cycles never.
-func (n *counts) missing(least int) (all []string) {
-	if n.contended*100 < n.arrivals*30 {
-		all = append(all, fmt.Sprintf("%d of %d requests contended, want 30 %%", n.contended, n.arrivals))
+// missing describes gaps in coverage: under 30% contention, fewer than minCount occurrences of an
+// outcome or of predicted waits, or a rejection or cycle length that never occurred.
+func (cov *coverage) missing(minCount int) (all []string) {
+	if cov.contended*100 < cov.arrivals*30 {
+		all = append(all, fmt.Sprintf("%d of %d requests contended, want 30 %%", cov.contended, cov.arrivals))
 	}
 	for _, name := range outcomes[1:] {
-		if n.outcomes[name] < least {
-			all = append(all, fmt.Sprintf("outcome %s %d times, want %d", name, n.outcomes[name], least))
+		if cov.outcomes[name] < minCount {
+			all = append(all, fmt.Sprintf("outcome %s occurred %d times, want at least %d", name, cov.outcomes[name], minCount))
 		}
 	}
-	for _, name := range refusals[1:] {
-		if n.refusals[name] == 0 {
-			all = append(all, "no refusal "+name)
+	for _, name := range rejections[1:] {
+		if cov.rejections[name] == 0 {
+			all = append(all, "no rejection "+name)
 		}
 	}
-	if n.foretold < least {
-		all = append(all, fmt.Sprintf("foretold to wait %d times, want %d", n.foretold, least))
+	if cov.predictedWaits < minCount {
+		all = append(all, fmt.Sprintf("%d predicted waits, want at least %d", cov.predictedWaits, minCount))
 	}
 	for length := 2; length <= 8; length++ {
-		if n.victims[length]+n.turned[length] == 0 {
-			all = append(all, fmt.Sprintf("no cycle of %d", length))
+		if cov.victims[length]+cov.reordered[length] == 0 {
+			all = append(all, fmt.Sprintf("no cycle of length %d", length))
 		}
 	}
 	return all
 }
 
 // print shows the counts as a table.
-func (n *counts) print(w io.Writer) {
+func (cov *coverage) print(w io.Writer) {
 	share := 0
-	if n.arrivals > 0 {
-		share = 100 * n.contended / n.arrivals
+	if cov.arrivals > 0 {
+		share = 100 * cov.contended / cov.arrivals
 	}
-	fmt.Fprintf(w, "%-28s %12d\n%-28s %12d\n%-28s %12d\n", "worlds", n.worlds, "batches", n.batches,
-		"commands", n.commands)
-	fmt.Fprintf(w, "%-28s %12d\n%-28s %12d\n", "restored from a snapshot", n.restores,
-		"batches that left a backlog", n.backlogs)
-	fmt.Fprintf(w, "%-28s %12d  (%d %% of %d)\n", "contended on arrival", n.contended, share, n.arrivals)
-	fmt.Fprintf(w, "%-28s %12d\n", "foretold to wait", n.foretold)
+	fmt.Fprintf(w, "%-28s %12d\n%-28s %12d\n%-28s %12d\n", "scenarios", cov.scenarios, "batches", cov.batches,
+		"commands", cov.commands)
+	fmt.Fprintf(w, "%-28s %12d\n%-28s %12d\n", "restored from a snapshot", cov.restores,
+		"batches that left a backlog", cov.backlogs)
+	fmt.Fprintf(w, "%-28s %12d  (%d %% of %d)\n", "contended on arrival", cov.contended, share, cov.arrivals)
+	fmt.Fprintf(w, "%-28s %12d\n", "predicted waits", cov.predictedWaits)
 	for _, part := range []struct {
 		title string
 		rows  map[string]int
-	}{{"command", n.kinds}, {"outcome", n.outcomes}, {"refusal", n.refusals}, {"end", n.ends}} {
-		for _, key := range sorted(part.rows) {
+	}{{"command", cov.kinds}, {"outcome", cov.outcomes}, {"rejection", cov.rejections}, {"end", cov.ends}} {
+		for _, key := range sortedKeys(part.rows) {
 			fmt.Fprintf(w, "%-28s %12d\n", part.title+" "+key, part.rows[key])
 		}
 	}
 	lengths := map[int]int{}
-	mergeMap(lengths, n.victims)
-	mergeMap(lengths, n.turned)
-	for _, l := range sorted(lengths) {
-		fmt.Fprintf(w, "%-28s %12d  (%d by a victim, %d by a turn)\n", fmt.Sprint("cycles of ", l), lengths[l],
-			n.victims[l], n.turned[l])
+	mergeMap(lengths, cov.victims)
+	mergeMap(lengths, cov.reordered)
+	for _, l := range sortedKeys(lengths) {
+		fmt.Fprintf(w, "%-28s %12d  (%d aborted a victim, %d reordered a queue)\n", fmt.Sprint("cycles of ", l), lengths[l],
+			cov.victims[l], cov.reordered[l])
 	}
 }
 
-func sorted[K int | string](m map[K]int) (keys []K) {
+func sortedKeys[K int | string](m map[K]int) (keys []K) {
 	for k := range m {
 		keys = append(keys, k)
 	}
@@ -161,7 +161,7 @@ func sorted[K int | string](m map[K]int) (keys []K) {
 	return keys
 }
 
-// failure is a world in which table and model differ.
+// failure is a scenario in which the table and the model disagree.
 type failure struct {
 	seed       uint64
 	tuning     locktable.Tuning
@@ -169,11 +169,12 @@ type failure struct {
 	difference string
 }
 
-// batchesPerWorld keeps worlds short: many beginnings find more than one long life.
-const batchesPerWorld = 70
+// batchesPerScenario is small because many short scenarios find more bugs than a few long ones.
+const batchesPerScenario = 70
 
-// tuningOf makes the constants of HF-2.3, HF-2.3a, HF-4.6 and HF-7.2 small in most worlds.
-func tuningOf(c chooser) locktable.Tuning {
+// randomTuning usually lowers the limits of HF-2.3, HF-2.3a, HF-4.6 and HF-7.2 so that a short
+// scenario can reach them.
+func randomTuning(c chooser) locktable.Tuning {
 	return locktable.Tuning{
 		BatchWork:        pick(&generator{chooser: c}, []int{1, 2, 3, 5, 8, 1024, 1024}),
 		PassLimit:        pick(&generator{chooser: c}, []int{1, 2, 3, 3, 5, 64}),
@@ -182,16 +183,16 @@ func tuningOf(c chooser) locktable.Tuning {
 	}
 }
 
-// runWorld lives through the world of a seed.
-func runWorld(seed uint64, n *counts) *failure {
+// runSeed runs the scenario for a seed. It returns nil if the table and the model agree.
+func runSeed(seed uint64, cov *coverage) *failure {
 	random := rand.New(rand.NewPCG(seed, 1))
-	return live(random, batchesPerWorld, seed, n)
+	return runScenario(random, batchesPerScenario, seed, cov)
 }
 
-func live(c chooser, length int, seed uint64, n *counts) *failure {
-	tuning := tuningOf(c)
+func runScenario(c chooser, length int, seed uint64, cov *coverage) *failure {
+	tuning := randomTuning(c)
 	g, p := newGenerator(c), newPair(tuning)
-	n.worlds++
+	cov.scenarios++
 	var batches []locktable.Batch
 	for range length {
 		b := g.batch()
@@ -200,9 +201,9 @@ func live(c chooser, length int, seed uint64, n *counts) *failure {
 		if difference != "" {
 			return &failure{seed, tuning, batches, difference}
 		}
-		n.add(b, fx)
-		g.learn(b, fx)
+		cov.add(b, fx)
+		g.observe(b, fx)
 	}
-	n.foretold += p.mustWait
+	cov.predictedWaits += p.mustWait
 	return nil
 }

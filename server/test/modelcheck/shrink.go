@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// replay gives batches to a fresh pair and returns the number of those applied before a
-// difference shows, with the difference.
+// replay applies batches to a fresh pair and returns the position and description of the first
+// difference. The description is empty if there is none.
 func replay(tuning locktable.Tuning, batches []locktable.Batch) (int, string) {
 	p := newPair(tuning)
 	for i, b := range batches {
@@ -20,7 +20,7 @@ func replay(tuning locktable.Tuning, batches []locktable.Batch) (int, string) {
 	return len(batches), ""
 }
 
-// shrink takes away batches, then commands, for as long as a difference remains.
+// shrink minimizes a failure by removing batches, commands and options while it still reproduces.
 func (f *failure) shrink() {
 	try := func(batches []locktable.Batch) bool {
 		at, difference := replay(f.tuning, batches)
@@ -56,15 +56,15 @@ func (f *failure) shrink() {
 	}
 }
 
-// simplify drops claims of an acquire one by one, and its options.
+// simplify tries to remove each claim and option of command j in batch i, if it is an acquire.
 func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
-	with := func(c locktable.Command) bool {
+	tryCommand := func(c locktable.Command) bool {
 		batches := slices.Clone(f.batches)
 		batches[i].Commands = slices.Clone(batches[i].Commands)
 		batches[i].Commands[j] = c
 		return try(batches)
 	}
-	now := func() (locktable.Acquire, bool) { // a copy
+	current := func() (locktable.Acquire, bool) { // returns a copy
 		if i >= len(f.batches) || j >= len(f.batches[i].Commands) {
 			return locktable.Acquire{}, false
 		}
@@ -74,12 +74,12 @@ func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
 		return locktable.Acquire{}, false
 	}
 	for k := 0; ; k++ {
-		a, ok := now()
+		a, ok := current()
 		if !ok || k >= len(a.Claims) || len(a.Claims) == 1 {
 			break
 		}
 		a.Claims = slices.Delete(slices.Clone(a.Claims), k, k+1)
-		if with(&a) {
+		if tryCommand(&a) {
 			k--
 		}
 	}
@@ -95,10 +95,10 @@ func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
 		func(a *locktable.Acquire) { a.Acked = 0 },
 		func(a *locktable.Acquire) { a.Owner = "" },
 	} {
-		if a, ok := now(); ok {
+		if a, ok := current(); ok {
 			b := a
 			if change(&b); fmt.Sprint(a) != fmt.Sprint(b) {
-				with(&b)
+				tryCommand(&b)
 			}
 		}
 	}
@@ -112,31 +112,31 @@ func (f *failure) size() int {
 	return n
 }
 
-// String is a transcript of the failing world.
+// String returns a transcript of the failing scenario.
 func (f *failure) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "table and model differ (seed %d, work %d, overtaking %d, answers %d)\n", f.seed,
+	fmt.Fprintf(&b, "table and model differ (seed %d, batch work %d, pass limit %d, dedup entries %d)\n", f.seed,
 		f.tuning.BatchWork, f.tuning.PassLimit, f.tuning.DedupEntries)
 	p := newPair(f.tuning)
 	for _, batch := range f.batches {
 		fmt.Fprintf(&b, "batch %d at %d\n", batch.Index, batch.Stamp)
 		fx, difference := p.apply(batch)
 		for i, c := range batch.Commands {
-			fmt.Fprintf(&b, "  %s\n", sentence(c))
+			fmt.Fprintf(&b, "  %s\n", formatCommand(c))
 			if i < len(fx.Results) {
-				fmt.Fprintf(&b, "      -> %s\n", answer(fx.Results[i]))
+				fmt.Fprintf(&b, "      -> %s\n", formatResult(fx.Results[i]))
 			}
 		}
 		if difference != "" {
-			fmt.Fprintf(&b, "%s\nstate of the model:\n%s", difference, describe(p.model))
+			fmt.Fprintf(&b, "%s\nstate of the model:\n%s", difference, dumpModel(p.model))
 			break
 		}
 	}
 	return b.String()
 }
 
-// sentence tells a command on one line, leaving out what is not set.
-func sentence(c locktable.Command) string {
+// formatCommand formats a command on one line, omitting zero fields.
+func formatCommand(c locktable.Command) string {
 	text := fmt.Sprintf("%+v", c)
 	var kept []string
 	for _, word := range strings.Fields(text) {
@@ -150,8 +150,8 @@ func sentence(c locktable.Command) string {
 	return strings.TrimPrefix(fmt.Sprintf("%T ", c), "*locktable.") + strings.Trim(strings.Join(kept, " "), "&{}")
 }
 
-func answer(r locktable.Result) string {
-	text := outcomes[r.Outcome] + " " + refusals[r.Rejection]
+func formatResult(r locktable.Result) string {
+	text := outcomes[r.Outcome] + " " + rejections[r.Rejection]
 	if r.Session != 0 {
 		text += fmt.Sprintf(" session=%d", r.Session)
 	}

@@ -10,11 +10,12 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// viewsDiffer compares what those see who look (HF-9.1): the names of a namespace, one of its locks,
-// its sessions; and the next deadline, which only counts when no backlog calls for a batch at once.
-func (p *pair) viewsDiffer(index uint64, backlog bool) string {
+// diffViews compares the read API (HF-9.1): a namespace's lock names, one lock, its sessions and
+// the table status. It compares the next deadline only if there is no backlog, which forces an
+// immediate batch anyway.
+func (p *pair) diffViews(index uint64, backlog bool) string {
 	namespace := []string{"default", "other"}[index%2]
-	names := locks(p.model, namespace)
+	names := lockNames(p.model, namespace)
 	var seen []string
 	views, _ := p.table.Locks(namespace, "", "", math.MaxInt)
 	for _, v := range views {
@@ -48,8 +49,8 @@ func (p *pair) viewsDiffer(index uint64, backlog bool) string {
 	return ""
 }
 
-// locks are the names on which something stands (HF-1.4).
-func locks(m *model.Table, namespace string) (names []string) {
+// lockNames returns the sorted names that have a holder, waiter or tombstone (HF-1.4).
+func lockNames(m *model.Table, namespace string) (names []string) {
 	add := func(in string, claims []model.Claim) {
 		for _, c := range claims {
 			if in == namespace && !slices.Contains(names, c.Name) {
@@ -79,13 +80,13 @@ func modeOn(claims []model.Claim, name string) locktable.Mode {
 	return locktable.None
 }
 
-// How both sides tell of a lock and a session.
+// The table and the model are rendered with the same formats and compared as text.
 const (
-	heldForm      = "held #%d %s %s implied=%v ending=%v since=%d %q of session %q\n"
-	waitsForm     = "waits %s %s id=%d %s position=%d prio=%d since=%d until=%d %q converts=%d claims=%v\n"
-	tombstoneForm = "tombstone #%d %s until=%d\n"
-	totalsForm    = "%d hold, %d wait\n"
-	sessionForm   = "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d waiting=%d\n"
+	holderFormat    = "held #%d %s %s implied=%v ending=%v since=%d %q of session %q\n"
+	waiterFormat    = "waits %s %s id=%d %s position=%d prio=%d since=%d until=%d %q converts=%d claims=%v\n"
+	tombstoneFormat = "tombstone #%d %s until=%d\n"
+	totalsFormat    = "%d hold, %d wait\n"
+	sessionFormat   = "s%d %s %q ttl=%d deadline=%d since=%d implicit=%v grants=%d waiting=%d\n"
 )
 
 func lockInModel(m *model.Table, namespace, name string) string {
@@ -94,24 +95,24 @@ func lockInModel(m *model.Table, namespace, name string) string {
 	for _, g := range m.Grants {
 		if mode := modeOn(g.Claims, name); g.Session.Namespace == namespace && mode != locktable.None {
 			holders++
-			fmt.Fprintf(&b, heldForm, g.ID, who(g.Owner), mode, modeOn(g.Explicit, name) == locktable.None,
+			fmt.Fprintf(&b, holderFormat, g.ID, formatOwner(g.Owner), mode, modeOn(g.Explicit, name) == locktable.None,
 				g.Ending != "", g.Since, g.Metadata, metadataOf(g.Session))
 		}
 	}
 	for _, r := range m.Queue {
 		if mode := modeOn(r.Claims, name); r.Session.Namespace == namespace && mode != locktable.None {
 			waiters++
-			converts, named := asked(r)
-			fmt.Fprintf(&b, waitsForm, locktable.Index(r.Arrival), who(r.Owner), r.ID, mode, m.Position(r, name),
-				r.Command.Priority, r.WaitDeadline-r.Command.Wait, r.WaitDeadline, r.Command.Metadata, converts, named)
+			converts, explicit := requestedClaims(r)
+			fmt.Fprintf(&b, waiterFormat, locktable.Index(r.Arrival), formatOwner(r.Owner), r.ID, mode, m.Position(r, name),
+				r.Command.Priority, r.WaitDeadline-r.Command.Wait, r.WaitDeadline, r.Command.Metadata, converts, explicit)
 		}
 	}
 	for _, g := range m.Tombstones {
 		if mode := modeOn(g.Claims, name); g.Namespace == namespace && mode != locktable.None {
-			fmt.Fprintf(&b, tombstoneForm, g.ID, mode, g.Until)
+			fmt.Fprintf(&b, tombstoneFormat, g.ID, mode, g.Until)
 		}
 	}
-	fmt.Fprintf(&b, totalsForm, holders, waiters)
+	fmt.Fprintf(&b, totalsFormat, holders, waiters)
 	return b.String()
 }
 
@@ -119,36 +120,36 @@ func lockInTable(t *locktable.Table, namespace, name string) string {
 	var b strings.Builder
 	v := t.Lock(namespace, name)
 	for _, h := range v.Holders {
-		fmt.Fprintf(&b, heldForm, h.Grant.ID, ownerOf(h.Session, h.Owner), h.Mode, h.Implied,
+		fmt.Fprintf(&b, holderFormat, h.Grant.ID, ownerOf(h.Session, h.Owner), h.Mode, h.Implied,
 			h.Ending, h.GrantedAt, h.Metadata, h.SessionMetadata)
 	}
 	for _, w := range v.Waiters {
-		fmt.Fprintf(&b, waitsForm, w.Arrival, ownerOf(w.Session, w.Owner), w.Request, w.Mode, w.Position,
+		fmt.Fprintf(&b, waiterFormat, w.Arrival, ownerOf(w.Session, w.Owner), w.Request, w.Mode, w.Position,
 			w.Priority, w.ArrivedAt, w.Until, w.Metadata, w.Converts, w.Claims)
 	}
 	for _, g := range v.Tombstones {
-		fmt.Fprintf(&b, tombstoneForm, g.Grant, g.Mode, g.Until)
+		fmt.Fprintf(&b, tombstoneFormat, g.Grant, g.Mode, g.Until)
 	}
-	fmt.Fprintf(&b, totalsForm, v.HoldersTotal, v.WaitersTotal)
+	fmt.Fprintf(&b, totalsFormat, v.HoldersTotal, v.WaitersTotal)
 	return b.String()
 }
 
 func metadataOf(s *model.Session) string {
 	if s.Implicit {
-		return "" // it is the grant's
+		return "" // the metadata belongs to the grant
 	}
 	return s.Metadata
 }
 
 func ownerOf(session locktable.SessionID, key string) string {
-	return who(model.Owner{Session: uint64(session), Key: key})
+	return formatOwner(model.Owner{Session: uint64(session), Key: key})
 }
 
 func sessionsInTable(t *locktable.Table, namespace string) string {
 	var b strings.Builder
 	views, _ := t.Sessions(namespace, 0, math.MaxInt)
 	for _, s := range views {
-		fmt.Fprintf(&b, sessionForm, s.ID, s.Principal, s.Metadata, s.TTL, s.Deadline, s.OpenedAt, s.Implicit,
+		fmt.Fprintf(&b, sessionFormat, s.ID, s.Principal, s.Metadata, s.TTL, s.Deadline, s.OpenedAt, s.Implicit,
 			s.Grants, s.Waiting)
 	}
 	return b.String()
@@ -166,12 +167,12 @@ func sessionsInModel(m *model.Table, namespace string) string {
 				grants++
 			}
 		}
-		for _, r := range slices.Concat(m.Queue, m.Decided) { // until they are told, as grants until they end
+		for _, r := range slices.Concat(m.Queue, m.Decided) { // a decided wait counts until its outcome is delivered
 			if r.Session == s {
 				waiting++
 			}
 		}
-		fmt.Fprintf(&b, sessionForm, s.ID, s.Principal, metadataOf(s), s.TTL, s.Deadline, s.Since, s.Implicit,
+		fmt.Fprintf(&b, sessionFormat, s.ID, s.Principal, metadataOf(s), s.TTL, s.Deadline, s.Since, s.Implicit,
 			grants, waiting)
 	}
 	return b.String()
@@ -182,7 +183,7 @@ func deadlineInTable(t *locktable.Table) model.Millis {
 	return at
 }
 
-// deadlineInModel is the first deadline that has not taken hold; 0 if there is none.
+// deadlineInModel returns the earliest pending deadline, or 0 if there is none.
 func deadlineInModel(m *model.Table) model.Millis {
 	next := model.Millis(math.MaxInt64)
 	add := func(at model.Millis) {
@@ -212,7 +213,7 @@ func deadlineInModel(m *model.Table) model.Millis {
 	switch {
 	case next < math.MaxInt64:
 		return next
-	case m.MemoryFull: // time must go on, to forget what has ended (HF-10.6)
+	case m.MemoryFull: // time must advance so that ended sessions are evicted (HF-10.6)
 		return m.T + 600_000
 	}
 	return 0

@@ -14,79 +14,79 @@ import (
 )
 
 const (
-	ttlMax  = 10 * time.Second
-	waitMax = 5 * time.Second
+	maxTTL  = 10 * time.Second
+	maxWait = 5 * time.Second
 )
 
-// client is a program with one session at a time, in which it does two lines of work at once. It does
-// what an SDK does, and now and then what only a bad network or a bad program does.
+// client simulates an application with one session and two concurrent workers. It retries like an
+// SDK, and occasionally stalls, duplicates a request or replays an old one.
 type client struct {
-	world  *world
-	name   string
-	stream uint64 // of its random choices
-	chance *chance
-	plain  bool
+	sim         *simulation
+	name        string
+	stream      uint64 // random stream number
+	rng         *lockedRand
+	simpleLocks bool
 
-	mu      sync.Mutex
-	target  *host // that it believes to lead
-	session locktable.SessionID
-	opened  int
-	next    uint64
-	open    []uint64 // requests that have had no final answer
-	sent    []locktable.Command
-	still   time.Time // until then the program stands still
+	mu           sync.Mutex
+	target       *host // presumed leader
+	session      locktable.SessionID
+	opened       int
+	next         uint64
+	pending      []uint64 // request IDs without a final result
+	sent         []locktable.Command
+	stalledUntil time.Time
 }
 
-func newClient(w *world, number int) *client {
+func newClient(sim *simulation, number int) *client {
 	stream := uint64(100 + number)
-	return &client{world: w, name: fmt.Sprint("c", number), stream: stream, chance: newChance(w.seed, stream)}
+	return &client{sim: sim, name: fmt.Sprint("c", number), stream: stream, rng: newRand(sim.seed, stream)}
 }
 
-// run works until the world is calm, and leaves its session to expire.
+// run generates load until the simulation stops its clients. The session is left to expire.
 func (c *client) run() {
-	if c.plain {
-		(&plainLine{line{client: c, chance: c.chance}}).run()
+	if c.simpleLocks {
+		(&simpleWorker{worker{client: c, rng: c.rng}}).run()
 		return
 	}
-	var lines sync.WaitGroup
+	var workers sync.WaitGroup
 	for i := range 2 {
-		lines.Go(func() {
-			l := &line{client: c, owner: []string{"", "k"}[i], chance: newChance(c.world.seed, c.stream*10+uint64(i))}
-			for c.pause() {
-				l.step()
+		workers.Go(func() {
+			w := &worker{client: c, owner: []string{"", "k"}[i], rng: newRand(c.sim.seed, c.stream*10+uint64(i))}
+			for c.thinkTime() {
+				w.step()
 			}
 		})
 	}
-	lines.Wait()
+	workers.Wait()
 }
 
-// pause thinks, and tells whether there is more to do. At times the program stands still for about as long as
-// its session lives: it comes back just before that has ended, or just after.
-func (c *client) pause() bool {
-	think := c.chance.between(5*time.Millisecond, 150*time.Millisecond)
+// thinkTime sleeps between steps and reports whether to continue. Once in 400 calls it stalls the
+// whole client for about one TTL, so that the next request races with session expiry.
+func (c *client) thinkTime() bool {
+	delay := c.rng.between(5*time.Millisecond, 150*time.Millisecond)
 	c.mu.Lock()
-	if c.chance.of(400) == 0 {
-		ttl := time.Duration(pick(c.chance, ttls)) * time.Millisecond
-		c.still = time.Now().Add(c.chance.between(ttl-100*time.Millisecond, ttl+100*time.Millisecond))
+	if c.rng.intN(400) == 0 {
+		ttl := time.Duration(pick(c.rng, ttls)) * time.Millisecond
+		c.stalledUntil = time.Now().Add(c.rng.between(ttl-100*time.Millisecond, ttl+100*time.Millisecond))
 	}
-	think = max(think, time.Until(c.still))
+	delay = max(delay, time.Until(c.stalledUntil))
 	c.mu.Unlock()
 	select {
-	case <-time.After(think):
+	case <-time.After(delay):
 		return true
-	case <-c.world.calm:
-	case <-c.world.tape.failed:
+	case <-c.sim.stopClients:
+	case <-c.sim.recorder.failed:
 	}
 	return false
 }
 
-// line is one line of work: an owner.
-type line struct {
+// worker issues the requests of one lock owner.
+type worker struct {
 	*client
-	chance *chance
-	owner  string
-	of     locktable.SessionID // whose grants these are
-	held   []locktable.GrantID
+	rng         *lockedRand
+	owner       string
+	heldSession locktable.SessionID // the session that the grants in held belong to
+	held        []locktable.GrantID
 }
 
 var (
@@ -98,162 +98,162 @@ var (
 	leases = []locktable.Millis{0, 0, 0, 0, 300, 1000, 3000}
 )
 
-// step does one thing.
-func (l *line) step() {
-	session := l.ensureSession()
+// step performs one random operation.
+func (w *worker) step() {
+	session := w.ensureSession()
 	if session == 0 {
 		return
 	}
-	if session != l.of {
-		l.of, l.held = session, nil
+	if session != w.heldSession {
+		w.heldSession, w.held = session, nil
 	}
-	switch n := l.chance.of(100); {
-	case n < 40 || len(l.held) == 0 && n < 78:
-		l.acquire()
+	switch n := w.rng.intN(100); {
+	case n < 40 || len(w.held) == 0 && n < 78:
+		w.acquire()
 	case n < 65:
-		l.release()
+		w.release()
 	case n < 72:
-		l.convert()
+		w.convert()
 	case n < 78:
-		l.finish(&locktable.Renew{Caller: l.caller(), Grant: pick(l.chance, l.held)})
+		w.execute(&locktable.Renew{Caller: w.caller(), Grant: pick(w.rng, w.held)})
 	case n < 86:
-		l.call(&locktable.RenewSession{Principal: l.name, Session: session})
+		w.call(&locktable.RenewSession{Principal: w.name, Session: session})
 	case n < 90:
-		l.again()
+		w.replayOld()
 	case n < 98:
-		l.read()
+		w.read()
 	default:
-		l.call(&locktable.CloseSession{Principal: l.name, Session: session, Abandon: l.chance.percent(30)})
+		w.call(&locktable.CloseSession{Principal: w.name, Session: session, Abandon: w.rng.percent(30)})
 	}
 }
 
-// ensureSession returns the session, and opens one if there is none.
-func (l *line) ensureSession() locktable.SessionID {
-	l.mu.Lock()
-	session := l.session
+// ensureSession returns the current session, opening one if needed. It returns 0 on failure.
+func (w *worker) ensureSession() locktable.SessionID {
+	w.mu.Lock()
+	session := w.session
 	if session == 0 {
-		l.opened++
+		w.opened++
 	}
-	nonce := fmt.Sprint(l.name, "-", l.opened)
-	l.mu.Unlock()
+	nonce := fmt.Sprint(w.name, "-", w.opened)
+	w.mu.Unlock()
 	if session != 0 {
 		return session
 	}
-	r, ok := l.call(&locktable.OpenSession{Principal: l.name, Namespace: "default", TTL: pick(l.chance, ttls), Nonce: nonce})
+	r, ok := w.call(&locktable.OpenSession{Principal: w.name, Namespace: "default", TTL: pick(w.rng, ttls), Nonce: nonce})
 	if !ok || r.Outcome != locktable.Done {
 		return 0
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.session == 0 {
-		l.session, l.next, l.open = r.Session, 0, nil
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.session == 0 {
+		w.session, w.next, w.pending = r.Session, 0, nil
 	}
-	return l.session
+	return w.session
 }
 
-// caller takes the next request id. At times it tells what needs no answer any more.
+// caller allocates the next request ID. One request in five also acknowledges completed requests.
 func (c *client) caller() locktable.Caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.next++
-	who := locktable.Caller{Principal: c.name, Session: c.session, Request: c.next}
-	if c.chance.percent(20) {
-		who.Acked = c.next - 1
-		for _, id := range c.open {
-			who.Acked = min(who.Acked, id-1)
+	caller := locktable.Caller{Principal: c.name, Session: c.session, Request: c.next}
+	if c.rng.percent(20) {
+		caller.Acked = c.next - 1
+		for _, id := range c.pending {
+			caller.Acked = min(caller.Acked, id-1)
 		}
 	}
-	c.open = append(c.open, c.next)
-	return who
+	c.pending = append(c.pending, c.next)
+	return caller
 }
 
-func (l *line) acquire() {
-	a := &locktable.Acquire{Caller: l.caller(), Owner: l.owner, WaitLimit: pick(l.chance, waits), GrantOptions: locktable.GrantOptions{Lease: pick(l.chance, leases)}}
-	for range 1 + l.chance.of(2) {
-		name := pick(l.chance, lockNames)
+func (w *worker) acquire() {
+	a := &locktable.Acquire{Caller: w.caller(), Owner: w.owner, WaitLimit: pick(w.rng, waits), GrantOptions: locktable.GrantOptions{Lease: pick(w.rng, leases)}}
+	for range 1 + w.rng.intN(2) {
+		name := pick(w.rng, lockNames)
 		if !slices.ContainsFunc(a.Claims, func(c locktable.Claim) bool { return c.Name == name }) {
-			a.Claims = append(a.Claims, locktable.Claim{Name: name, Mode: pick(l.chance, lockModes)})
+			a.Claims = append(a.Claims, locktable.Claim{Name: name, Mode: pick(w.rng, lockModes)})
 		}
 	}
-	if l.chance.percent(10) {
-		a.Priority = int32(l.chance.of(3)) - 1
+	if w.rng.percent(10) {
+		a.Priority = int32(w.rng.intN(3)) - 1
 	}
-	if l.chance.percent(10) {
+	if w.rng.percent(10) {
 		a.MaxHold = 2000
 	}
-	if l.chance.percent(5) {
+	if w.rng.percent(5) {
 		a.LockDelay = 500
 	}
-	if l.chance.percent(10) {
+	if w.rng.percent(10) {
 		a.OnDeadlock = locktable.ReleaseOwner
 	}
-	if r, ok := l.await(a, a.Caller); ok && r.Outcome == locktable.Granted && !slices.Contains(l.held, r.Grant.ID) {
-		l.held = append(l.held, r.Grant.ID)
+	if r, ok := w.await(a, a.Caller); ok && r.Outcome == locktable.Granted && !slices.Contains(w.held, r.Grant.ID) {
+		w.held = append(w.held, r.Grant.ID)
 	}
 }
 
-func (l *line) release() {
-	i := l.chance.of(len(l.held))
-	r, ok := l.finish(&locktable.Release{Caller: l.caller(), Grant: l.held[i]})
+func (w *worker) release() {
+	i := w.rng.intN(len(w.held))
+	r, ok := w.execute(&locktable.Release{Caller: w.caller(), Grant: w.held[i]})
 	if ok && (r.Outcome == locktable.Rejected || r.Grant.Depth == 0) {
-		l.held = slices.Delete(l.held, i, i+1)
+		w.held = slices.Delete(w.held, i, i+1)
 	}
 }
 
-func (l *line) convert() {
-	c := &locktable.Convert{Caller: l.caller(), Grant: pick(l.chance, l.held), Mode: pick(l.chance, lockModes),
-		WaitLimit: pick(l.chance, waits)}
-	if l.chance.percent(30) {
-		c.Name = pick(l.chance, lockNames)
+func (w *worker) convert() {
+	c := &locktable.Convert{Caller: w.caller(), Grant: pick(w.rng, w.held), Mode: pick(w.rng, lockModes),
+		WaitLimit: pick(w.rng, waits)}
+	if w.rng.percent(30) {
+		c.Name = pick(w.rng, lockNames)
 	}
-	l.await(c, c.Caller)
+	w.await(c, c.Caller)
 }
 
-// await repeats a request until it has its final outcome, or cancels it.
-func (l *line) await(command locktable.Command, who locktable.Caller) (locktable.Result, bool) {
-	defer l.close(who.Request)
+// await polls a queued request by resending it until it has a final outcome. It may cancel instead.
+func (w *worker) await(command locktable.Command, caller locktable.Caller) (locktable.Result, bool) {
+	defer w.complete(caller.Request)
 	for {
-		r, ok := l.call(command)
+		r, ok := w.call(command)
 		if !ok || r.Outcome != locktable.Queued {
 			return r, ok
 		}
-		if !l.plain && l.chance.percent(5) {
-			return l.call(&locktable.Cancel{Caller: locktable.Caller{Principal: who.Principal, Session: who.Session,
-				Request: who.Request}})
+		if !w.simpleLocks && w.rng.percent(5) {
+			return w.call(&locktable.Cancel{Caller: locktable.Caller{Principal: caller.Principal, Session: caller.Session,
+				Request: caller.Request}})
 		}
-		if !l.world.sleep(l.chance.between(20*time.Millisecond, 500*time.Millisecond)) {
+		if !w.sim.sleep(w.rng.between(20*time.Millisecond, 500*time.Millisecond)) {
 			return r, false
 		}
 	}
 }
 
-// finish is for commands that never wait.
-func (l *line) finish(command locktable.Command) (locktable.Result, bool) {
-	r, ok := l.call(command)
-	if who := callerOf(command); who != nil {
-		l.close(who.Request)
+// execute sends a command that cannot queue and marks its request as complete.
+func (w *worker) execute(command locktable.Command) (locktable.Result, bool) {
+	r, ok := w.call(command)
+	if caller := callerOf(command); caller != nil {
+		w.complete(caller.Request)
 	}
 	return r, ok
 }
 
-func (c *client) close(request uint64) {
+func (c *client) complete(request uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.open = slices.DeleteFunc(c.open, func(id uint64) bool { return id == request })
+	c.pending = slices.DeleteFunc(c.pending, func(id uint64) bool { return id == request })
 }
 
-// again sends something that was answered long ago, as a network may.
-func (c *client) again() {
+// replayOld resends one of the last 30 commands, to simulate a delayed duplicate.
+func (c *client) replayOld() {
 	c.mu.Lock()
 	sent := slices.Clone(c.sent)
 	c.mu.Unlock()
 	if len(sent) > 0 {
-		c.attempt(pick(c.chance, sent), c.pickHost())
+		c.attempt(pick(c.rng, sent), c.pickHost())
 	}
 }
 
-// call repeats a command until it is answered, as an SDK does: with the same request id, at whatever
-// node may know more.
+// call retries a command with the same request ID until it gets a result. It gives up after 20s,
+// except in the simple-lock workload.
 func (c *client) call(command locktable.Command) (r locktable.Result, ok bool) {
 	c.mu.Lock()
 	c.sent = append(c.sent, command)
@@ -261,32 +261,32 @@ func (c *client) call(command locktable.Command) (r locktable.Result, ok bool) {
 		c.sent = c.sent[1:]
 	}
 	c.mu.Unlock()
-	for begun := time.Now(); c.plain || time.Since(begun) < 20*time.Second; {
-		if c.chance.percent(2) { // the network has doubled it
+	for start := time.Now(); c.simpleLocks || time.Since(start) < 20*time.Second; {
+		if c.rng.percent(2) { // duplicate the request
 			target := c.pickHost()
-			c.world.stray.Go(func() { c.attempt(command, target) })
+			c.sim.background.Go(func() { c.attempt(command, target) })
 		}
 		target := c.pickHost()
 		r, ok = c.attempt(command, target)
 		if ok {
-			c.note(target, r)
+			c.observe(target, r)
 			return r, true
 		}
-		c.note(nil, r)
-		if !c.world.sleep(c.chance.between(10*time.Millisecond, 300*time.Millisecond)) {
+		c.observe(nil, r)
+		if !c.sim.sleep(c.rng.between(10*time.Millisecond, 300*time.Millisecond)) {
 			break
 		}
 	}
 	return r, false
 }
 
-// note remembers who has answered, and that a session has ended.
-func (c *client) note(answered *host, r locktable.Result) {
+// observe caches the responding host as the leader, and drops the session if it has ended.
+func (c *client) observe(responder *host, r locktable.Result) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.target = answered
+	c.target = responder
 	ended := r.Rejection == locktable.SessionExpired || r.Rejection == locktable.SessionNotFound
-	if answered != nil && (ended || r.SessionDeadline == 0 && r.Session == c.session) {
+	if responder != nil && (ended || r.SessionDeadline == 0 && r.Session == c.session) {
 		c.session = 0
 	}
 }
@@ -298,91 +298,91 @@ func (c *client) pickHost() *host {
 	if target != nil {
 		return target
 	}
-	if leader := c.world.leader(); leader != nil && c.chance.percent(70) {
+	if leader := c.sim.leader(); leader != nil && c.rng.percent(70) {
 		return leader
 	}
-	return pick(c.chance, c.world.all())
+	return pick(c.rng, c.sim.allHosts())
 }
 
-// reply is what comes back over the network.
-type reply struct {
-	answer proposer.Response
+type response struct {
+	result proposer.Response
 	err    error
 }
 
-// attempt sends a command to a host once, and records what came of it.
+// attempt sends a command to a host once and records the attempt in the history.
 func (c *client) attempt(command locktable.Command, h *host) (locktable.Result, bool) {
-	a := check.Attempt{Client: c.name, Call: c.world.tape.now(), Command: modelcheck.ToModel(command)}
-	back := c.send(command, h)
-	var answer *reply
+	a := check.Attempt{Client: c.name, Call: c.sim.recorder.now(), Command: modelcheck.ToModel(command)}
+	responses := c.send(command, h)
+	var resp *response
 	select {
-	case r := <-back:
-		answer = &r
-	case <-time.After(c.chance.between(time.Second, 3*time.Second)): // its patience
+	case r := <-responses:
+		resp = &r
+	case <-time.After(c.rng.between(time.Second, 3*time.Second)): // request timeout
 	}
-	a.Return = c.world.tape.now()
+	a.Return = c.sim.recorder.now()
 	result := locktable.Result{}
 	switch {
-	case answer == nil, errors.Is(answer.err, proposer.ErrOutcomeUnknown):
-	case answer.err != nil:
+	case resp == nil, errors.Is(resp.err, proposer.ErrOutcomeUnknown):
+	case resp.err != nil:
 		a.Status = check.NotDone
 	default:
-		result = answer.answer.Results[0]
-		a.Status, a.Time, a.Result = check.Completed, answer.answer.Time, modelcheck.FromResult(result)
+		result = resp.result.Results[0]
+		a.Status, a.Time, a.Result = check.Completed, resp.result.Time, modelcheck.FromResult(result)
 	}
-	c.world.tape.attempted(a)
+	c.sim.recorder.recordAttempt(a)
 	return result, a.Status == check.Completed
 }
 
-// send carries a command to a host, and the answer back, if both ways are open. It may arrive after
-// the client has given up.
-func (c *client) send(command locktable.Command, h *host) <-chan reply {
-	back := make(chan reply, 1)
-	net := c.world.net
-	c.world.stray.Go(func() {
-		if !net.pass(c.name, h.name, nil) {
+// send delivers a command and its response over the simulated network. The command may arrive after
+// the client has timed out.
+func (c *client) send(command locktable.Command, h *host) <-chan response {
+	responses := make(chan response, 1)
+	net := c.sim.net
+	c.sim.background.Go(func() {
+		if !net.transmit(c.name, h.name, nil) {
 			return
 		}
 		p := h.process()
 		if p == nil {
 			return
 		}
-		answer, err := p.submit(command, 2*time.Second)
-		if p.ended() || !net.pass(h.name, c.name, nil) || p.ended() || c.chance.percent(1) {
-			return // the answer is lost
+		resp, err := p.submit(command, 2*time.Second)
+		if p.hasExited() || !net.transmit(h.name, c.name, nil) || p.hasExited() || c.rng.percent(1) {
+			return // drop the response
 		}
-		back <- reply{answer, err}
+		responses <- response{resp, err}
 	})
-	return back
+	return responses
 }
 
-// read has the leader commit a marker, and looks at the table of any node once that has applied it.
+// read performs a linearizable read: it commits a read barrier on the leader, waits for a random
+// node to apply it, and records the index that the node serves.
 func (c *client) read() {
-	r := check.Read{Client: c.name, Call: c.world.tape.now()}
-	leader, h := c.pickHost(), pick(c.chance, c.world.all())
+	r := check.Read{Client: c.name, Call: c.sim.recorder.now()}
+	leader, h := c.pickHost(), pick(c.rng, c.sim.allHosts())
 	done := make(chan uint64, 1)
-	c.world.stray.Go(func() {
+	c.sim.background.Go(func() {
 		p, q := leader.process(), h.process()
-		if p == nil || q == nil || !c.world.net.pass(c.name, leader.name, nil) {
+		if p == nil || q == nil || !c.sim.net.transmit(c.name, leader.name, nil) {
 			return
 		}
-		marker, err := p.submit(nil, time.Second)
-		if err != nil || p.ended() {
+		barrier, err := p.submit(nil, time.Second)
+		if err != nil || p.hasExited() {
 			return
 		}
-		if index, err := q.look(marker.Index); err == nil && !q.ended() {
+		if index, err := q.readAfter(barrier.Index); err == nil && !q.hasExited() {
 			done <- index
 		}
 	})
 	select {
 	case r.Index = <-done:
-		r.Return = c.world.tape.now()
-		c.world.tape.read(r)
+		r.Return = c.sim.recorder.now()
+		c.sim.recorder.recordRead(r)
 	case <-time.After(2 * time.Second):
 	}
 }
 
-// callerOf and sessionOf take from a command who sends it.
+// callerOf returns a command's Caller, or nil if it has none.
 func callerOf(command locktable.Command) *locktable.Caller {
 	switch c := command.(type) {
 	case *locktable.Acquire:
@@ -400,8 +400,8 @@ func callerOf(command locktable.Command) *locktable.Caller {
 }
 
 func sessionOf(command locktable.Command) locktable.SessionID {
-	if who := callerOf(command); who != nil {
-		return who.Session
+	if caller := callerOf(command); caller != nil {
+		return caller.Session
 	}
 	switch c := command.(type) {
 	case *locktable.RenewSession:

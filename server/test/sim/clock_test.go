@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// clock is the monotonic clock of a host, which may be wrong about how time goes by.
+// clock is a host's monotonic clock. Faults can change its rate or step it forward.
 type clock struct {
 	mu    sync.Mutex
-	since time.Time     // when it was set last
-	shown time.Duration // what it showed then
-	rate  float64       // how fast it runs
+	since time.Time     // virtual time of the last adjustment
+	base  time.Duration // reading at the last adjustment
+	rate  float64       // speed relative to virtual time
 }
 
 func newClock() *clock { return &clock{since: time.Now(), rate: 1} }
@@ -18,23 +18,23 @@ func newClock() *clock { return &clock{since: time.Now(), rate: 1} }
 func (c *clock) now() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.read()
+	return c.nowLocked()
 }
 
-func (c *clock) read() time.Duration {
-	return c.shown + time.Duration(float64(time.Since(c.since))*c.rate)
+func (c *clock) nowLocked() time.Duration {
+	return c.base + time.Duration(float64(time.Since(c.since))*c.rate)
 }
 
-// run makes it run at a rate from now on; 0 stops it.
-func (c *clock) run(rate float64) {
+// setRate changes the clock's speed. A rate of 0 stops it.
+func (c *clock) setRate(rate float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shown, c.since, c.rate = c.read(), time.Now(), rate
+	c.base, c.since, c.rate = c.nowLocked(), time.Now(), rate
 }
 
-// jump makes it jump ahead.
-func (c *clock) jump(by time.Duration) {
+// jump steps the clock forward.
+func (c *clock) jump(delta time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shown, c.since = c.read()+by, time.Now()
+	c.base, c.since = c.nowLocked()+delta, time.Now()
 }

@@ -14,55 +14,57 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
 )
 
-// disk is the database of a host, in memory. A write takes time, like an fsync; if the process or the
-// power ends meanwhile it is there or it is not, by chance. A transaction is never there in part.
+// disk is a host's in-memory Raft store. Writes are atomic and take virtual time. A write in flight
+// during a crash is randomly either persisted or lost.
 type disk struct {
-	chance *chance
+	rng *lockedRand
 
-	mu      sync.Mutex
-	logs    map[uint64]raft.Log
-	first   uint64
-	last    uint64
-	values  map[string][]byte
-	owner   *diskUser     // the process that has it open
-	latency time.Duration // of a write
-	stall   chan struct{} // closed when a stall ends; nil if there is none
-	fail    func(what string) error
-	failed  int // writes that have failed so
+	mu        sync.Mutex
+	logs      map[uint64]raft.Log
+	first     uint64
+	last      uint64
+	values    map[string][]byte
+	owner     *diskHandle   // handle of the process that opened the disk last
+	latency   time.Duration // mean write latency
+	stall     chan struct{} // closed when the current stall ends; nil if not stalled
+	writeHook func(detail string) error
+	failed    int // number of writes failed by writeHook
 }
 
-func newDisk(chance *chance) *disk {
-	return &disk{chance: chance, logs: map[uint64]raft.Log{}, values: map[string][]byte{}, latency: time.Millisecond}
+func newDisk(rng *lockedRand) *disk {
+	return &disk{rng: rng, logs: map[uint64]raft.Log{}, values: map[string][]byte{}, latency: time.Millisecond}
 }
 
-// diskUser is one process's open database.
-type diskUser struct {
+// diskHandle implements wal.Store for one process.
+type diskHandle struct {
 	*disk
-	off chan struct{} // closed when the process has ended
+	exited chan struct{} // closed when the process exits
 }
 
-// errOff is what a process that has ended would see, if it still could.
-var errOff = fmt.Errorf("the process has ended: %w", syscall.ENOSPC)
+// errKilled is returned to the goroutines of a killed process. It wraps ENOSPC so that they stop
+// without marking the data directory as corrupt.
+var errKilled = fmt.Errorf("process was killed: %w", syscall.ENOSPC)
 
-// open gives the database to a process, until that ends. The empty files are for raftnode, which takes
-// a directory that has lost its log for damaged.
-func (d *disk) open(dir string, off chan struct{}) (wal.Store, error) {
-	for _, file := range []string{"raft.db", "journal"} {
+// open returns a store for a new process. It creates empty placeholder files, because raftnode
+// treats a data directory without log files as corrupt.
+func (d *disk) open(dir string, exited chan struct{}) (wal.Store, error) {
+	for _, file := range []string{datadir.DatabaseFile, datadir.WALFile} {
 		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
 			return nil, err
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.owner = &diskUser{d, off}
+	d.owner = &diskHandle{d, exited}
 	return d.owner, nil
 }
 
-// stalls makes every write wait until the function that it returns is called.
-func (d *disk) stalls() (resume func()) {
+// stallWrites blocks all writes until resume is called.
+func (d *disk) stallWrites() (resume func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	gate := make(chan struct{})
@@ -77,15 +79,16 @@ func (d *disk) stalls() (resume func()) {
 	}
 }
 
-// fails makes every write fail by what the function says, if it is not nil.
-func (d *disk) fails(fail func(what string) error) {
+// setWriteHook installs a function that can fail or block each write. Its argument is "append",
+// "delete" or "set". A nil function removes the hook.
+func (d *disk) setWriteHook(hook func(op string) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.fail = fail
+	d.writeHook = hook
 }
 
-// failures that there were since it was asked last.
-func (d *disk) failures() int {
+// takeFailures returns and resets the number of failed writes.
+func (d *disk) takeFailures() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n := d.failed
@@ -93,111 +96,112 @@ func (d *disk) failures() int {
 	return n
 }
 
-// flip changes one bit of an entry that a restart has to read, and tells which; false if there is none.
-func (d *disk) flip() (what string, ok bool) {
+// flipBit corrupts one bit of the last log entry and describes the affected field. It returns false
+// if that entry is missing or has no data.
+func (d *disk) flipBit() (field string, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l, ok := d.logs[d.last]
 	if !ok || len(l.Data) == 0 {
 		return "", false
 	}
-	bit := d.chance.of(8)
-	switch d.chance.of(3) {
+	bit := d.rng.intN(8)
+	switch d.rng.intN(3) {
 	case 0:
 		l.Term ^= 1 << bit
-		what = "term"
+		field = "term"
 	case 1:
 		l.Data = slices.Clone(l.Data)
-		l.Data[d.chance.of(len(l.Data))] ^= 1 << bit
-		what = "data"
+		l.Data[d.rng.intN(len(l.Data))] ^= 1 << bit
+		field = "data"
 	case 2:
 		l.Extensions = slices.Clone(l.Extensions)
-		l.Extensions[1+d.chance.of(4)] ^= 1 << bit
-		what = "checksum"
+		l.Extensions[1+d.rng.intN(4)] ^= 1 << bit
+		field = "checksum"
 	}
 	d.logs[d.last] = l
-	return fmt.Sprintf("%s of entry %d", what, d.last), true
+	return fmt.Sprintf("%s of entry %d", field, d.last), true
 }
 
-func (d *disk) slow(latency time.Duration) {
+func (d *disk) setLatency(latency time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.latency = latency
 }
 
-// write is one transaction.
-func (u *diskUser) write(what string, change func()) error {
-	u.mu.Lock()
-	stall, latency := u.stall, u.latency
-	u.mu.Unlock()
+// write applies change as one transaction, subject to the injected faults.
+func (h *diskHandle) write(op string, change func()) error {
+	h.mu.Lock()
+	stall, latency := h.stall, h.latency
+	h.mu.Unlock()
 	if stall != nil {
 		select {
 		case <-stall:
-		case <-u.off:
+		case <-h.exited:
 		}
 	}
-	ended := false
+	killed := false
 	select {
-	case <-time.After(u.chance.about(latency)):
-	case <-u.off:
-		ended = true
+	case <-time.After(h.rng.jitter(latency)):
+	case <-h.exited:
+		killed = true
 	}
-	u.mu.Lock()
-	fail := u.fail // as the disk is now, not as it was when the write began
-	u.mu.Unlock()
-	if fail != nil && !ended {
-		if err := fail(what); err != nil {
-			u.mu.Lock()
-			defer u.mu.Unlock()
-			u.failed++
+	h.mu.Lock()
+	// Read the hook after the delay, because the fault may have ended in the meantime.
+	hook := h.writeHook
+	h.mu.Unlock()
+	if hook != nil && !killed {
+		if err := hook(op); err != nil {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.failed++
 			return err
 		}
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.owner != u || ended && u.chance.of(2) == 0 {
-		return errOff
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.owner != h || killed && h.rng.intN(2) == 0 {
+		return errKilled
 	}
 	change()
-	if ended {
-		return errOff
+	if killed {
+		return errKilled
 	}
 	return nil
 }
 
-// StoreLogs implements raft.LogStore, as all below.
-func (u *diskUser) StoreLogs(logs []*raft.Log) error {
-	return u.write("append", func() {
+func (h *diskHandle) StoreLogs(logs []*raft.Log) error {
+	return h.write("append", func() {
 		for _, l := range logs {
 			c := *l
 			c.Data, c.Extensions = slices.Clone(l.Data), slices.Clone(l.Extensions)
-			u.logs[l.Index] = c
-			if u.first == 0 {
-				u.first = l.Index
+			h.logs[l.Index] = c
+			if h.first == 0 {
+				h.first = l.Index
 			}
-			u.first, u.last = min(u.first, l.Index), max(u.last, l.Index)
+			h.first, h.last = min(h.first, l.Index), max(h.last, l.Index)
 		}
 	})
 }
 
-func (u *diskUser) StoreLog(l *raft.Log) error { return u.StoreLogs([]*raft.Log{l}) }
+func (h *diskHandle) StoreLog(l *raft.Log) error { return h.StoreLogs([]*raft.Log{l}) }
 
-func (u *diskUser) FirstIndex() (uint64, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.first, nil
+func (h *diskHandle) FirstIndex() (uint64, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.first, nil
 }
 
-func (u *diskUser) LastIndex() (uint64, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.last, nil
+func (h *diskHandle) LastIndex() (uint64, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.last, nil
 }
 
-func (u *diskUser) GetLog(index uint64, to *raft.Log) error {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	l, ok := u.logs[index]
+func (h *diskHandle) GetLog(index uint64, to *raft.Log) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	l, ok := h.logs[index]
 	if !ok {
 		return raft.ErrLogNotFound
 	}
@@ -206,48 +210,47 @@ func (u *diskUser) GetLog(index uint64, to *raft.Log) error {
 	return nil
 }
 
-func (u *diskUser) DeleteRange(from, to uint64) error {
-	return u.write("delete", func() {
+func (h *diskHandle) DeleteRange(from, to uint64) error {
+	return h.write("delete", func() {
 		for i := from; i <= to; i++ {
-			delete(u.logs, i)
+			delete(h.logs, i)
 		}
-		u.first, u.last = 0, 0
-		for i := range u.logs {
-			if u.first == 0 || i < u.first {
-				u.first = i
+		h.first, h.last = 0, 0
+		for i := range h.logs {
+			if h.first == 0 || i < h.first {
+				h.first = i
 			}
-			u.last = max(u.last, i)
+			h.last = max(h.last, i)
 		}
 	})
 }
 
-// Set and Get implement the stable part.
-func (u *diskUser) Set(key, value []byte) error {
-	return u.write("set", func() { u.values[string(key)] = slices.Clone(value) })
+func (h *diskHandle) Set(key, value []byte) error {
+	return h.write("set", func() { h.values[string(key)] = slices.Clone(value) })
 }
 
-func (u *diskUser) Get(key []byte) ([]byte, error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	value, ok := u.values[string(key)]
+func (h *diskHandle) Get(key []byte) ([]byte, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	value, ok := h.values[string(key)]
 	if !ok {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
 	return slices.Clone(value), nil
 }
 
-// Sync has nothing to do: what a process was writing when it ended is on the disk, or it is not there.
-func (u *diskUser) Sync() error { return nil }
+// Sync is a no-op because the simulated disk has no write cache.
+func (h *diskHandle) Sync() error { return nil }
 
-func (u *diskUser) Close() error { return nil }
+func (h *diskHandle) Close() error { return nil }
 
-// errFull is a disk without room; errBroken one that cannot be trusted any more.
+// A node can restart after errDiskFull. After errIO it must treat its data as corrupt.
 var (
-	errFull   = &os.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
-	errBroken = errors.New("input/output error")
+	errDiskFull = &os.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
+	errIO       = errors.New("input/output error")
 )
 
-// entries are those of the log, by index.
+// entries returns a copy of the log, keyed by index.
 func (d *disk) entries() map[uint64]raft.Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()

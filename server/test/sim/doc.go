@@ -1,7 +1,7 @@
-// Package sim runs whole clusters on virtual time and breaks whatever can be broken around them.
-// Everything in it is a test; DESIGN.md tells how it works and what it cannot find.
+// Package sim runs whole clusters in one process on virtual time, and injects network, process,
+// disk and clock faults. It contains only tests. See DESIGN.md for its design and limitations.
 //
-//	go test -run TestWorlds                          some worlds, for a few seconds
-//	go test -run TestWorlds -args -rounds 1000       many
-//	go test -run TestWorlds -args -world SEED        the choices of the world that a failure names
+//	go test -run TestRandomFaults                          # run for 9 seconds
+//	go test -run TestRandomFaults -rounds 1000 -timeout 0  # run 1,000 simulations
+//	go test -run TestRandomFaults -replay SEED             # rerun a failed seed
 package sim

@@ -10,30 +10,31 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// HF-10.3 In other worlds every fault ends, and a node that comes back hides that the rest could not have done without it.
-// Here elections, transfers and a change of the members are thrown into disorder, and at some moment a node is lost for good.
-func TestTheRestElectsALeaderAfterAnyDisorder(t *testing.T) {
+// HF-10.3: a quorum must elect a leader after a node is permanently lost during disrupted
+// elections, transfers and membership changes. Temporary faults hide such bugs, because the
+// returning node unblocks the election.
+func TestElectionAfterPermanentNodeLoss(t *testing.T) {
 	for seed := range seeds(t, *budgetFlag/3) {
-		c := newChance(seed, 0)
-		change, nodes := pick(c, changes), 3+c.of(3)
-		before, _ := change.voters(make([]lot, nodes))
-		bubbleOf(t, len(before), nil, func(t *testing.T, w *world) {
-			about := change.begin(t, w)
-			story := disorder(w, c, func(ctx context.Context) { _ = change.do(ctx, w, about) })
-			hosts := w.all()
-			lost, _ := w.elected()
+		rng := newRand(seed, 0)
+		change, nodes := pick(rng, membershipChanges), 3+rng.intN(3)
+		before, _ := change.voters(make([]nodeFault, nodes))
+		withClusterOfSize(t, len(before), nil, func(t *testing.T, sim *simulation) {
+			target := change.setUp(t, sim)
+			steps := disrupt(sim, rng, func(ctx context.Context) { _ = change.do(ctx, sim, target) })
+			hosts := sim.allHosts()
+			lost, _ := sim.latestLeader()
 			if lost == nil {
-				lost = pick(c, hosts)
+				lost = pick(rng, hosts)
 			}
-			fate := make([]lot, nodes)
-			fate[slices.Index(hosts, lost)].lost = true
-			if before, after := change.voters(fate); most(before, lot.runs) && most(after, lot.runs) {
-				w.loses(lost)
+			scenario := make([]nodeFault, nodes)
+			scenario[slices.Index(hosts, lost)].lost = true
+			if before, after := change.voters(scenario); majority(before, nodeFault.survives) && majority(after, nodeFault.survives) {
+				sim.powerOff(lost)
 			}
-			w.net.hold(nil)
-			defer w.stray.Wait()
-			if !w.within(20*time.Second, w.works) {
-				t.Fatalf("world %d, %s of %d nodes: nobody leads without %s after %v", seed, change.name, nodes, lost.name, story)
+			sim.net.block(nil)
+			defer sim.background.Wait()
+			if !sim.waitFor(20*time.Second, sim.canCommit) {
+				t.Fatalf("seed %d, %s, %d nodes: no leader without %s after %v", seed, change.name, nodes, lost.name, steps)
 			}
 		})
 	}
@@ -41,49 +42,50 @@ func TestTheRestElectsALeaderAfterAnyDisorder(t *testing.T) {
 
 func isVote(message []byte) bool { return bytes.Contains(message, []byte("LastLogTerm")) }
 
-// disorder holds back kinds of messages on ways that change, while leaders are given things to do. A step often ends just after
-// an election. What is held back at its end is lost.
-func disorder(w *world, c *chance, change func(context.Context)) (story []string) {
-	hosts := w.all()
-	for range 1 + c.of(3) {
-		what, to := pick(c, []string{"write", "change", "transfer"}), pick(c, hosts)
-		w.net.hold(obstacles(hosts, c))
+// disrupt starts one to three random operations while blocking random message types, and returns
+// their names. Most steps end just after an election. Messages still blocked at that point are
+// dropped.
+func disrupt(sim *simulation, rng *lockedRand, change func(context.Context)) (steps []string) {
+	hosts := sim.allHosts()
+	for range 1 + rng.intN(3) {
+		op, to := pick(rng, []string{"write", "change", "transfer"}), pick(rng, hosts)
+		sim.net.block(randomFilter(hosts, rng))
 		ctx, cancel := context.WithCancel(context.Background())
-		w.stray.Go(map[string]func(){
-			"write": func() { w.works() }, "change": func() { change(ctx) }, "transfer": func() { w.transfer(to) },
-		}[what])
-		if c.percent(70) {
-			term := w.newestReign()
-			w.within(3*time.Second, func() bool { return w.newestReign() > term })
+		sim.background.Go(map[string]func(){
+			"write": func() { sim.canCommit() }, "change": func() { change(ctx) }, "transfer": func() { sim.transfer(to) },
+		}[op])
+		if rng.percent(70) {
+			term := sim.latestTerm()
+			sim.waitFor(3*time.Second, func() bool { return sim.latestTerm() > term })
 		}
-		time.Sleep(c.between(10*time.Millisecond, 100*time.Millisecond))
+		time.Sleep(rng.between(10*time.Millisecond, 100*time.Millisecond))
 		cancel()
-		for _, way := range ways(hosts, hosts, false) {
-			w.net.separate(way[0], way[1])
+		for _, link := range linksBetween(hosts, hosts, false) {
+			sim.net.resetConns(link[0], link[1])
 		}
-		story = append(story, what)
+		steps = append(steps, op)
 	}
-	return story
+	return steps
 }
 
-// obstacles chooses what some hosts cannot send, and what others do not get.
-func obstacles(hosts []*host, c *chance) func(from, to string, message []byte) bool {
-	kinds := []func([]byte) bool{isAppend, isRequest, isVote}
+// randomFilter returns a filter that blocks random incoming and outgoing message types per host.
+func randomFilter(hosts []*host, rng *lockedRand) func(from, to string, message []byte) bool {
+	kinds := []func([]byte) bool{isAppend, isAppendOrHeartbeat, isVote}
 	out, in := map[string]func([]byte) bool{}, map[string]func([]byte) bool{}
 	for _, h := range hosts {
-		for _, of := range []map[string]func([]byte) bool{out, in} {
-			of[h.name] = func([]byte) bool { return false }
-			if c.percent(35) {
-				of[h.name] = pick(c, kinds)
+		for _, filters := range []map[string]func([]byte) bool{out, in} {
+			filters[h.name] = func([]byte) bool { return false }
+			if rng.percent(35) {
+				filters[h.name] = pick(rng, kinds)
 			}
 		}
 	}
 	return func(from, to string, message []byte) bool { return out[from](message) || in[to](message) }
 }
 
-// elected is who has won the newest term of those that believe to lead; nil if none does.
-func (w *world) elected() (leader *host, term uint64) {
-	for _, h := range w.all() {
+// latestLeader returns the host that is leader in the highest term, or nil if there is none.
+func (sim *simulation) latestLeader() (leader *host, term uint64) {
+	for _, h := range sim.allHosts() {
 		if p := h.process(); p != nil && p.node.State() == raftnode.Leader && p.node.Term() > term {
 			leader, term = h, p.node.Term()
 		}
@@ -91,7 +93,7 @@ func (w *world) elected() (leader *host, term uint64) {
 	return leader, term
 }
 
-func (w *world) newestReign() uint64 {
-	_, term := w.elected()
+func (sim *simulation) latestTerm() uint64 {
+	_, term := sim.latestLeader()
 	return term
 }

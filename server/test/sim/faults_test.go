@@ -13,62 +13,63 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
-// fault is one kind of trouble. It chooses its victims, and returns what ends it and what it has done,
-// for the record; nil if there is no victim just now.
+// fault describes one type of injected failure. Its inject function picks a target and returns an
+// undo function and a description for the schedule. A nil undo means that the fault was skipped.
 type fault struct {
 	name   string
-	inject func(w *world, c *chance) (undo func(), what string)
+	inject func(sim *simulation, rng *lockedRand) (undo func(), detail string)
 }
 
-// torment injects faults for some time, up to two at a time.
-func (w *world) torment(faults []fault, length time.Duration) *sync.WaitGroup {
-	var nemeses sync.WaitGroup
+// injectFaults starts two goroutines that independently inject faults for the given duration.
+func (sim *simulation) injectFaults(faults []fault, duration time.Duration) *sync.WaitGroup {
+	var injectors sync.WaitGroup
 	if len(faults) == 0 {
-		w.sleep(length)
-		return &nemeses
+		sim.sleep(duration)
+		return &injectors
 	}
-	end := time.Now().Add(length)
+	deadline := time.Now().Add(duration)
 	for i := range 2 {
-		nemeses.Go(func() {
-			c := newChance(w.seed, uint64(10+i))
-			for time.Now().Before(end) && w.sleep(c.between(50*time.Millisecond, 2*time.Second)) {
-				w.strike(pick(c, faults), c)
+		injectors.Go(func() {
+			rng := newRand(sim.seed, uint64(10+i))
+			for time.Now().Before(deadline) && sim.sleep(rng.between(50*time.Millisecond, 2*time.Second)) {
+				sim.injectFault(pick(rng, faults), rng)
 			}
 		})
 	}
-	return &nemeses
+	return &injectors
 }
 
-// strike injects one fault, and ends it after a while.
-func (w *world) strike(f fault, c *chance) {
-	undo, what := f.inject(w, c)
+// injectFault starts a fault and reverts it after 50ms to 3s.
+func (sim *simulation) injectFault(f fault, rng *lockedRand) {
+	undo, detail := f.inject(sim, rng)
 	if undo == nil {
 		return
 	}
-	w.tape.injected(f.name)
-	w.tape.happens(f.name + " " + what)
-	w.sleep(c.between(50*time.Millisecond, 3*time.Second))
+	sim.recorder.countFault(f.name)
+	sim.recorder.logSchedule(f.name + " " + detail)
+	sim.sleep(rng.between(50*time.Millisecond, 3*time.Second))
 	undo()
-	w.tape.happens("end of " + f.name + " " + what)
+	sim.recorder.logSchedule("end of " + f.name + " " + detail)
 }
 
-// victim chooses a host: the leader half of the time.
-func victim(w *world, c *chance) *host {
-	if leader := w.leader(); leader != nil && c.percent(50) {
+// victim picks the leader half of the time, and otherwise a random host.
+func victim(sim *simulation, rng *lockedRand) *host {
+	if leader := sim.leader(); leader != nil && rng.percent(50) {
 		return leader
 	}
-	return pick(c, w.all())
+	return pick(rng, sim.allHosts())
 }
 
-// way is from one host to another; ways are those between two groups.
-func ways(from, to []*host, both bool) (list [][2]string) {
+// linksBetween returns the links from one group of hosts to another, and optionally the reverse
+// links.
+func linksBetween(from, to []*host, bidirectional bool) (list [][2]string) {
 	for _, a := range from {
 		for _, b := range to {
 			if a == b {
 				continue
 			}
 			list = append(list, [2]string{a.name, b.name})
-			if both {
+			if bidirectional {
 				list = append(list, [2]string{b.name, a.name})
 			}
 		}
@@ -76,13 +77,13 @@ func ways(from, to []*host, both bool) (list [][2]string) {
 	return list
 }
 
-// shuffled returns the hosts in any order, the first one chosen as a victim.
-func shuffled(w *world, c *chance) []*host {
-	first := victim(w, c)
+// shuffled returns the hosts in random order, with the first one picked by victim.
+func shuffled(sim *simulation, rng *lockedRand) []*host {
+	first := victim(sim, rng)
 	list := []*host{first}
-	rest := w.all()
+	rest := sim.allHosts()
 	for len(rest) > 0 {
-		i := c.of(len(rest))
+		i := rng.intN(len(rest))
 		if rest[i] != first {
 			list = append(list, rest[i])
 		}
@@ -99,103 +100,102 @@ func names(hosts []*host) string {
 	return strings.Join(list, " ")
 }
 
-// allFaults is the menu.
+// allFaults lists every fault. Changing its order changes the schedule for a given seed.
 var allFaults = []fault{
-	{"partition", partition}, {"partition-one-way", oneWay}, {"partition-ring", ring}, {"partition-bridge", bridge},
-	{"network-slow", slowNetwork}, {"network-lossy", lossyNetwork}, {"network-resets", resets},
+	{"partition", partition}, {"partition-one-way", partitionOneWay}, {"partition-ring", partitionRing}, {"partition-bridge", partitionBridge},
+	{"network-slow", slowNetwork}, {"network-lossy", lossyNetwork}, {"network-resets", connectionResets},
 	{"pause", pause}, {"pause-all", pauseAll},
-	{"kill", kill}, {"kill-all", killAll}, {"power", power}, {"power-all", powerAll},
-	{"disk-slow", diskSlow}, {"disk-stall", diskStall}, {"disk-full", diskFull}, {"disk-broken", diskBroken},
-	{"bit-flip", bitFlip}, {"retire", retire}, {"loss", loss},
-	{"lag", lag}, {"transfer-storm", transferStorm},
+	{"kill", kill}, {"kill-all", killAll}, {"power-loss", powerLoss}, {"power-loss-all", powerLossAll},
+	{"disk-slow", diskSlow}, {"disk-stall", diskStall}, {"disk-full", diskFull}, {"disk-error", diskError},
+	{"bit-flip", bitFlip}, {"replace-node", replaceNode}, {"node-outage", nodeOutage},
+	{"follower-lag", followerLag}, {"transfer-storm", transferStorm},
 	{"clock-fast", clockFast}, {"clock-slow", clockSlow}, {"clock-stop", clockStop}, {"clock-jump", clockJump},
 }
 
-// movers are the faults under which leadership moves most often.
-var movers = []fault{
-	{"transfer-storm", transferStorm}, {"transfer-storm", transferStorm}, {"kill", kill}, {"power", power},
-	{"partition", partition}, {"partition-one-way", oneWay}, {"pause", pause}, {"disk-full", diskFull},
+// leaderChangeFaults are the faults most likely to cause a leader change.
+var leaderChangeFaults = []fault{
+	{"transfer-storm", transferStorm}, {"transfer-storm", transferStorm}, {"kill", kill}, {"power-loss", powerLoss},
+	{"partition", partition}, {"partition-one-way", partitionOneWay}, {"pause", pause}, {"disk-full", diskFull},
 }
 
-func partition(w *world, c *chance) (func(), string) {
-	all := shuffled(w, c)
-	k := 1 + c.of(len(all)/2)
-	return w.net.cuts(ways(all[:k], all[k:], true)), fmt.Sprintf("%s | %s", names(all[:k]), names(all[k:]))
+func partition(sim *simulation, rng *lockedRand) (func(), string) {
+	all := shuffled(sim, rng)
+	k := 1 + rng.intN(len(all)/2)
+	return sim.net.cutLinks(linksBetween(all[:k], all[k:], true)), fmt.Sprintf("%s | %s", names(all[:k]), names(all[k:]))
 }
 
-func oneWay(w *world, c *chance) (func(), string) {
-	all := shuffled(w, c)
-	k := 1 + c.of(len(all)/2)
+func partitionOneWay(sim *simulation, rng *lockedRand) (func(), string) {
+	all := shuffled(sim, rng)
+	k := 1 + rng.intN(len(all)/2)
 	from, to := all[:k], all[k:]
-	if c.percent(50) {
+	if rng.percent(50) {
 		from, to = to, from
 	}
-	return w.net.cuts(ways(from, to, false)), fmt.Sprintf("%s -> %s", names(from), names(to))
+	return sim.net.cutLinks(linksBetween(from, to, false)), fmt.Sprintf("%s -> %s", names(from), names(to))
 }
 
-// ring leaves each host its two neighbours, so that each sees a majority and no two the same; among
-// three it takes one link.
-func ring(w *world, c *chance) (func(), string) {
-	all := shuffled(w, c)
+// partitionRing connects each host only to its two neighbors, so that each sees a different
+// majority. With three hosts it cuts one link.
+func partitionRing(sim *simulation, rng *lockedRand) (func(), string) {
+	all := shuffled(sim, rng)
 	var cut [][2]string
 	for i := range all {
 		for j := range i {
 			if i-j > 1 && i-j < len(all)-1 || len(all) == 3 && j == 0 && i == 2 {
-				cut = append(cut, ways(all[i:i+1], all[j:j+1], true)...)
+				cut = append(cut, linksBetween(all[i:i+1], all[j:j+1], true)...)
 			}
 		}
 	}
-	return w.net.cuts(cut), names(all)
+	return sim.net.cutLinks(cut), names(all)
 }
 
-// bridge leaves two halves one host in common.
-func bridge(w *world, c *chance) (func(), string) {
-	all := shuffled(w, c)
+// partitionBridge splits the cluster into two halves and one host that can reach both.
+func partitionBridge(sim *simulation, rng *lockedRand) (func(), string) {
+	all := shuffled(sim, rng)
 	if len(all) < 3 {
 		return nil, ""
 	}
 	half := 1 + (len(all)-1)/2
 	left, right := all[1:half], all[half:]
-	return w.net.cuts(ways(left, right, true)), fmt.Sprintf("%s | %s | %s", names(left), all[0].name, names(right))
+	return sim.net.cutLinks(linksBetween(left, right, true)), fmt.Sprintf("%s | %s | %s", names(left), all[0].name, names(right))
 }
 
-func slowNetwork(w *world, c *chance) (func(), string) {
-	latency := c.between(5*time.Millisecond, 200*time.Millisecond)
-	return w.net.roughens(roughness{latency: latency}), fmt.Sprint(latency)
+func slowNetwork(sim *simulation, rng *lockedRand) (func(), string) {
+	latency := rng.between(5*time.Millisecond, 200*time.Millisecond)
+	return sim.net.impair(impairment{latency: latency}), fmt.Sprint(latency)
 }
 
-func lossyNetwork(w *world, c *chance) (func(), string) {
-	lossy := 5 + c.of(40)
-	return w.net.roughens(roughness{latency: time.Millisecond, lossy: lossy}), fmt.Sprint(lossy, "%")
+func lossyNetwork(sim *simulation, rng *lockedRand) (func(), string) {
+	lossPercent := 5 + rng.intN(40)
+	return sim.net.impair(impairment{latency: time.Millisecond, lossPercent: lossPercent}), fmt.Sprint(lossPercent, "%")
 }
 
-func resets(w *world, c *chance) (func(), string) {
-	return w.net.roughens(roughness{latency: time.Millisecond, resets: 1 + c.of(100)}), ""
+func connectionResets(sim *simulation, rng *lockedRand) (func(), string) {
+	return sim.net.impair(impairment{latency: time.Millisecond, resetsPerMille: 1 + rng.intN(100)}), ""
 }
 
-// pauses keeps a host from doing anything that others could see: nothing leaves or reaches it, its
-// disk and its clock stand still.
-func (w *world) pauses(h *host) (resume func()) {
-	network, disk := w.net.stills(h.name), h.disk.stalls()
-	h.clock.run(0)
+// pauseHost approximates SIGSTOP by freezing a host's network, disk and clock.
+func (sim *simulation) pauseHost(h *host) (resume func()) {
+	network, disk := sim.net.isolate(h.name), h.disk.stallWrites()
+	h.clock.setRate(0)
 	return func() {
-		h.clock.run(1)
+		h.clock.setRate(1)
 		disk()
 		network()
 	}
 }
 
-func pause(w *world, c *chance) (func(), string) {
-	h := victim(w, c)
-	excused, resume := h.excused(), w.pauses(h) // a disk that hangs for 5 s ends a node
-	return func() { resume(); w.restart(h); excused() }, h.name
+func pause(sim *simulation, rng *lockedRand) (func(), string) {
+	h := victim(sim, rng)
+	disallowExit, resume := h.allowExit(), sim.pauseHost(h) // a node exits after a 5s disk stall
+	return func() { resume(); sim.restart(h); disallowExit() }, h.name
 }
 
-func pauseAll(w *world, _ *chance) (func(), string) {
+func pauseAll(sim *simulation, _ *lockedRand) (func(), string) {
 	var resume []func()
-	for _, h := range w.all() {
-		excused, resumed := h.excused(), w.pauses(h)
-		resume = append(resume, func() { resumed(); w.restart(h); excused() })
+	for _, h := range sim.allHosts() {
+		disallowExit, resumed := h.allowExit(), sim.pauseHost(h)
+		resume = append(resume, func() { resumed(); sim.restart(h); disallowExit() })
 	}
 	return func() {
 		for _, f := range resume {
@@ -204,273 +204,279 @@ func pauseAll(w *world, _ *chance) (func(), string) {
 	}, ""
 }
 
-func kill(w *world, c *chance) (func(), string) {
-	h := victim(w, c)
+func kill(sim *simulation, rng *lockedRand) (func(), string) {
+	h := victim(sim, rng)
 	h.kill()
-	return func() { w.restart(h) }, h.name
+	return func() { sim.restart(h) }, h.name
 }
 
-func killAll(w *world, _ *chance) (func(), string) {
-	all := w.all()
+func killAll(sim *simulation, _ *lockedRand) (func(), string) {
+	all := sim.allHosts()
 	for _, h := range all {
 		h.kill()
 	}
-	return func() { w.restart(all...) }, ""
+	return func() { sim.restart(all...) }, ""
 }
 
-// power ends a process, and lets nobody know: its peers hear nothing more of it.
-func power(w *world, c *chance) (func(), string) {
-	h := victim(w, c)
-	back := w.net.stills(h.name)
+// powerLoss kills a process and isolates its host, so that peers do not see its connections close.
+func powerLoss(sim *simulation, rng *lockedRand) (func(), string) {
+	h := victim(sim, rng)
+	reconnect := sim.net.isolate(h.name)
 	h.kill()
-	return func() { back(); w.restart(h) }, h.name
+	return func() { reconnect(); sim.restart(h) }, h.name
 }
 
-func powerAll(w *world, _ *chance) (func(), string) {
-	all := w.all()
-	var back []func()
+func powerLossAll(sim *simulation, _ *lockedRand) (func(), string) {
+	all := sim.allHosts()
+	var reconnect []func()
 	for _, h := range all {
-		back = append(back, w.net.stills(h.name))
+		reconnect = append(reconnect, sim.net.isolate(h.name))
 		h.kill()
 	}
 	return func() {
-		for _, f := range back {
+		for _, f := range reconnect {
 			f()
 		}
-		w.restart(all...)
+		sim.restart(all...)
 	}, ""
 }
 
-func diskSlow(w *world, c *chance) (func(), string) {
-	h, latency := victim(w, c), c.between(5*time.Millisecond, 300*time.Millisecond)
-	h.disk.slow(latency)
-	return func() { h.disk.slow(time.Millisecond) }, fmt.Sprint(h.name, " ", latency)
+func diskSlow(sim *simulation, rng *lockedRand) (func(), string) {
+	h, latency := victim(sim, rng), rng.between(5*time.Millisecond, 300*time.Millisecond)
+	h.disk.setLatency(latency)
+	return func() { h.disk.setLatency(time.Millisecond) }, fmt.Sprint(h.name, " ", latency)
 }
 
-func diskStall(w *world, c *chance) (func(), string) {
-	h := victim(w, c)
-	excused, resume := h.excused(), h.disk.stalls()
-	return func() { resume(); w.restart(h); excused() }, h.name
+func diskStall(sim *simulation, rng *lockedRand) (func(), string) {
+	h := victim(sim, rng)
+	disallowExit, resume := h.allowExit(), h.disk.stallWrites()
+	return func() { resume(); sim.restart(h); disallowExit() }, h.name
 }
 
-func diskFull(w *world, c *chance) (func(), string) {
-	h := victim(w, c)
-	if h.doomed.Load() {
+func diskFull(sim *simulation, rng *lockedRand) (func(), string) {
+	h := victim(sim, rng)
+	if h.disabled.Load() {
 		return nil, ""
 	}
-	excused := h.excused()
-	h.disk.failures()
-	h.disk.fails(func(string) error { return errFull })
+	disallowExit := h.allowExit()
+	h.disk.takeFailures()
+	h.disk.setWriteHook(func(string) error { return errDiskFull })
 	return func() {
-		w.hasStopped(h)
-		h.disk.fails(nil)
-		w.restart(h)
-		excused()
+		sim.checkFailStop(h)
+		h.disk.setWriteHook(nil)
+		sim.restart(h)
+		disallowExit()
 	}, h.name
 }
 
-// hasStopped demands of a node whose disk has failed a write that it ends (HF-10.4), and tells whether
-// there was one.
-func (w *world) hasStopped(h *host) bool {
-	if h.disk.failures() == 0 {
+// checkFailStop reports whether a write failed on h. If so, the node must exit within 1s (HF-10.4).
+func (sim *simulation) checkFailStop(h *host) bool {
+	if h.disk.takeFailures() == 0 {
 		return false
 	}
-	if !w.within(time.Second, func() bool { return h.process() == nil }) {
-		w.tape.fail("%s goes on after a failed write", h.name)
+	if !sim.waitFor(time.Second, func() bool { return h.process() == nil }) {
+		sim.recorder.fail("%s kept running after a failed write", h.name)
 	}
 	return true
 }
 
-// mustNotStart demands that a node whose directory is damaged refuses to start.
-func (w *world) mustNotStart(h *host, why string) {
+// mustNotStart checks that h refuses to start and reports its data directory as corrupt.
+func (sim *simulation) mustNotStart(h *host, cause string) {
 	h.kill()
-	h.doomed.Store(false)
+	h.disabled.Store(false)
 	err := h.start(false)
-	h.doomed.Store(true)
+	h.disabled.Store(true)
 	var start *datadir.StartError
 	if !errors.As(err, &start) || start.Failure != datadir.Corrupt {
-		w.tape.fail("%s starts with %s: %v", h.name, why, err)
+		sim.recorder.fail("%s did not report corruption at startup after %s: %v", h.name, cause, err)
 	}
 }
 
-// diskBroken makes writes fail for good: the node stops, its directory is marked, and another node
-// takes its place.
-func diskBroken(w *world, c *chance) (func(), string) {
-	if !w.replacing.CompareAndSwap(false, true) {
+// diskError fails writes with an I/O error. The node must exit and refuse to restart, and is then
+// replaced.
+func diskError(sim *simulation, rng *lockedRand) (func(), string) {
+	if !sim.replacing.CompareAndSwap(false, true) {
 		return nil, ""
 	}
-	h := victim(w, c)
-	h.excused()
-	h.doomed.Store(true)
-	only := pick(c, []string{"append", "set", "delete", ""})
-	h.disk.failures()
-	h.disk.fails(func(what string) error {
-		if only == "" || what == only {
-			return errBroken
+	h := victim(sim, rng)
+	h.allowExit()
+	h.disabled.Store(true)
+	only := pick(rng, []string{"append", "set", "delete", ""})
+	h.disk.takeFailures()
+	h.disk.setWriteHook(func(op string) error {
+		if only == "" || op == only {
+			return errIO
 		}
 		return nil
 	})
 	return func() {
-		broken := w.hasStopped(h)
-		h.disk.fails(nil)
+		broken := sim.checkFailStop(h)
+		h.disk.setWriteHook(nil)
 		if broken {
-			w.mustNotStart(h, "a disk that has failed")
+			sim.mustNotStart(h, "an I/O error")
 		}
-		w.replace(h)
-		w.replacing.Store(false)
+		sim.replace(h)
+		sim.replacing.Store(false)
 	}, h.name + " " + only
 }
 
-// bitFlip changes a bit in the log of a node that does not run: it must notice, and is replaced.
-func bitFlip(w *world, c *chance) (func(), string) {
-	if !w.replacing.CompareAndSwap(false, true) {
+// bitFlip kills a node and corrupts its log. The node must refuse to restart, and is then replaced.
+func bitFlip(sim *simulation, rng *lockedRand) (func(), string) {
+	if !sim.replacing.CompareAndSwap(false, true) {
 		return nil, ""
 	}
-	h := victim(w, c)
-	h.excused()
-	h.doomed.Store(true)
+	h := victim(sim, rng)
+	h.allowExit()
+	h.disabled.Store(true)
 	h.kill()
-	h.awaitEnd()
-	what, flipped := h.disk.flip()
+	h.awaitExit()
+	detail, flipped := h.disk.flipBit()
 	return func() {
 		if flipped {
-			w.mustNotStart(h, "a flipped bit")
+			sim.mustNotStart(h, "a flipped bit")
 		}
-		w.replace(h)
-		w.replacing.Store(false)
-	}, h.name + " " + what
+		sim.replace(h)
+		sim.replacing.Store(false)
+	}, h.name + " " + detail
 }
 
-// retire replaces a node that is well: the new one joins first, and the old one runs until it has been removed.
-func retire(w *world, c *chance) (func(), string) {
-	if !w.replacing.CompareAndSwap(false, true) {
+// replaceNode adds a new member and then removes a healthy one while it is still running.
+func replaceNode(sim *simulation, rng *lockedRand) (func(), string) {
+	if !sim.replacing.CompareAndSwap(false, true) {
 		return nil, ""
 	}
-	h := victim(w, c)
+	h := victim(sim, rng)
 	return func() {
-		w.add()
-		h.excused()
-		h.doomed.Store(true)
-		w.remove(h)
-		w.replacing.Store(false)
+		sim.add()
+		h.allowExit()
+		h.disabled.Store(true)
+		sim.remove(h)
+		sim.replacing.Store(false)
 	}, h.name
 }
 
-// loss takes a node away for as long as the others need to do without it, whatever else happens to them.
-func loss(w *world, c *chance) (func(), string) {
-	if !w.replacing.CompareAndSwap(false, true) {
+// nodeOutage keeps a node down until the others have committed an entry without it, despite any
+// concurrent fault.
+func nodeOutage(sim *simulation, rng *lockedRand) (func(), string) {
+	if !sim.replacing.CompareAndSwap(false, true) {
 		return nil, ""
 	}
-	h := victim(w, c)
-	h.doomed.Store(true)
-	h.starting <- struct{}{} // another fault may be starting it
-	back := w.loses(h)
+	h := victim(sim, rng)
+	h.disabled.Store(true)
+	h.starting <- struct{}{} // exclude a concurrent restart by another fault
+	reconnect := sim.powerOff(h)
 	<-h.starting
 	return func() {
-		w.sleep(5 * time.Second)
-		if !w.within(time.Minute, w.works) {
-			w.tape.fail("the cluster does not work without %s: %s", h.name, w.states())
+		sim.sleep(5 * time.Second)
+		if !sim.waitFor(time.Minute, sim.canCommit) {
+			sim.recorder.fail("cluster is unavailable without %s: %s", h.name, sim.describeHosts())
 		}
-		back()
-		h.doomed.Store(false)
-		w.restart(h)
-		w.replacing.Store(false)
+		reconnect()
+		h.disabled.Store(false)
+		sim.restart(h)
+		sim.replacing.Store(false)
 	}, h.name
 }
 
-// lag keeps a follower away until the others have cut the log that it would need.
-func lag(w *world, c *chance) (func(), string) {
-	all := shuffled(w, c)
+// followerLag partitions a node for over 8s, so that it is likely to need a snapshot to catch up.
+func followerLag(sim *simulation, rng *lockedRand) (func(), string) {
+	all := shuffled(sim, rng)
 	last := all[len(all)-1:]
-	heal := w.net.cuts(ways(last, all[:len(all)-1], true))
+	heal := sim.net.cutLinks(linksBetween(last, all[:len(all)-1], true))
 	return func() {
-		w.sleep(8 * time.Second)
+		sim.sleep(8 * time.Second)
 		heal()
 	}, names(last)
 }
 
-func transferStorm(w *world, c *chance) (func(), string) {
-	end := make(chan struct{})
-	ended := make(chan struct{})
+func transferStorm(sim *simulation, rng *lockedRand) (func(), string) {
+	stop := make(chan struct{})
+	stopped := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(stopped)
 		for {
-			w.transfer(pick(c, w.all()))
+			sim.transfer(pick(rng, sim.allHosts()))
 			select {
 			case <-time.After(200 * time.Millisecond):
-			case <-end:
+			case <-stop:
 				return
 			}
 		}
 	}()
-	return func() { close(end); <-ended }, ""
+	return func() { close(stop); <-stopped }, ""
 }
 
-func clockFast(w *world, c *chance) (func(), string) { return w.misrun(victim(w, c), 1.009) }
-func clockSlow(w *world, c *chance) (func(), string) { return w.misrun(victim(w, c), 0.5) }
-func clockStop(w *world, c *chance) (func(), string) { return w.misrun(victim(w, c), 0) }
-
-func (w *world) misrun(h *host, rate float64) (func(), string) {
-	h.clock.run(rate)
-	return func() { h.clock.run(1) }, h.name
+func clockFast(sim *simulation, rng *lockedRand) (func(), string) {
+	return sim.skewClock(victim(sim, rng), 1.009)
+}
+func clockSlow(sim *simulation, rng *lockedRand) (func(), string) {
+	return sim.skewClock(victim(sim, rng), 0.5)
+}
+func clockStop(sim *simulation, rng *lockedRand) (func(), string) {
+	return sim.skewClock(victim(sim, rng), 0)
 }
 
-func clockJump(w *world, c *chance) (func(), string) {
-	h, by := victim(w, c), pick(c, []time.Duration{time.Second, time.Minute, time.Hour})
-	h.clock.jump(by)
-	w.tape.jumped()
-	return func() {}, fmt.Sprint(h.name, " ", by)
+func (sim *simulation) skewClock(h *host, rate float64) (func(), string) {
+	h.clock.setRate(rate)
+	return func() { h.clock.setRate(1) }, h.name
 }
 
-// transfer asks the leader to hand over.
-func (w *world) transfer(to *host) {
-	leader := w.leader()
+func clockJump(sim *simulation, rng *lockedRand) (func(), string) {
+	h, delta := victim(sim, rng), pick(rng, []time.Duration{time.Second, time.Minute, time.Hour})
+	h.clock.jump(delta)
+	sim.recorder.recordClockJump()
+	return func() {}, fmt.Sprint(h.name, " ", delta)
+}
+
+// transfer requests a leadership transfer to the given host.
+func (sim *simulation) transfer(to *host) {
+	leader := sim.leader()
 	if leader == nil || leader == to {
 		return
 	}
 	if p := leader.process(); p != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = p.node.TransferLeadership(ctx, to.id()) // it may fail; then there is one change less
+		_ = p.node.TransferLeadership(ctx, to.id()) // failures are expected under faults
 	}
 }
 
-// replace removes a node from the cluster for good, and brings a new one in its place.
-func (w *world) replace(h *host) {
+// replace kills and removes a node, and then adds a new one.
+func (sim *simulation) replace(h *host) {
 	h.kill()
-	h.awaitEnd()
-	w.remove(h)
-	w.add()
+	h.awaitExit()
+	sim.remove(h)
+	sim.add()
 }
 
-// remove takes a node out of the cluster, and its host out of the world.
-func (w *world) remove(h *host) {
-	removed := w.within(time.Minute, func() bool {
+// remove removes h from the cluster and from the simulation.
+func (sim *simulation) remove(h *host) {
+	removed := sim.waitFor(time.Minute, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		err := isRemoved(ctx, w, h)
+		err := removeMember(ctx, sim, h)
 		return err == nil || errors.Is(err, raftnode.ErrNotMember)
 	})
 	if !removed {
-		w.tape.fail("%s cannot be removed", h.name)
+		sim.recorder.fail("timed out removing %s", h.name)
 		return
 	}
-	h.starting <- struct{}{} // another fault may be starting it
+	h.starting <- struct{}{} // exclude a concurrent restart by another fault
 	h.kill()
-	h.awaitEnd()
+	h.awaitExit()
 	<-h.starting
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.hosts = slices.DeleteFunc(w.hosts, func(other *host) bool { return other == h })
+	sim.mu.Lock()
+	defer sim.mu.Unlock()
+	sim.hosts = slices.DeleteFunc(sim.hosts, func(other *host) bool { return other == h })
 }
 
-// add brings a new node into the cluster.
-func (w *world) add() {
-	next := w.newHost()
+// add starts a new host and joins it to the cluster as a voter.
+func (sim *simulation) add() {
+	next := sim.newHost()
 	if err := next.start(false); err != nil {
-		w.tape.fail("%s does not start: %v", next.name, err)
+		sim.recorder.fail("start %s: %v", next.name, err)
 	}
-	if !w.admit(next, time.Minute) {
-		w.tape.fail("%s cannot join", next.name)
+	if !sim.addVoter(next, time.Minute) {
+		sim.recorder.fail("%s failed to join", next.name)
 	}
 }

@@ -20,43 +20,44 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
 )
 
-// host is a machine: a disk, a clock, a place in the network, and at most one process.
+// host is a simulated machine with a disk, a clock, a network address and at most one process.
 type host struct {
-	world *world
+	sim   *simulation
 	net   *network
 	name  string
 	addr  string
-	path  string // of the data directory; the database is in disk
+	path  string // real data directory; the Raft log is stored in disk instead
 	disk  *disk
 	clock *clock
 
-	starting chan struct{} // holds one element while a process is being started
-	doomed   atomic.Bool   // never to be started again
+	// Serializes start. It is a channel because waiting on a mutex would block virtual time.
+	starting chan struct{}
+	disabled atomic.Bool // makes start a no-op
 
-	mu      sync.Mutex
-	listens *streams // of the process that runs or is being started
-	proc    *process
-	nodeID  string
-	excuses int           // faults under which its process may end by itself
-	ending  chan struct{} // closed when the process before has gone
-	logs    []*os.File    // see logger
+	mu          sync.Mutex
+	listener    *streams // peer port of the running or starting process
+	proc        *process
+	nodeID      string
+	exitAllowed int           // number of active faults that allow the process to exit
+	stopped     chan struct{} // closed when the previous process has shut down
+	logs        []*os.File    // files opened by logger
 }
 
-// process is a node that runs, with the proposer on top of it.
+// process is a running Raft node and its proposer.
 type process struct {
-	host    *host
-	node    *raftnode.Node
-	prop    *proposer.Proposer
-	streams *streams
-	off     chan struct{} // closed when the process ends, for whatever reason
-	offOnce sync.Once
+	host     *host
+	node     *raftnode.Node
+	prop     *proposer.Proposer
+	streams  *streams
+	exited   chan struct{} // closed when the process exits or is killed
+	exitOnce sync.Once
 }
 
-func newHost(w *world, number int) *host {
+func newHost(sim *simulation, number int) *host {
 	name := fmt.Sprint("n", number)
 	return &host{
-		world: w, net: w.net, name: name, addr: name + ":1", path: filepath.Join(w.dir, name),
-		disk: newDisk(w.chance), clock: newClock(), starting: make(chan struct{}, 1),
+		sim: sim, net: sim.net, name: name, addr: name + ":1", path: filepath.Join(sim.dir, name),
+		disk: newDisk(sim.rng), clock: newClock(), starting: make(chan struct{}, 1),
 	}
 }
 
@@ -66,51 +67,52 @@ func (h *host) id() string {
 	return h.nodeID
 }
 
-// process that runs, nil if none does.
+// process returns the running process, or nil.
 func (h *host) process() *process {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.proc
 }
 
-// port at which others find the process; nil if none listens.
+// port returns the peer port, or nil if no process is listening.
 func (h *host) port() *streams {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.listens
+	return h.listener
 }
 
-// start starts a process, unless one runs, after the one before has gone.
+// start waits for the previous process to shut down and starts a new one. It does nothing if a
+// process is running or the host is disabled.
 func (h *host) start(bootstrap bool) error {
 	h.starting <- struct{}{}
 	defer func() { <-h.starting }()
-	if h.process() != nil || h.doomed.Load() {
+	if h.process() != nil || h.disabled.Load() {
 		return nil
 	}
-	h.awaitEnd()
+	h.awaitExit()
 	dir, err := datadir.Open(h.path)
 	if err != nil {
 		return err
 	}
 	if !bootstrap && dir.ClusterID() == "" {
-		if err := dir.Join(h.world.clusterID); err != nil {
+		if err := dir.Join(h.sim.clusterID); err != nil {
 			return errors.Join(err, dir.Close())
 		}
 	}
-	p := &process{host: h, streams: newStreams(h), off: make(chan struct{})}
-	p.prop = proposer.New(proposer.Config{NodeID: dir.NodeID(), Now: h.clock.now, MinPipelineCommands: h.world.fill})
+	p := &process{host: h, streams: newStreams(h), exited: make(chan struct{})}
+	p.prop = proposer.New(proposer.Config{NodeID: dir.NodeID(), Now: h.clock.now, MinPipelineCommands: h.sim.minPipeline})
 	h.mu.Lock()
-	h.listens, h.nodeID = p.streams, dir.NodeID()
+	h.listener, h.nodeID = p.streams, dir.NodeID()
 	h.mu.Unlock()
-	config := h.world.config
+	config := h.sim.config
 	config.Dir, config.Streams, config.Bootstrap, config.Observer = dir, p.streams, bootstrap, p
 	config.Logger, config.OnFatal = h.logger(), func(error) {}
-	config.OpenStore = func(dir string) (wal.Store, error) { return h.disk.open(dir, p.off) }
+	config.OpenStore = func(dir string) (wal.Store, error) { return h.disk.open(dir, p.exited) }
 	p.node, err = raftnode.Open(config)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
-		h.listens = nil
+		h.listener = nil
 		return err
 	}
 	p.prop.Start(raftLog{p.node})
@@ -119,55 +121,56 @@ func (h *host) start(bootstrap bool) error {
 	return nil
 }
 
-// logger of what the nodes of a host log, over all their lives.
+// logger returns a logger that appends to the host's file under -logs, or discards output if unset.
 func (h *host) logger() *slog.Logger {
 	if *logsFlag == "" {
 		return slog.New(slog.NewTextHandler(io.Discard, nil))
 	}
-	path := filepath.Join(*logsFlag, fmt.Sprintf("%d-%s.log", h.world.seed, h.name))
+	path := filepath.Join(*logsFlag, fmt.Sprintf("%d-%s.log", h.sim.seed, h.name))
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		panic(err) // a flag that is of no use
+		panic(err) // invalid -logs directory
 	}
 	h.logs = append(h.logs, file)
 	return slog.New(slog.NewTextHandler(file, &slog.HandlerOptions{Level: slog.LevelDebug,
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
-				return slog.Duration("at", a.Value.Time().Sub(h.world.tape.began)) // as in the schedule
+				return slog.Duration("at", a.Value.Time().Sub(h.sim.recorder.start)) // match the fault schedule
 			}
 			return a
 		}}))
 }
 
-// watch looks after a process that ends by itself.
+// watch cleans up after a node that stops itself, and fails the run unless a fault allowed the
+// exit.
 func (h *host) watch(p *process) {
 	select {
-	case <-p.off:
+	case <-p.exited:
 		return
 	case <-p.node.Done():
 	}
 	h.mu.Lock()
-	excuses := h.excuses
+	exitAllowed := h.exitAllowed
 	h.mu.Unlock()
-	if err := p.node.Err(); err != nil && excuses == 0 {
-		h.world.tape.fail("%s stops: %v", h.name, err)
+	if err := p.node.Err(); err != nil && exitAllowed == 0 {
+		h.sim.recorder.fail("%s exited unexpectedly: %v", h.name, err)
 	}
 	h.kill()
 }
 
-// excused lets the process end by itself, until the function that it returns is called.
-func (h *host) excused() (end func()) {
+// allowExit tolerates a fatal node error until the returned function is called.
+func (h *host) allowExit() (end func()) {
 	add := func(n int) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.excuses += n
+		h.exitAllowed += n
 	}
 	add(1)
 	return func() { add(-1) }
 }
 
-// kill ends the process as kill -9 does: what it writes to the disk from now on is not written, and
-// its connections end.
+// kill simulates SIGKILL: it fails the process's disk writes and closes its connections. The
+// goroutines shut down in the background; see awaitExit.
 func (h *host) kill() {
 	h.mu.Lock()
 	p := h.proc
@@ -175,67 +178,67 @@ func (h *host) kill() {
 		h.mu.Unlock()
 		return
 	}
-	h.proc, h.listens = nil, nil
-	gone := make(chan struct{})
-	h.ending = gone
+	h.proc, h.listener = nil, nil
+	stopped := make(chan struct{})
+	h.stopped = stopped
 	h.mu.Unlock()
-	p.offOnce.Do(func() { close(p.off) })
+	p.exitOnce.Do(func() { close(p.exited) })
 	_ = p.streams.Close()
 	go func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		p.prop.Close(ctx)
 		_ = p.node.Close()
-		close(gone)
+		close(stopped)
 	}()
 }
 
-// awaitEnd waits until nothing of a killed process is left.
-func (h *host) awaitEnd() {
+// awaitExit waits until a killed process has shut down.
+func (h *host) awaitExit() {
 	h.mu.Lock()
-	ending := h.ending
+	stopped := h.stopped
 	h.mu.Unlock()
-	if ending != nil {
-		<-ending
+	if stopped != nil {
+		<-stopped
 	}
 }
 
-// leads tells whether the process takes commands.
-func (h *host) leads() bool {
+// isLeader reports whether the host's proposer accepts commands.
+func (h *host) isLeader() bool {
 	p := h.process()
 	return p != nil && p.prop.IsLeader()
 }
 
-// Applied implements raftnode.Observer, as those below.
+// Applied implements raftnode.Observer.
 func (p *process) Applied(a raftnode.Applied) {
 	if a.Restored {
-		p.host.world.tape.restored()
+		p.host.sim.recorder.recordRestore()
 		return
 	}
-	p.host.world.tape.applied(p.host.name, a)
+	p.host.sim.recorder.recordApplied(p.host.name, a)
 	p.prop.Applied(proposer.Applied{Proposal: a.Proposal, Commands: a.Commands, Effects: a.Effects})
 }
 
 func (p *process) Leading(term uint64) {
-	p.host.world.tape.leading(p.host.name, term)
+	p.host.sim.recorder.recordLeader(p.host.name, term)
 	p.prop.Leading(term)
 }
 
 func (p *process) Following() { p.prop.Following() }
 
-// ended tells whether the process has ended: nothing that it still says reaches anybody.
-func (p *process) ended() bool {
+// hasExited reports whether the process has exited, in which case its responses must be dropped.
+func (p *process) hasExited() bool {
 	select {
-	case <-p.off:
+	case <-p.exited:
 		return true
 	default:
 		return false
 	}
 }
 
-// submit has one command carried out, or a marker if it is nil.
-func (p *process) submit(command locktable.Command, limit time.Duration) (proposer.Response, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+// submit proposes a command and waits for its result. A nil command submits a read barrier.
+func (p *process) submit(command locktable.Command, timeout time.Duration) (proposer.Response, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	b := proposer.Batch{}
 	if command != nil {
@@ -245,7 +248,7 @@ func (p *process) submit(command locktable.Command, limit time.Duration) (propos
 	return p.prop.Submit(ctx, b)
 }
 
-// raftLog is the node as the proposer sees it, as in package serve.
+// raftLog adapts a node to the proposer's log interface, like the adapter in package serve.
 type raftLog struct{ node *raftnode.Node }
 
 func (l raftLog) Propose(e proposer.Entry) proposer.Future {
@@ -256,10 +259,10 @@ func (l raftLog) View(f func(proposer.Table)) { l.node.View(func(t *locktable.Ta
 
 func (l raftLog) Leader() (id, addr string) { return l.node.Leader() }
 
-type future struct{ of *raftnode.Future }
+type future struct{ inner *raftnode.Future }
 
 func (f future) Err() error {
-	err := f.of.Err()
+	err := f.inner.Err()
 	switch {
 	case errors.Is(err, raftnode.ErrNotLeader):
 		return proposer.ErrLogNotLeader
@@ -269,8 +272,8 @@ func (f future) Err() error {
 	return err
 }
 
-// look waits until an index has been applied, and tells at which index it finds the table.
-func (p *process) look(after uint64) (index uint64, err error) {
+// readAfter waits until the given index is applied and returns the index that a read then observes.
+func (p *process) readAfter(after uint64) (index uint64, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if err := p.node.WaitApplied(ctx, after); err != nil {

@@ -7,39 +7,38 @@ import (
 	"time"
 )
 
-// network carries bytes between hosts, late, and between some not at all. What it carries is ordered
-// within a connection, as with TCP: nothing is lost unless the connection is. What cannot get through
-// waits at its sender until it can, and so arrives long after anybody has asked for it.
+// network simulates TCP between hosts. Data is ordered within a connection and is lost only if the
+// connection breaks. Data sent during a partition is delivered when the partition heals.
 type network struct {
-	chance *chance
-	over   chan struct{} // closed when the world ends
+	rng  *lockedRand
+	done chan struct{} // closed when the simulation ends
 
-	mu      sync.Mutex
-	changed chan struct{}                              // closed when something below changes
-	cut     map[[2]string]int                          // faults that cut the way from one to another
-	still   map[string]int                             // faults for which nothing leaves or reaches a host
-	rough   map[*roughness]bool                        // faults that make it rough
-	conns   map[*wire]struct{}                         // that are open
-	holds   func(from, to string, message []byte) bool // messages that wait until it changes; may be nil
+	mu          sync.Mutex
+	changed     chan struct{}                              // closed and replaced by update
+	cut         map[[2]string]int                          // number of active cuts per directed link
+	isolated    map[string]int                             // number of active isolations per host
+	impairments map[*impairment]bool                       // active latency and loss faults
+	conns       map[*connection]struct{}                   // open connections
+	filter      func(from, to string, message []byte) bool // matches messages to block; may be nil
 }
 
-// roughness of the network.
-type roughness struct {
-	latency time.Duration // of a way, about
-	lossy   int           // of a hundred messages, how many have to be sent again
-	resets  int           // of a thousand, how many break their connection instead
+// impairment describes degraded network conditions.
+type impairment struct {
+	latency        time.Duration // mean one-way latency
+	lossPercent    int           // percentage of messages delayed by retransmission
+	resetsPerMille int           // messages per 1,000 that reset their connection
 }
 
-func newNetwork(chance *chance) *network {
+func newNetwork(rng *lockedRand) *network {
 	return &network{
-		chance: chance, over: make(chan struct{}), changed: make(chan struct{}),
-		cut: map[[2]string]int{}, still: map[string]int{}, rough: map[*roughness]bool{},
-		conns: map[*wire]struct{}{},
+		rng: rng, done: make(chan struct{}), changed: make(chan struct{}),
+		cut: map[[2]string]int{}, isolated: map[string]int{}, impairments: map[*impairment]bool{},
+		conns: map[*connection]struct{}{},
 	}
 }
 
-// change changes what gets through, and lets all who wait look again.
-func (n *network) change(f func()) {
+// update runs f with n.mu held and wakes all blocked senders.
+func (n *network) update(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
@@ -47,12 +46,12 @@ func (n *network) change(f func()) {
 	n.changed = make(chan struct{})
 }
 
-// cuts closes ways until the function that it returns is called.
-func (n *network) cuts(ways [][2]string) (heal func()) {
-	add := func(by int) {
-		n.change(func() {
-			for _, w := range ways {
-				n.cut[w] += by
+// cutLinks blocks the given directed links until heal is called.
+func (n *network) cutLinks(links [][2]string) (heal func()) {
+	add := func(delta int) {
+		n.update(func() {
+			for _, link := range links {
+				n.cut[link] += delta
 			}
 		})
 	}
@@ -60,22 +59,23 @@ func (n *network) cuts(ways [][2]string) (heal func()) {
 	return func() { add(-1) }
 }
 
-// stills keeps everything from leaving or reaching a host until the function that it returns is called.
-func (n *network) stills(host string) (resume func()) {
-	n.change(func() { n.still[host]++ })
-	return func() { n.change(func() { n.still[host]-- }) }
+// isolate blocks all traffic to and from a host until resume is called.
+func (n *network) isolate(host string) (resume func()) {
+	n.update(func() { n.isolated[host]++ })
+	return func() { n.update(func() { n.isolated[host]-- }) }
 }
 
-// hold keeps messages on their way for which the function says so, until another one is set.
-func (n *network) hold(what func(from, to string, message []byte) bool) {
-	n.change(func() { n.holds = what })
+// block delays messages that match filter until the filter is replaced. A nil filter matches
+// nothing.
+func (n *network) block(filter func(from, to string, message []byte) bool) {
+	n.update(func() { n.filter = filter })
 }
 
-// awaitTurn waits until a message is not held.
-func (n *network) awaitTurn(from, to string, message []byte, stop <-chan struct{}) bool {
+// awaitUnblocked waits until the filter lets a message through. It returns false if stopped first.
+func (n *network) awaitUnblocked(from, to string, message []byte, stop <-chan struct{}) bool {
 	for {
 		n.mu.Lock()
-		held, changed := n.holds != nil && n.holds(from, to, message), n.changed
+		held, changed := n.filter != nil && n.filter(from, to, message), n.changed
 		n.mu.Unlock()
 		if !held {
 			return true
@@ -84,46 +84,46 @@ func (n *network) awaitTurn(from, to string, message []byte, stop <-chan struct{
 		case <-changed:
 		case <-stop:
 			return false
-		case <-n.over:
+		case <-n.done:
 			return false
 		}
 	}
 }
 
-// roughens makes the network slow and lossy until the function that it returns is called. Several faults
-// may at a time, and end in any order: the worst of each counts.
-func (n *network) roughens(by roughness) (smooth func()) {
+// impair degrades the network until restore is called. Impairments can overlap and end in any
+// order.
+func (n *network) impair(imp impairment) (restore func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.rough[&by] = true
+	n.impairments[&imp] = true
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		delete(n.rough, &by)
+		delete(n.impairments, &imp)
 	}
 }
 
-// worst is how rough the network is. The lock is held.
-func (n *network) worst() roughness {
-	w := roughness{latency: 500 * time.Microsecond}
-	for r := range n.rough {
-		w = roughness{max(w.latency, r.latency), max(w.lossy, r.lossy), max(w.resets, r.resets)}
+// worst returns the maximum of each field over the active impairments. The caller must hold n.mu.
+func (n *network) worst() impairment {
+	worst := impairment{latency: 500 * time.Microsecond}
+	for r := range n.impairments {
+		worst = impairment{max(worst.latency, r.latency), max(worst.lossPercent, r.lossPercent), max(worst.resetsPerMille, r.resetsPerMille)}
 	}
-	return w
+	return worst
 }
 
-// open tells whether a way is open, and what to wait for if it is not.
-func (n *network) open(from, to string) (bool, <-chan struct{}) {
+// linkUp reports whether a link is usable, and returns a channel that is closed on the next update.
+func (n *network) linkUp(from, to string) (bool, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.cut[[2]string{from, to}] == 0 && n.still[from] == 0 && n.still[to] == 0, n.changed
+	return n.cut[[2]string{from, to}] == 0 && n.isolated[from] == 0 && n.isolated[to] == 0, n.changed
 }
 
-// pass takes as long as a message from one host to another, and tells whether it has got there before
-// stop was closed.
-func (n *network) pass(from, to string, stop <-chan struct{}) bool {
+// transmit waits until the link is up and then for one message's latency. It returns false if stop
+// is closed or the simulation ends first.
+func (n *network) transmit(from, to string, stop <-chan struct{}) bool {
 	for {
-		open, changed := n.open(from, to)
+		open, changed := n.linkUp(from, to)
 		if open {
 			break
 		}
@@ -131,132 +131,130 @@ func (n *network) pass(from, to string, stop <-chan struct{}) bool {
 		case <-changed:
 		case <-stop:
 			return false
-		case <-n.over:
+		case <-n.done:
 			return false
 		}
 	}
 	n.mu.Lock()
-	now := n.worst()
+	conditions := n.worst()
 	n.mu.Unlock()
-	latency, lossy := now.latency, now.lossy
-	wait := n.chance.about(latency)
-	for lossy > 0 && n.chance.percent(lossy) {
-		wait += n.chance.between(20*time.Millisecond, 200*time.Millisecond)
+	latency, lossPercent := conditions.latency, conditions.lossPercent
+	wait := n.rng.jitter(latency)
+	for lossPercent > 0 && n.rng.percent(lossPercent) {
+		wait += n.rng.between(20*time.Millisecond, 200*time.Millisecond)
 	}
 	select {
 	case <-time.After(wait):
 	case <-stop:
 		return false
-	case <-n.over:
+	case <-n.done:
 		return false
 	}
 	return true
 }
 
-// breaks tells whether a message breaks its connection.
-func (n *network) breaks() bool {
+// shouldReset randomly decides whether a message resets its connection.
+func (n *network) shouldReset() bool {
 	n.mu.Lock()
-	resets := n.worst().resets
+	resetsPerMille := n.worst().resetsPerMille
 	n.mu.Unlock()
-	return resets > 0 && n.chance.of(1000) < resets
+	return resetsPerMille > 0 && n.rng.intN(1000) < resetsPerMille
 }
 
-// wire is a connection between two hosts: what each writes into its own pipe is carried over to the
-// pipe of the other.
-type wire struct {
-	net      *network
-	hosts    [2]string
-	inner    [2]net.Conn // the network's ends of the two pipes
-	broken   chan struct{}
-	breaking sync.Once
+// connection joins two hosts. Each host has its own pipe, and the network copies data between them.
+type connection struct {
+	net       *network
+	hosts     [2]string
+	inner     [2]net.Conn // the network's ends of the two pipes
+	broken    chan struct{}
+	resetOnce sync.Once
 }
 
-// connect makes a connection and returns its two ends.
+// connect creates a connection and returns its two ends.
 func (n *network) connect(from, to string) (near, far net.Conn) {
 	near, nearInner := net.Pipe()
 	far, farInner := net.Pipe()
-	w := &wire{net: n, hosts: [2]string{from, to}, inner: [2]net.Conn{nearInner, farInner}, broken: make(chan struct{})}
+	c := &connection{net: n, hosts: [2]string{from, to}, inner: [2]net.Conn{nearInner, farInner}, broken: make(chan struct{})}
 	n.mu.Lock()
-	n.conns[w] = struct{}{}
+	n.conns[c] = struct{}{}
 	n.mu.Unlock()
-	go w.carry(0)
-	go w.carry(1)
+	go c.forward(0)
+	go c.forward(1)
 	return near, far
 }
 
-// carry carries what one side writes to the other. If that side has closed its end, the other learns it
-// when the news has got there.
-func (w *wire) carry(side int) {
-	from, to := w.hosts[side], w.hosts[1-side]
-	src, dst := w.inner[side], w.inner[1-side]
+// forward copies data from one side to the other. A close is subject to the same delays as data.
+func (c *connection) forward(side int) {
+	from, to := c.hosts[side], c.hosts[1-side]
+	src, dst := c.inner[side], c.inner[1-side]
 	defer func() {
 		_ = dst.Close()
-		w.net.mu.Lock()
-		delete(w.net.conns, w)
-		w.net.mu.Unlock()
+		c.net.mu.Lock()
+		delete(c.net.conns, c)
+		c.net.mu.Unlock()
 	}()
 	buf := make([]byte, 64<<10)
 	for {
 		k, err := src.Read(buf)
-		if !w.net.awaitTurn(from, to, buf[:k], w.broken) || !w.net.pass(from, to, w.broken) || err != nil {
+		if !c.net.awaitUnblocked(from, to, buf[:k], c.broken) || !c.net.transmit(from, to, c.broken) || err != nil {
 			return
 		}
-		if w.net.breaks() {
-			w.breakUp()
+		if c.net.shouldReset() {
+			c.reset()
 			return
 		}
 		if _, err := dst.Write(buf[:k]); err != nil {
-			_ = src.Close() // the other side has closed; a real sender would learn it from the answer
+			_ = src.Close() // the receiver has closed; TCP would send a reset
 			return
 		}
 	}
 }
 
-// breakUp ends a connection at once, for both sides.
-func (w *wire) breakUp() {
-	w.breaking.Do(func() {
-		close(w.broken)
-		_ = w.inner[0].Close()
-		_ = w.inner[1].Close()
+// reset closes both sides immediately and drops data in flight.
+func (c *connection) reset() {
+	c.resetOnce.Do(func() {
+		close(c.broken)
+		_ = c.inner[0].Close()
+		_ = c.inner[1].Close()
 	})
 }
 
-// separate breaks the connections between two hosts; they may make new ones.
-func (n *network) separate(a, b string) {
+// resetConns resets all connections between two hosts. They can reconnect.
+func (n *network) resetConns(a, b string) {
 	n.mu.Lock()
-	var between []*wire
-	for w := range n.conns {
-		if w.hosts == [2]string{a, b} || w.hosts == [2]string{b, a} {
-			between = append(between, w)
+	var between []*connection
+	for c := range n.conns {
+		if c.hosts == [2]string{a, b} || c.hosts == [2]string{b, a} {
+			between = append(between, c)
 		}
 	}
 	n.mu.Unlock()
-	for _, w := range between {
-		w.breakUp()
+	for _, c := range between {
+		c.reset()
 	}
 }
 
-// end ends all connections and everything that is under way.
-func (n *network) end() {
-	close(n.over)
+// close resets all connections and releases blocked senders.
+func (n *network) close() {
+	close(n.done)
 	n.mu.Lock()
-	var all []*wire
-	for w := range n.conns {
-		all = append(all, w)
+	var all []*connection
+	for c := range n.conns {
+		all = append(all, c)
 	}
 	n.mu.Unlock()
-	for _, w := range all {
-		w.breakUp()
+	for _, c := range all {
+		c.reset()
 	}
 }
 
-// address of a host, as net.Addr.
+// address implements net.Addr.
 type address string
 
 func (address) Network() string  { return "sim" }
 func (a address) String() string { return string(a) }
 
-// refused is what dialling says when nobody listens.
-func refused(to string) error {
+// connRefused returns the error for dialing a host without a listener.
+func connRefused(to string) error {
 	return &net.OpError{Op: "dial", Net: "sim", Addr: address(to), Err: syscall.ECONNREFUSED}
 }

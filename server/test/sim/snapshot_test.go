@@ -11,18 +11,18 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// A follower that needs a snapshot while the third node is lost: without it nothing is committed, and so no newer snapshot
-// comes that would cover a mistake up.
+// In these tests one follower needs a snapshot and the other is lost. Nothing can commit until the
+// snapshot is installed, so a newer snapshot cannot mask a failure.
 
 func isSnapshot(message []byte) bool { return bytes.Contains(message, []byte("SnapshotVersion")) }
 
-// leftBehind runs a test in a cluster whose last node is down, and lacks more than the leader's log has. The snapshot has so many
-// bytes for each of 30 sessions, and ends with an entry that is no command.
-func leftBehind(t *testing.T, size int, test func(t *testing.T, w *world, leader, third, behind *host)) {
+// withLaggingFollower runs test on a cluster whose last node is down and needs a snapshot. The
+// snapshot has 30 sessions of about size bytes each and ends at a configuration entry.
+func withLaggingFollower(t *testing.T, size int, test func(t *testing.T, sim *simulation, leader, third, lagging *host)) {
 	t.Helper()
-	bubble(t, func(c *raftnode.Config) { c.Trailing = 8 }, func(t *testing.T, w *world) {
-		w.within(patience, w.works)
-		hosts := w.all()
+	withCluster(t, func(c *raftnode.Config) { c.Trailing = 8 }, func(t *testing.T, sim *simulation) {
+		sim.waitFor(recoveryTimeout, sim.canCommit)
+		hosts := sim.allHosts()
 		hosts[2].kill()
 		p := hosts[0].process()
 		for i := range 30 {
@@ -37,75 +37,77 @@ func leftBehind(t *testing.T, size int, test func(t *testing.T, w *world, leader
 				t.Fatal(err)
 			}
 		}
-		w.within(patience, w.works)
-		test(t, w, hosts[0], hosts[1], hosts[2])
+		sim.waitFor(recoveryTimeout, sim.canCommit)
+		test(t, sim, hosts[0], hosts[1], hosts[2])
 	})
 }
 
-// HF-10.3 A follower answers no heartbeat while it reads a snapshot, so its leader steps down. That broke the snapshot off,
-// and in the next term it began anew.
-func TestASnapshotMayTakeLongerThanAReign(t *testing.T) {
-	leftBehind(t, 100_000, func(t *testing.T, w *world, _, third, behind *host) {
-		w.net.roughens(roughness{latency: 25 * time.Millisecond}) // for 64 KiB
-		w.loses(third)
-		w.restart(behind)
-		if !w.within(10*time.Second, w.works) {
-			t.Errorf("nothing is committed: %s", w.states())
+// HF-10.3: a follower does not respond to heartbeats while receiving a snapshot, so the leader
+// steps down. The transfer must continue, or it would restart in every term and never finish.
+func TestSnapshotTransferOutlastsLeaderTerm(t *testing.T) {
+	withLaggingFollower(t, 100_000, func(t *testing.T, sim *simulation, _, third, lagging *host) {
+		sim.net.impair(impairment{latency: 25 * time.Millisecond}) // per 64 KiB chunk
+		sim.powerOff(third)
+		sim.restart(lagging)
+		if !sim.waitFor(10*time.Second, sim.canCommit) {
+			t.Errorf("cluster cannot commit: %s", sim.describeHosts())
 		}
 	})
 }
 
-// HF-10.3 Raft knows the term at the end of a snapshot only until an entry follows. If the answer to that append was lost, the
-// follower refused it when it came again, and after each snapshot that it was sent for that.
-func TestTheFirstAppendAfterASnapshotMayComeTwice(t *testing.T) {
+// HF-10.3: hashicorp/raft checks an append against the snapshot's last term only until an entry
+// follows the snapshot. The follower must still accept a retry of the first append if its response
+// was lost.
+func TestFirstAppendAfterSnapshotCanBeRetried(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		leftBehind(t, 0, func(t *testing.T, w *world, leader, third, behind *host) {
+		withLaggingFollower(t, 0, func(t *testing.T, sim *simulation, leader, third, lagging *host) {
 			last := leader.process().node.AppliedIndex()
-			var answered atomic.Bool
-			w.net.hold(func(from, _ string, _ []byte) bool {
-				_, has := behind.disk.entries()[last]
-				held := from == behind.name && has
-				answered.CompareAndSwap(false, held)
+			var responded atomic.Bool
+			sim.net.block(func(from, _ string, _ []byte) bool {
+				_, stored := lagging.disk.entries()[last]
+				held := from == lagging.name && stored
+				responded.CompareAndSwap(false, held)
 				return held
 			})
-			w.restart(behind)
-			if !w.within(patience, answered.Load) {
-				t.Fatal("the follower does not catch up")
+			sim.restart(lagging)
+			if !sim.waitFor(recoveryTimeout, responded.Load) {
+				t.Fatal("follower did not catch up")
 			}
-			w.loses(third)
+			sim.powerOff(third)
 			if restarts {
-				behind.kill()
+				lagging.kill()
 			}
-			w.net.separate(leader.name, behind.name)
-			w.net.hold(nil)
-			w.restart(behind)
-			if !w.within(5*time.Second, w.works) {
-				t.Errorf("started anew: %v; nothing is committed: %s", restarts, w.states())
+			sim.net.resetConns(leader.name, lagging.name)
+			sim.net.block(nil)
+			sim.restart(lagging)
+			if !sim.waitFor(5*time.Second, sim.canCommit) {
+				t.Errorf("restart=%v: cluster cannot commit: %s", restarts, sim.describeHosts())
 			}
 		})
 	}
 }
 
-// HF-10.3 After each snapshot that could not be sent Raft waited longer, up to ten seconds.
-func TestAFollowerThatComesBackGetsItsSnapshotAtOnce(t *testing.T) {
-	leftBehind(t, 0, func(t *testing.T, w *world, leader, third, behind *host) {
-		var begun atomic.Bool
-		w.net.hold(func(_, _ string, message []byte) bool {
-			begun.CompareAndSwap(false, isSnapshot(message))
+// HF-10.3: a restarted follower must not wait for hashicorp/raft's backoff, which grows to 10s
+// after failed snapshot transfers.
+func TestRestartedFollowerReceivesSnapshotPromptly(t *testing.T) {
+	withLaggingFollower(t, 0, func(t *testing.T, sim *simulation, leader, third, lagging *host) {
+		var started atomic.Bool
+		sim.net.block(func(_, _ string, message []byte) bool {
+			started.CompareAndSwap(false, isSnapshot(message))
 			return isSnapshot(message)
 		})
-		w.restart(behind)
-		if !w.within(patience, begun.Load) {
-			t.Fatal("no snapshot is sent")
+		sim.restart(lagging)
+		if !sim.waitFor(recoveryTimeout, started.Load) {
+			t.Fatal("no snapshot was sent")
 		}
-		behind.kill()
-		w.net.separate(leader.name, behind.name)
-		w.net.hold(nil)
+		lagging.kill()
+		sim.net.resetConns(leader.name, lagging.name)
+		sim.net.block(nil)
 		time.Sleep(22 * time.Second)
-		w.restart(behind)
-		w.loses(third)
-		if !w.within(time.Second, w.works) {
-			t.Errorf("nothing is committed: %s", w.states())
+		sim.restart(lagging)
+		sim.powerOff(third)
+		if !sim.waitFor(time.Second, sim.canCommit) {
+			t.Errorf("cluster cannot commit: %s", sim.describeHosts())
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// streams is the peer port of a process: what transport.Streams asks for, over the network of the world.
+// streams is a process's peer port. It implements transport.Streams on the simulated network.
 type streams struct {
 	host   *host
 	accept chan net.Conn
@@ -23,15 +23,14 @@ func newStreams(h *host) *streams {
 	return &streams{host: h, accept: make(chan net.Conn, 64), closed: make(chan struct{})}
 }
 
-// accepted is a connection that knows who has dialled.
-type accepted struct {
+// acceptedConn is an incoming connection with the dialer's node ID.
+type acceptedConn struct {
 	net.Conn
 	node string
 }
 
-func (a accepted) Node() string { return a.node }
+func (a acceptedConn) Node() string { return a.node }
 
-// Accept implements net.Listener, as the two below.
 func (s *streams) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.accept:
@@ -41,7 +40,7 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends the listener and, as the end of the process would, all connections.
+// Close closes the listener and all connections, as a process exit would.
 func (s *streams) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,8 +58,8 @@ func (s *streams) Close() error {
 
 func (s *streams) Addr() net.Addr { return address(s.host.addr) }
 
-// keep notes a connection, so that it ends with the process; if that has ended, the connection does.
-func (s *streams) keep(conn net.Conn) bool {
+// track registers conn for Close. If s is already closed, it closes conn and returns false.
+func (s *streams) track(conn net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
@@ -73,8 +72,8 @@ func (s *streams) keep(conn net.Conn) bool {
 	}
 }
 
-// within runs a way to another host that takes no longer than a time-out, or than the process lives.
-func (s *streams) within(timeout time.Duration, to string, f func(stop <-chan struct{}) error) error {
+// withTimeout calls f with a channel that is closed on timeout or when the process exits.
+func (s *streams) withTimeout(timeout time.Duration, to string, f func(stop <-chan struct{}) error) error {
 	stop, done := make(chan struct{}), make(chan struct{})
 	defer close(done)
 	go func() {
@@ -97,16 +96,16 @@ func (s *streams) within(timeout time.Duration, to string, f func(stop <-chan st
 	}
 }
 
-// reach goes to a host and finds the port of the process that runs there.
+// reach simulates the trip to addr and returns the host and peer port of the expected node.
 func (s *streams) reach(node, addr string, stop <-chan struct{}) (*host, *streams, error) {
-	h := s.host.world.hostAt(addr)
-	if !s.host.net.pass(s.host.name, h.name, stop) {
+	h := s.host.sim.hostAt(addr)
+	if !s.host.net.transmit(s.host.name, h.name, stop) {
 		return nil, nil, os.ErrDeadlineExceeded
 	}
 	port := h.port()
 	if port == nil {
-		s.host.net.pass(h.name, s.host.name, stop)
-		return nil, nil, refused(addr)
+		s.host.net.transmit(h.name, s.host.name, stop)
+		return nil, nil, connRefused(addr)
 	}
 	if h.id() != node {
 		return nil, nil, fmt.Errorf("node %s is at %s instead of %s", h.id(), addr, node)
@@ -114,42 +113,42 @@ func (s *streams) reach(node, addr string, stop <-chan struct{}) (*host, *stream
 	return h, port, nil
 }
 
-// Dial implements transport.Streams, as those below.
+// Dial implements transport.Streams.
 func (s *streams) Dial(node, addr string, timeout time.Duration) (conn net.Conn, err error) {
-	err = s.within(timeout, addr, func(stop <-chan struct{}) error {
+	err = s.withTimeout(timeout, addr, func(stop <-chan struct{}) error {
 		h, port, err := s.reach(node, addr, stop)
 		if err != nil {
 			return err
 		}
 		near, far := s.host.net.connect(s.host.name, h.name)
-		if !port.keep(far) || !s.keep(near) {
+		if !port.track(far) || !s.track(near) {
 			_ = near.Close()
-			return refused(addr)
+			return connRefused(addr)
 		}
 		select {
-		case port.accept <- accepted{far, s.host.id()}:
+		case port.accept <- acceptedConn{far, s.host.id()}:
 		case <-stop:
 		case <-port.closed:
-			return refused(addr)
+			return connRefused(addr)
 		}
-		s.host.net.pass(h.name, s.host.name, stop)
+		s.host.net.transmit(h.name, s.host.name, stop)
 		conn = near
 		return nil
 	})
 	return conn, err
 }
 
-func (s *streams) Ask(node, addr, about string, timeout time.Duration) (gone bool, err error) {
-	err = s.within(timeout, addr, func(stop <-chan struct{}) error {
+func (s *streams) Ask(node, addr, target string, timeout time.Duration) (gone bool, err error) {
+	err = s.withTimeout(timeout, addr, func(stop <-chan struct{}) error {
 		h, port, err := s.reach(node, addr, stop)
 		if err != nil {
 			return err
 		}
 		port.mu.Lock()
-		answer := port.gone
+		handler := port.gone
 		port.mu.Unlock()
-		gone = answer != nil && answer(about)
-		s.host.net.pass(h.name, s.host.name, stop)
+		gone = handler != nil && handler(target)
+		s.host.net.transmit(h.name, s.host.name, stop)
 		return nil
 	})
 	return gone, err

@@ -12,17 +12,17 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
-// load has commands carried out by whoever leads, until it is stopped.
+// load continuously submits commands to the current leader.
 type load struct {
-	w       *world
-	over    chan struct{}
+	sim     *simulation
+	stopped chan struct{}
 	callers sync.WaitGroup
 	done    atomic.Int64
-	unknown atomic.Int64 // commands of which nobody knows what became
+	unknown atomic.Int64 // commands with an unknown outcome
 }
 
-func newLoad(w *world, callers int) *load {
-	l := &load{w: w, over: make(chan struct{})}
+func newLoad(sim *simulation, callers int) *load {
+	l := &load{sim: sim, stopped: make(chan struct{})}
 	for i := range callers {
 		l.callers.Go(func() { l.call(i) })
 	}
@@ -32,11 +32,11 @@ func newLoad(w *world, callers int) *load {
 func (l *load) call(caller int) {
 	for n := 0; ; n++ {
 		select {
-		case <-l.over:
+		case <-l.stopped:
 			return
 		case <-time.After(time.Millisecond):
 		}
-		leader := l.w.leader()
+		leader := l.sim.leader()
 		if leader == nil {
 			continue
 		}
@@ -51,28 +51,28 @@ func (l *load) call(caller int) {
 }
 
 func (l *load) stop() {
-	close(l.over)
+	close(l.stopped)
 	l.callers.Wait()
 }
 
-// next waits for the next command that is carried out, and tells how long that took.
-func (l *load) next() time.Duration {
-	began, before := time.Now(), l.done.Load()
+// awaitProgress waits for the next command to complete and returns the elapsed time.
+func (l *load) awaitProgress() time.Duration {
+	start, before := time.Now(), l.done.Load()
 	for l.done.Load() == before {
 		time.Sleep(time.Millisecond)
 	}
-	return time.Since(began)
+	return time.Since(start)
 }
 
-// An entry that the leader wrote after it had called a follower to lead was one that the voters had and the
-// follower lacked: they refused it, and nobody led until an election had timed out.
-func TestLeadershipMovesUnderLoadInOneElection(t *testing.T) {
-	bubble(t, nil, func(t *testing.T, w *world) {
-		l := newLoad(w, 8)
+// The leader must not append after sending TimeoutNow. The target would lack that entry and lose
+// the election, leaving the cluster without a leader until the election timeout.
+func TestTransferUnderLoadTakesOneElection(t *testing.T) {
+	withCluster(t, nil, func(t *testing.T, sim *simulation) {
+		l := newLoad(sim, 8)
 		defer l.stop()
 		for i := range 20 {
-			l.next()
-			from := w.leader()
+			l.awaitProgress()
+			from := sim.leader()
 			node := from.process().node
 			term := node.Term()
 			if err := node.TransferLeadership(context.Background(), ""); err != nil {
@@ -81,11 +81,11 @@ func TestLeadershipMovesUnderLoadInOneElection(t *testing.T) {
 			if got := node.Term(); got != term+1 {
 				t.Errorf("transfer %d took %d elections", i, got-term)
 			}
-			if took := l.next(); took > 30*time.Millisecond {
-				t.Errorf("transfer %d: served again after %v", i, took)
+			if took := l.awaitProgress(); took > 30*time.Millisecond {
+				t.Errorf("transfer %d: unavailable for %v, want at most 30ms", i, took)
 			}
-			if w.leader() == from {
-				t.Error("nothing was handed over")
+			if sim.leader() == from {
+				t.Error("leader did not change")
 			}
 		}
 		if n := l.unknown.Load(); n > 0 {
@@ -94,53 +94,53 @@ func TestLeadershipMovesUnderLoadInOneElection(t *testing.T) {
 	})
 }
 
-// What comes while leadership is handed over waits, and is carried out if nobody takes it.
-func TestTransferThatFailsRefusesNobody(t *testing.T) {
-	bubble(t, nil, func(t *testing.T, w *world) {
-		leader := w.leader()
+// Commands submitted during a transfer wait, and are executed if the transfer fails.
+func TestFailedTransferDoesNotRejectCommands(t *testing.T) {
+	withCluster(t, nil, func(t *testing.T, sim *simulation) {
+		leader := sim.leader()
 		p := leader.process()
-		deaf := w.all()[1]
-		if deaf == leader {
-			deaf = w.all()[2]
+		partitioned := sim.allHosts()[1]
+		if partitioned == leader {
+			partitioned = sim.allHosts()[2]
 		}
 		if _, err := p.submit(openSession("before"), time.Second); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // everybody has everything
-		resume := w.net.stills(deaf.name)
+		time.Sleep(time.Second) // let all followers catch up
+		resume := sim.net.isolate(partitioned.name)
 		failed := make(chan error, 1)
-		go func() { failed <- p.node.TransferLeadership(context.Background(), deaf.id()) }()
+		go func() { failed <- p.node.TransferLeadership(context.Background(), partitioned.id()) }()
 		time.Sleep(10 * time.Millisecond)
 		if _, err := p.submit(openSession("meanwhile"), 2*time.Second); err != nil {
-			t.Errorf("during a transfer: %v", err)
+			t.Errorf("submit during transfer: %v", err)
 		}
 		if err := <-failed; err == nil {
-			t.Error("a node that does not answer leads")
+			t.Error("transfer to an unreachable node succeeded")
 		}
-		if w.leader() != leader {
-			t.Error("another node leads")
+		if sim.leader() != leader {
+			t.Error("leader changed after a failed transfer")
 		}
 		resume()
 	})
 }
 
-// Two who hand over at the same time would call two followers, which take each other's votes.
-func TestTransfersTakeTurns(t *testing.T) {
-	bubble(t, nil, func(t *testing.T, w *world) {
-		leader := w.leader()
+// Concurrent transfers would start two candidates and split the vote.
+func TestConcurrentTransfersAreSerialized(t *testing.T) {
+	withCluster(t, nil, func(t *testing.T, sim *simulation) {
+		leader := sim.leader()
 		node, term := leader.process().node, leader.process().node.Term()
 		errs := make(chan error, 2)
-		for _, h := range w.all() {
+		for _, h := range sim.allHosts() {
 			if h != leader {
 				go func() { errs <- node.TransferLeadership(context.Background(), h.id()) }()
 			}
 		}
 		one, two := <-errs, <-errs
 		if (one == nil) == (two == nil) {
-			t.Errorf("%v, and %v", one, two)
+			t.Errorf("transfers returned %v and %v, want exactly one success", one, two)
 		}
 		if got := node.Term(); got != term+1 {
-			t.Errorf("%d elections", got-term)
+			t.Errorf("%d elections, want 1", got-term)
 		}
 	})
 }

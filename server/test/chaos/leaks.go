@@ -11,23 +11,24 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
-// usage is what must not grow with time.
+// usage counts the resources of a node that are checked for leaks.
 type usage struct{ goroutines, files int }
 
-// slack is what an idle node may have beyond another: streams to peers, connections that are being closed.
-const slack = 40
+// leakTolerance is the allowed growth of each count. It covers peer streams and closing
+// connections.
+const leakTolerance = 40
 
-func (u usage) beyond(before usage) string {
-	if u.goroutines > before.goroutines+slack {
-		return fmt.Sprintf("%d goroutines, %d before", u.goroutines, before.goroutines)
+func (u usage) leakSince(before usage) string {
+	if u.goroutines > before.goroutines+leakTolerance {
+		return fmt.Sprintf("%d goroutines (initially %d)", u.goroutines, before.goroutines)
 	}
-	if u.files > before.files+slack {
-		return fmt.Sprintf("%d open files, %d before", u.files, before.files)
+	if u.files > before.files+leakTolerance {
+		return fmt.Sprintf("%d open files (initially %d)", u.files, before.files)
 	}
 	return ""
 }
 
-// usageOf a node that runs.
+// usageOf measures a running node.
 func (r *round) usageOf(n *devcluster.Node) (u usage) {
 	files, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
 	u.files = len(files)
@@ -44,7 +45,7 @@ func (r *round) usageOf(n *devcluster.Node) (u usage) {
 	return u
 }
 
-// wipe removes what is in a directory.
+// wipe removes the contents of dir.
 func wipe(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// again repeats a command, or sends another one under its id or nonce (HF-7.1).
-func (g *generator) again(c *client) locktable.Command {
+// retry resends a recent command. In 30% of cases it alters the command but keeps its request ID or
+// nonce (HF-7.1).
+func (g *generator) retry(c *client) locktable.Command {
 	var command locktable.Command
 	switch {
 	case len(g.nonces) > 0 && g.chance(25):
@@ -41,7 +42,7 @@ func changed[C any](command C, change func(*C)) *C {
 	return &command
 }
 
-// Each of these changes one field. The order of claims does not make it another command.
+// Each function changes one field. A command with reordered claims must still count as a retry.
 var (
 	acquireChanges = []func(*locktable.Acquire){
 		func(a *locktable.Acquire) { a.Claims = slices.Clone(a.Claims); slices.Reverse(a.Claims) },
@@ -60,7 +61,7 @@ var (
 		func(a *locktable.Acquire) { a.OnDeadlock = locktable.ReleaseOwner - a.OnDeadlock },
 		func(a *locktable.Acquire) { a.NoReentry = !a.NoReentry },
 		func(a *locktable.Acquire) { a.Metadata += "2" },
-		func(a *locktable.Acquire) { a.TTL *= 2 }, // of one without a session
+		func(a *locktable.Acquire) { a.TTL *= 2 }, // affects only sessionless acquires
 	}
 	convertChanges = []func(*locktable.Convert){
 		func(v *locktable.Convert) { v.Grant++ },

@@ -15,29 +15,29 @@ import (
 )
 
 var (
-	leadersFlag = flag.Int("leaders", 0, "changes of leader to live through, under the faults that move it")
-	roundsFlag  = flag.Int("rounds", 0, "worlds to live through; 0 means as many as fit into -budget")
-	budgetFlag  = flag.Duration("budget", envDuration("SIM_BUDGET", 9*time.Second), "how long to go on without -rounds")
-	seedFlag    = flag.Uint64("seed", 0, "first seed; 0 takes one from the clock")
-	logsFlag    = flag.String("logs", "", "directory in which to leave what nodes log, for each world and host")
-	worldFlag   = flag.Uint64("world", 0, "make the choices of the world of this one seed")
+	leadersFlag = flag.Int("leaders", 0, "run until this many leader changes, using faults that cause them")
+	roundsFlag  = flag.Int("rounds", 0, "number of simulation runs (default: run for -budget)")
+	budgetFlag  = flag.Duration("budget", envDuration("SIM_BUDGET", 9*time.Second), "run time if -rounds is not set")
+	seedFlag    = flag.Uint64("seed", 0, "first seed (default: current time)")
+	logsFlag    = flag.String("logs", "", "existing directory for node logs, one file per seed and host")
+	replayFlag  = flag.Uint64("replay", 0, "run TestRandomFaults with only this seed")
 )
 
-func envDuration(name string, otherwise time.Duration) time.Duration {
+func envDuration(name string, fallback time.Duration) time.Duration {
 	if d, err := time.ParseDuration(os.Getenv(name)); err == nil {
 		return d
 	}
-	return otherwise
+	return fallback
 }
 
-// firstSeed is that of the flag, or one from the clock.
+// firstSeed returns -seed, or a seed based on the current time.
 func firstSeed(t *testing.T) uint64 {
 	seed := cmp.Or(*seedFlag, uint64(time.Now().UnixNano()))
-	t.Logf("seeds from %d on", seed)
+	t.Logf("first seed: %d", seed)
 	return seed
 }
 
-// seeds gives as many as -rounds says, or as fit into a time.
+// seeds yields -rounds consecutive seeds or, if that flag is unset, as many as fit in budget.
 func seeds(t *testing.T, budget time.Duration) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		first, start := firstSeed(t), time.Now()
@@ -49,23 +49,23 @@ func seeds(t *testing.T, budget time.Duration) iter.Seq[uint64] {
 	}
 }
 
-// planOf chooses what kind of world it is to be.
+// planOf derives the cluster size and client count from a seed.
 func planOf(seed uint64) plan {
-	c := newChance(seed, 0)
+	rng := newRand(seed, 0)
 	p := plan{
-		nodes: pick(c, []int{3, 3, 5}), clients: 2 + c.of(4), length: 30 * time.Second,
+		nodes: pick(rng, []int{3, 3, 5}), clients: 2 + rng.intN(4), duration: 30 * time.Second,
 		faults: allFaults,
 	}
 	if *leadersFlag > 0 {
-		p.faults = movers
+		p.faults = leaderChangeFaults
 	}
 	return p
 }
 
-// TestWorlds lives through random worlds with every fault of the menu.
-func TestWorlds(t *testing.T) {
-	if *worldFlag != 0 {
-		live(t, *worldFlag, planOf(*worldFlag))
+// TestRandomFaults runs simulations with random fault schedules and verifies their histories.
+func TestRandomFaults(t *testing.T) {
+	if *replayFlag != 0 {
+		simulate(t, *replayFlag, planOf(*replayFlag))
 		return
 	}
 	seed, budget := firstSeed(t), *budgetFlag
@@ -79,32 +79,32 @@ func TestWorlds(t *testing.T) {
 		case *leadersFlag > 0:
 			return all.leaders < *leadersFlag
 		case *roundsFlag > 0:
-			return all.worlds < *roundsFlag
+			return all.runs < *roundsFlag
 		}
 		return time.Since(start) < budget
 	}
 	for ; more(); seed++ {
-		all.add(live(t, seed, planOf(seed)))
-		if all.worlds%100 == 0 {
+		all.add(simulate(t, seed, planOf(seed)))
+		if all.runs%100 == 0 {
 			t.Log(all.String())
 		}
 	}
 	t.Log(all.String())
 }
 
-// totals of many worlds.
+// totals accumulates statistics across simulation runs.
 type totals struct {
-	worlds, leaders, restores int
-	lived                     time.Duration
-	sum                       check.Summary
-	faults                    map[string]int
+	runs, leaders, restores int
+	elapsed                 time.Duration
+	sum                     check.Summary
+	faults                  map[string]int
 }
 
 func (a *totals) add(r result) {
-	a.worlds++
+	a.runs++
 	a.leaders += r.leaders
 	a.restores += r.restores
-	a.lived += r.lived
+	a.elapsed += r.elapsed
 	s := r.summary
 	a.sum.Entries += s.Entries
 	a.sum.Commands += s.Commands
@@ -122,9 +122,9 @@ func (a *totals) add(r result) {
 }
 
 func (a *totals) String() string {
-	text := fmt.Sprintf("%d worlds, %v of cluster time, %d changes of leader, %d snapshots installed or restored\n"+
-		"%d entries, %d commands: %d answered, %d unknown (%d of them found in the log), %d not done, %d reads\n"+
-		"%d grants, %d leases ended, %d deadlocks\n", a.worlds, a.lived.Round(time.Second), a.leaders, a.restores,
+	text := fmt.Sprintf("%d runs, %v of virtual time, %d leader changes, %d snapshots installed or restored\n"+
+		"%d entries, %d commands: %d completed, %d unknown (%d of them found in the log), %d not done, %d reads\n"+
+		"%d grants, %d leases expired, %d deadlocks\n", a.runs, a.elapsed.Round(time.Second), a.leaders, a.restores,
 		a.sum.Entries, a.sum.Commands, a.sum.Completed, a.sum.Unknown, a.sum.Resolved, a.sum.NotDone, a.sum.Reads,
 		a.sum.Grants, a.sum.Expired, a.sum.Deadlocks)
 	for _, name := range slices.SortedFunc(maps.Keys(a.faults), cmp.Compare) {

@@ -16,20 +16,20 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// What travels is translated here once more, apart from the code of server and SDK, so that a mistake
-// in theirs is not made here too.
+// This file converts API messages to model types. It shares no conversion code with the server or
+// the SDK, so that their bugs cannot cancel out in the recorded history.
 
-// procedure is one kind of call that carries commands.
+// procedure decodes the messages of an RPC that carries commands.
 type procedure struct {
 	request  func() proto.Message
 	response func() proto.Message
 	commands func(proto.Message) []model.Command
-	results  func(proto.Message, []model.Command) []seen
+	results  func(proto.Message, []model.Command) []observation
 }
 
-// seen is what an answer says of one command.
-type seen struct {
-	fate   check.Status
+// observation is the result of one command as seen by the client. The zero value means unknown.
+type observation struct {
+	status check.Status
 	time   model.Millis
 	result model.Result
 }
@@ -37,15 +37,19 @@ type seen struct {
 var procedures = map[string]procedure{
 	"/holdfast.v1.LockService/Execute": {
 		func() proto.Message { return &v1.ExecuteRequest{} }, func() proto.Message { return &v1.ExecuteResponse{} },
-		func(m proto.Message) []model.Command { return ofBatch(m.(*v1.ExecuteRequest)) },
-		func(m proto.Message, of []model.Command) []seen { return batchSeen(m.(*v1.ExecuteResponse), of) },
+		func(m proto.Message) []model.Command { return batchCommands(m.(*v1.ExecuteRequest)) },
+		func(m proto.Message, commands []model.Command) []observation {
+			return observeBatch(m.(*v1.ExecuteResponse), commands)
+		},
 	},
 	"/holdfast.v1.SessionService/OpenSession": {
 		func() proto.Message { return &v1.OpenSessionRequest{} }, func() proto.Message { return &v1.OpenSessionResponse{} },
-		func(m proto.Message) []model.Command { return []model.Command{ofOpening(m.(*v1.OpenSessionRequest))} },
-		func(m proto.Message, _ []model.Command) []seen {
+		func(m proto.Message) []model.Command {
+			return []model.Command{openSessionCommand(m.(*v1.OpenSessionRequest))}
+		},
+		func(m proto.Message, _ []model.Command) []observation {
 			r := m.(*v1.OpenSessionResponse)
-			return []seen{done(r.GetStamp(), r.GetSessionId(), r.GetDeadlines().GetSessionMs())}
+			return []observation{observeDone(r.GetStamp(), r.GetSessionId(), r.GetDeadlines().GetSessionMs())}
 		},
 	},
 	"/holdfast.v1.SessionService/RenewSession": {
@@ -54,9 +58,9 @@ var procedures = map[string]procedure{
 			r := m.(*v1.RenewSessionRequest)
 			return []model.Command{{Kind: "RenewSession", Session: r.GetSessionId(), Acked: r.GetAcked()}}
 		},
-		func(m proto.Message, of []model.Command) []seen {
+		func(m proto.Message, commands []model.Command) []observation {
 			r := m.(*v1.RenewSessionResponse)
-			return []seen{done(r.GetStamp(), of[0].Session, r.GetDeadlines().GetSessionMs())}
+			return []observation{observeDone(r.GetStamp(), commands[0].Session, r.GetDeadlines().GetSessionMs())}
 		},
 	},
 	"/holdfast.v1.SessionService/CloseSession": {
@@ -65,32 +69,32 @@ var procedures = map[string]procedure{
 			r := m.(*v1.CloseSessionRequest)
 			return []model.Command{{Kind: "CloseSession", Session: r.GetSessionId(), Abandon: r.GetAbandon()}}
 		},
-		func(m proto.Message, of []model.Command) []seen {
-			return []seen{done(m.(*v1.CloseSessionResponse).GetStamp(), of[0].Session, 0)}
+		func(m proto.Message, commands []model.Command) []observation {
+			return []observation{observeDone(m.(*v1.CloseSessionResponse).GetStamp(), commands[0].Session, 0)}
 		},
 	},
 }
 
-// millis rounds up: nobody waits, or holds, for less than he asked for.
+// millis rounds a duration up to whole milliseconds, as the server does.
 func millis(d *durationpb.Duration) model.Millis {
 	return (d.AsDuration() + time.Millisecond - 1).Milliseconds()
 }
 
-func ofOpening(r *v1.OpenSessionRequest) model.Command {
+func openSessionCommand(r *v1.OpenSessionRequest) model.Command {
 	return model.Command{Kind: "OpenSession", Namespace: cmp.Or(r.GetNamespace(), "default"), TTL: millis(r.GetTtl()), Metadata: r.GetMetadata(),
 		Nonce: r.GetNonce()}
 }
 
-func ofBatch(r *v1.ExecuteRequest) (all []model.Command) {
+func batchCommands(r *v1.ExecuteRequest) (all []model.Command) {
 	for _, op := range r.GetOperations() {
 		var c model.Command
 		switch o := op.GetOperation().(type) {
 		case *v1.Operation_Acquire:
-			c = ofAcquire(o.Acquire)
+			c = acquireCommand(o.Acquire)
 		case *v1.Operation_Release:
 			c = model.Command{Kind: "Release", Request: o.Release.GetRequestId(), Grant: o.Release.GetGrantId()}
 		case *v1.Operation_Convert:
-			c = ofConvert(o.Convert)
+			c = convertCommand(o.Convert)
 		case *v1.Operation_Renew:
 			c = model.Command{Kind: "Renew", Request: o.Renew.GetRequestId(), Grant: o.Renew.GetGrantId()}
 		case *v1.Operation_Cancel:
@@ -102,7 +106,7 @@ func ofBatch(r *v1.ExecuteRequest) (all []model.Command) {
 	return all
 }
 
-func ofAcquire(r *v1.AcquireRequest) model.Command {
+func acquireCommand(r *v1.AcquireRequest) model.Command {
 	c := model.Command{Kind: "Acquire", Request: r.GetRequestId(), Owner: r.GetOwner(), Wait: millis(r.GetWait()),
 		Lease: millis(r.GetLease()), MaxHold: millis(r.GetMaxHold()), LockDelay: millis(r.GetLockDelay()),
 		Priority: r.GetPriority(), Metadata: r.GetMetadata(), NoReentry: r.Reentrant != nil && !r.GetReentrant(),
@@ -117,7 +121,7 @@ func ofAcquire(r *v1.AcquireRequest) model.Command {
 	return c
 }
 
-func ofConvert(r *v1.ConvertRequest) model.Command {
+func convertCommand(r *v1.ConvertRequest) model.Command {
 	c := model.Command{Kind: "Convert", Request: r.GetRequestId(), Grant: r.GetGrantId(), Name: r.GetName(),
 		Wait: millis(r.GetWait()), Priority: r.GetPriority(),
 		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER,
@@ -150,7 +154,7 @@ func modeOf(m v1.Mode) model.Mode {
 	}
 }
 
-func word(value fmt.Stringer, prefix string) string {
+func enumName(value fmt.Stringer, prefix string) string {
 	w := strings.TrimPrefix(value.String(), prefix)
 	if w == "UNSPECIFIED" {
 		return ""
@@ -158,41 +162,41 @@ func word(value fmt.Stringer, prefix string) string {
 	return w
 }
 
-func at(s *v1.Stamp) model.Index { return model.Index{Entry: s.GetIndex(), Offset: s.GetOffset()} }
+func indexOf(s *v1.Stamp) model.Index { return model.Index{Entry: s.GetIndex(), Offset: s.GetOffset()} }
 
-func done(s *v1.Stamp, session uint64, deadline model.Millis) seen {
-	return seen{check.Completed, s.GetTimeMs(), model.Result{At: at(s), Outcome: "DONE", Session: session,
+func observeDone(s *v1.Stamp, session uint64, deadline model.Millis) observation {
+	return observation{check.Completed, s.GetTimeMs(), model.Result{At: indexOf(s), Outcome: "DONE", Session: session,
 		SessionDeadline: deadline}}
 }
 
-// batchSeen gives what a batch's answer says of each of its commands.
-func batchSeen(r *v1.ExecuteResponse, of []model.Command) (all []seen) {
+// observeBatch returns the result of each command in an Execute response.
+func observeBatch(r *v1.ExecuteResponse, commands []model.Command) (all []observation) {
 	for i, op := range r.GetResults() {
-		if i == len(of) {
+		if i == len(commands) {
 			break
 		}
-		s := done(nil, of[i].Session, r.GetDeadlines().GetSessionMs())
+		s := observeDone(nil, commands[i].Session, r.GetDeadlines().GetSessionMs())
 		result := &s.result
 		switch o := op.GetResult().(type) {
 		case *v1.OperationResult_Error:
-			all = append(all, refusedBy(o.Error, of[i], r.GetDeadlines().GetSessionMs()))
+			all = append(all, observeError(o.Error, commands[i], r.GetDeadlines().GetSessionMs()))
 			continue
 		case *v1.OperationResult_Acquire:
-			s.time, result.At, result.First = o.Acquire.GetStamp().GetTimeMs(), at(o.Acquire.GetStamp()), o.Acquire.GetFirstIndex()
-			result.Outcome, result.Ended = word(o.Acquire.GetOutcome(), "OUTCOME_"), word(o.Acquire.GetEnded(), "END_REASON_")
+			s.time, result.At, result.First = o.Acquire.GetStamp().GetTimeMs(), indexOf(o.Acquire.GetStamp()), o.Acquire.GetFirstIndex()
+			result.Outcome, result.Ended = enumName(o.Acquire.GetOutcome(), "OUTCOME_"), enumName(o.Acquire.GetEnded(), "END_REASON_")
 			result.Grant = grantOf(o.Acquire.GetGrant())
 		case *v1.OperationResult_Convert:
-			s.time, result.At, result.First = o.Convert.GetStamp().GetTimeMs(), at(o.Convert.GetStamp()), o.Convert.GetFirstIndex()
-			result.Outcome, result.Ended = word(o.Convert.GetOutcome(), "OUTCOME_"), word(o.Convert.GetEnded(), "END_REASON_")
+			s.time, result.At, result.First = o.Convert.GetStamp().GetTimeMs(), indexOf(o.Convert.GetStamp()), o.Convert.GetFirstIndex()
+			result.Outcome, result.Ended = enumName(o.Convert.GetOutcome(), "OUTCOME_"), enumName(o.Convert.GetEnded(), "END_REASON_")
 			result.Grant = grantOf(o.Convert.GetGrant())
 		case *v1.OperationResult_Release:
-			s.time, result.At, result.First = o.Release.GetStamp().GetTimeMs(), at(o.Release.GetStamp()), o.Release.GetFirstIndex()
-			result.Grant = model.GrantInfo{ID: of[i].Grant, Depth: o.Release.GetDepth()}
+			s.time, result.At, result.First = o.Release.GetStamp().GetTimeMs(), indexOf(o.Release.GetStamp()), o.Release.GetFirstIndex()
+			result.Grant = model.GrantInfo{ID: commands[i].Grant, Depth: o.Release.GetDepth()}
 		case *v1.OperationResult_Renew:
-			s.time, result.At, result.First = o.Renew.GetStamp().GetTimeMs(), at(o.Renew.GetStamp()), o.Renew.GetFirstIndex()
+			s.time, result.At, result.First = o.Renew.GetStamp().GetTimeMs(), indexOf(o.Renew.GetStamp()), o.Renew.GetFirstIndex()
 		case *v1.OperationResult_Cancel:
-			s.time, result.At, result.First = o.Cancel.GetStamp().GetTimeMs(), at(o.Cancel.GetStamp()), o.Cancel.GetFirstIndex()
-			result.Outcome, result.Ended = word(o.Cancel.GetOutcome(), "OUTCOME_"), word(o.Cancel.GetEnded(), "END_REASON_")
+			s.time, result.At, result.First = o.Cancel.GetStamp().GetTimeMs(), indexOf(o.Cancel.GetStamp()), o.Cancel.GetFirstIndex()
+			result.Outcome, result.Ended = enumName(o.Cancel.GetOutcome(), "OUTCOME_"), enumName(o.Cancel.GetEnded(), "END_REASON_")
 			result.Grant = grantOf(o.Cancel.GetGrant())
 		}
 		all = append(all, s)
@@ -209,26 +213,27 @@ func grantOf(g *v1.Grant) model.GrantInfo {
 	return info
 }
 
-// refusedBy is what an error says: with a place in the log it was decided there, else nothing was done,
-// or nobody knows (HF-7.3).
-func refusedBy(e *v1.Error, of model.Command, deadline model.Millis) seen {
+// observeError classifies an error (HF-7.3). An error with a stamp is a rejection by the lock
+// table. Otherwise the reason determines whether the command was not done or its outcome is
+// unknown.
+func observeError(e *v1.Error, command model.Command, deadline model.Millis) observation {
 	if e.GetStamp() != nil {
-		s := done(e.GetStamp(), of.Session, deadline)
-		s.result.Outcome, s.result.Rejection = "REJECTED", word(e.GetReason(), "ERROR_REASON_")
-		s.result.Ended = word(e.GetEnded(), "END_REASON_")
+		s := observeDone(e.GetStamp(), command.Session, deadline)
+		s.result.Outcome, s.result.Rejection = "REJECTED", enumName(e.GetReason(), "ERROR_REASON_")
+		s.result.Ended = enumName(e.GetEnded(), "END_REASON_")
 		return s
 	}
 	switch e.GetReason() {
 	case v1.ErrorReason_ERROR_REASON_NOT_LEADER, v1.ErrorReason_ERROR_REASON_NO_QUORUM,
 		v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, v1.ErrorReason_ERROR_REASON_RATE_LIMITED:
-		return seen{fate: check.NotDone}
+		return observation{status: check.NotDone}
 	default:
-		return seen{}
+		return observation{}
 	}
 }
 
-// errorIn finds the error of the contract in the body of a failed call.
-func errorIn(body []byte) *v1.Error {
+// decodeError extracts the holdfast.v1.Error detail from a Connect error body, or returns nil.
+func decodeError(body []byte) *v1.Error {
 	var failure struct {
 		Details []struct {
 			Type  string `json:"type"`

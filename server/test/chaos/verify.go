@@ -1,0 +1,144 @@
+package chaos
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/conformance/blackbox"
+	"github.com/holdfast-dev/holdfast/conformance/check"
+	"github.com/holdfast-dev/holdfast/conformance/model"
+)
+
+// roundResult summarizes the verified history of a round.
+type roundResult struct {
+	summary       check.Summary
+	simpleOps     int // operations checked by Porcupine
+	leaderChanges int
+	attempts      []check.Attempt
+}
+
+// verify checks the client history against the log on the nodes' disks. All nodes must be stopped.
+func (r *round) verify(committed uint64) (v roundResult, err error) {
+	history := check.History{Tuning: check.DefaultTuning, ServerRetries: true}
+	history.Attempts, history.OutcomeEvents = r.clientHistory()
+	if history.Log, v.leaderChanges, err = r.committedLog(committed); err != nil {
+		return v, err
+	}
+	boundApplyTimes(history)
+	v.attempts = history.Attempts
+	v.summary, v.simpleOps, err = checkHistory(history, r.config)
+	return v, err
+}
+
+// checkHistory runs the log replay check and Porcupine. On failure it saves the history to
+// history.json, because client records and archived log entries exist only in memory.
+func checkHistory(history check.History, config Config) (summary check.Summary, simpleOps int, err error) {
+	if summary, err = check.Verify(history); err == nil {
+		simpleOps, err = blackbox.Check(simpleLockHistory(history), config.VisualizationDir)
+	}
+	if err != nil {
+		text, marshalErr := json.Marshal(history)
+		err = errors.Join(err, marshalErr, os.WriteFile(filepath.Join(config.Dir, "history.json"), text, 0o600))
+	}
+	return summary, simpleOps, err
+}
+
+// clientHistory returns the records of all clients, including killed ones.
+func (r *round) clientHistory() (attempts []check.Attempt, outcomes []check.OutcomeEvent) {
+	end := now()
+	for _, c := range r.clients {
+		c.mu.Lock()
+		for _, id := range slices.Sorted(maps.Keys(c.calls)) {
+			for _, a := range c.calls[id].Attempts {
+				if a.Return == 0 {
+					a.Return = end // the call never returned
+				}
+				attempts = append(attempts, a)
+			}
+		}
+		for _, h := range c.events {
+			outcomes = append(outcomes, check.OutcomeEvent{Client: c.name, Session: h.Session, Request: h.Request, Return: h.At,
+				Result: h.Attempt.Result})
+		}
+		c.mu.Unlock()
+	}
+	return attempts, outcomes
+}
+
+// boundApplyTimes sets an upper bound on each entry's apply time: the earliest response from that
+// entry or a later one.
+func boundApplyTimes(h check.History) {
+	first := map[uint64]time.Duration{}
+	for _, a := range h.Attempts {
+		if a.Status == check.Completed {
+			t, ok := first[a.Result.At.Entry]
+			if !ok || a.Return < t {
+				first[a.Result.At.Entry] = a.Return
+			}
+		}
+	}
+	latest := time.Duration(math.MaxInt64)
+	for i, e := range slices.Backward(h.Log) {
+		if t, ok := first[e.Index]; ok {
+			latest = min(latest, t)
+		}
+		h.Log[i].Applied = latest
+	}
+}
+
+// simpleLockHistory extracts the operations that the Porcupine model supports. Outcome events and
+// grants returned by a Cancel are converted to responses to the original acquire.
+func simpleLockHistory(h check.History) check.History {
+	filtered := check.History{}
+	commands, grants := map[[2]uint64]model.Command{}, map[int64]bool{}
+	for _, a := range h.Attempts {
+		c := a.Command
+		if c.Kind == "Acquire" && isSimpleLock(c) {
+			commands[[2]uint64{c.Session, c.Request}] = c
+			grants[a.Result.Grant.ID] = true
+		}
+	}
+	addResponse := func(session, request uint64, response check.Attempt) {
+		if c, ok := commands[[2]uint64{session, request}]; ok {
+			grants[response.Result.Grant.ID] = true
+			response.Command, response.Status = c, check.Completed
+			filtered.Attempts = append(filtered.Attempts, response)
+		}
+	}
+	for _, event := range h.OutcomeEvents {
+		addResponse(event.Session, event.Request, check.Attempt{Client: event.Client, Call: event.Return, Return: event.Return,
+			Result: event.Result})
+	}
+	for _, a := range h.Attempts {
+		if a.Command.Kind == "Cancel" && a.Result.Grant.ID != 0 {
+			addResponse(a.Command.Session, a.Command.Request, a)
+		}
+	}
+	for _, a := range h.Attempts {
+		switch c := a.Command; c.Kind {
+		case "Acquire":
+			if !isSimpleLock(c) {
+				continue
+			}
+		case "Release":
+			if c.Grant == 0 || !grants[c.Grant] {
+				continue
+			}
+		case "OpenSession", "RenewSession", "CloseSession":
+		default:
+			continue
+		}
+		filtered.Attempts = append(filtered.Attempts, a)
+	}
+	return filtered
+}
+
+func isSimpleLock(c model.Command) bool {
+	return len(c.Claims) == 1 && (c.Claims[0].Name == "p" || c.Claims[0].Name == "q")
+}

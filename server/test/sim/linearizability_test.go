@@ -1,0 +1,73 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/conformance/blackbox"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// simpleWorker uses only the operations that the Porcupine model supports. It holds one lock at a
+// time and retries every request until it has a result.
+type simpleWorker struct{ worker }
+
+func (w *simpleWorker) run() {
+	for w.thinkTime() {
+		if session := w.ensureSession(); session != 0 {
+			w.step(session)
+		}
+	}
+}
+
+// step acquires a lock, sometimes reenters it, and releases it after up to 100ms.
+func (w *simpleWorker) step(session locktable.SessionID) {
+	claim := locktable.Claim{Name: pick(w.rng, []string{"p", "q"}),
+		Mode: pick(w.rng, []locktable.Mode{locktable.X, locktable.X, locktable.S})}
+	depth := 1 + w.rng.intN(10)/8
+	var grant locktable.GrantID
+	held := 0
+	for range depth {
+		caller := w.callerFor(session)
+		a := &locktable.Acquire{Caller: caller, Claims: []locktable.Claim{claim}, WaitLimit: pick(w.rng, []locktable.Millis{0, 1000, 10000})}
+		r, ok := w.await(a, caller)
+		if !ok || r.Outcome != locktable.Granted {
+			break
+		}
+		grant = r.Grant.ID
+		held++
+	}
+	w.sim.sleep(w.rng.between(0, 100*time.Millisecond))
+	for range held {
+		if r, ok := w.call(&locktable.Release{Caller: w.callerFor(session), Grant: grant}); !ok || r.Outcome != locktable.Done {
+			return
+		}
+	}
+}
+
+// callerFor allocates a request ID for the given session, even if that session has ended.
+func (w *simpleWorker) callerFor(session locktable.SessionID) locktable.Caller {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.next++
+	return locktable.Caller{Principal: w.name, Session: session, Request: w.next}
+}
+
+// Porcupine checks the client history without relying on the log positions reported by the server.
+func TestSimpleLocksAreLinearizable(t *testing.T) {
+	runs, operations := 0, 0
+	for seed := range seeds(t, *budgetFlag/3) {
+		p := planOf(seed)
+		p.simpleLocks, p.duration, p.clients = true, 15*time.Second, 4
+		r := simulate(t, seed, p)
+		n, err := blackbox.Check(r.history, t.ArtifactDir())
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		operations += n
+		runs++
+	}
+	if t.Logf("%d runs, %d operations", runs, operations); operations == 0 {
+		t.Error("no operations were checked")
+	}
+}
