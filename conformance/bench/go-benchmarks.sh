@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# usage: go-benchmarks.sh ROUNDS PATTERN [REVISION], at the root of the repository; `make bench-go` calls it.
+# Usage: go-benchmarks.sh ROUNDS PATTERN [REVISION]
 #
-# Runs the Go benchmarks that match, of all modules, and has benchstat sum them up. With a revision it compares the
-# working tree with that: both are compiled first, and then take turns package by package, so that a slow minute of the
-# machine meets both. What they printed stays in .cache/bench/old.txt and new.txt.
+# Runs the Go benchmarks that match PATTERN in all modules and summarizes them with benchstat.
+# With REVISION, it alternates between that revision and the working tree for each package, so that
+# machine noise affects both. Raw output is saved in .cache/bench/{old,new}.txt.
+# Run it from the repository root, normally through `make bench-go`.
 set -euo pipefail
 
 rounds=$1 pattern=$2 revision=${3:-}

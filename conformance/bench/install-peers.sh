@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs Redis and ZooKeeper from the packages of Debian (or Ubuntu), if they are missing. Services of
-# the packages are not started: the benchmark starts servers of its own.
+# Installs the Debian or Ubuntu packages for Redis and ZooKeeper if they are missing. Their system
+# services are not started, because the benchmark runs its own servers.
 set -euo pipefail
 
 missing=()
@@ -10,15 +10,15 @@ command -v java > /dev/null || missing+=(default-jre-headless)
 if [[ ${#missing[@]} -eq 0 ]]; then
 	exit 0
 fi
-echo "to be installed: ${missing[*]}"
+echo "installing: ${missing[*]}"
 if ! command -v apt-get > /dev/null; then
-	echo "there is no apt-get: install ${missing[*]} by other means" >&2
+	echo "apt-get not found: install ${missing[*]} manually" >&2
 	exit 1
 fi
 as_root=()
 [[ $(id -u) -eq 0 ]] || as_root=(sudo)
 
-# While this file says no, packages start nothing. One that is there already is left alone.
+# A policy-rc.d that exits with 101 keeps packages from starting services. Keep any existing policy.
 policy=/usr/sbin/policy-rc.d
 if [[ ! -e $policy ]]; then
 	trap '"${as_root[@]}" rm -f "$policy"' EXIT

@@ -1,5 +1,5 @@
-// Command bench measures Holdfast: against its targets, against the limits of the machine and the
-// libraries, and against peers. docs/benchmarks/README.md is what it writes.
+// Command bench benchmarks Holdfast, compares it with baselines and with other lock services, and
+// generates docs/benchmarks/README.md.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/baseline"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/peers"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/report"
@@ -27,38 +27,35 @@ import (
 
 const usage = `usage: bench COMMAND [FLAGS]
 
-  run      measure the targets            (-only NAMES, -quick, -scale F, -out FILE)
-  peers    measure etcd, ZooKeeper, Redis and Holdfast in turns    (-only NAMES, -scale F, -out FILE)
-  page     write docs/benchmarks/README.md from the last results
-  compare  say how far runs agree         (FILE...)
-  list     say which scenarios run has
+  run      run the benchmarks (-only NAMES, -quick, -scale F, -out FILE)
+  peers    compare with etcd, ZooKeeper and Redis (-only NAMES, -scale F, -out FILE)
+  page     regenerate docs/benchmarks/README.md from the recorded results
+  compare  show the results of several runs side by side (FILE...)
+  list     list the benchmarks
 
-It is started within the repository, and wants bin/holdfast. Exit code 1: a target is not met though
-nothing measured beside it forbids that, it was not measured, or a part of the run has failed.
+Run bench inside the repository, after "make build". It exits with 1 if a benchmark fails or a
+metric could not be measured.
 `
 
-// errTargets is why a run that went well ends with 1.
-var errTargets = errors.New("not all targets are met")
-
-// garbage is GOGC for the callers of what is measured, and for the bare servers. What a collection takes of the
-// processors is missing where it is measured; busy servers of Holdfast let much garbage come together too.
-const garbage = 800
+// gcPercent is GOGC for the in-process load and the baseline servers. It is high so that their
+// garbage collection takes little CPU from the system under test.
+const gcPercent = 800
 
 func main() {
-	debug.SetGCPercent(garbage)
+	debug.SetGCPercent(gcPercent)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := command(ctx, os.Args[1:]); err != nil {
+	if err := dispatch(ctx, os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		stop()
-		os.Exit(1) //nolint:gocritic // stop was called
+		os.Exit(1) //nolint:gocritic // stop is called explicitly above
 	}
 }
 
-func command(ctx context.Context, args []string) error {
+func dispatch(ctx context.Context, args []string) error {
 	if len(args) == 0 {
 		fmt.Fprint(os.Stderr, usage)
-		return errors.New("no command was given")
+		return errors.New("missing command")
 	}
 	switch name, args := args[0], args[1:]; name {
 	case "run":
@@ -66,37 +63,37 @@ func command(ctx context.Context, args []string) error {
 	case "peers":
 		return runPeers(ctx, args)
 	case "page":
-		return page()
+		return writePage()
 	case "compare":
 		return compare(args)
 	case "list":
 		for _, sc := range scenario.All() {
-			fmt.Printf("%-10s %s\n", sc.Name, sc.About)
+			fmt.Printf("%-10s %s\n", sc.Name, sc.Description)
 		}
 		return nil
-	case "child": // what we start ourselves
-		return child(args)
+	case "child": // internal: runs a baseline server
+		return runChild(args)
 	default:
 		fmt.Fprint(os.Stderr, usage)
-		return fmt.Errorf("%s is no command", name)
+		return fmt.Errorf("unknown command %q", name)
 	}
 }
 
-func child(args []string) error {
+func runChild(args []string) error {
 	if len(args) == 0 {
-		return errors.New("child of what kind?")
+		return errors.New("usage: bench child raft|echo [FLAGS]")
 	}
-	signal.Reset(os.Interrupt, syscall.SIGTERM) // a child has nothing to tidy up, and its parent waits for its end
+	signal.Reset(os.Interrupt, syscall.SIGTERM) // A child needs no cleanup and should exit immediately.
 	switch args[0] {
 	case "raft":
-		return bare.RaftChild(args[1:], os.Stdin, os.Stdout)
+		return baseline.ServeRaft(args[1:], os.Stdin, os.Stdout)
 	case "echo":
-		return bare.EchoChild(args[1:], os.Stdin)
+		return baseline.ServeEcho(args[1:], os.Stdin)
 	}
-	return fmt.Errorf("no child is a %s", args[0])
+	return fmt.Errorf("unknown child type %q", args[0])
 }
 
-// options of both kinds of run.
+// options holds the flags of the run and peers commands.
 type options struct {
 	only  string
 	out   string
@@ -105,27 +102,27 @@ type options struct {
 	scale float64
 }
 
-func parse(name string, args []string) (options, error) {
+func parseFlags(name string, args []string) (options, error) {
 	o := options{}
 	flags := flag.NewFlagSet("bench "+name, flag.ContinueOnError)
-	flags.StringVar(&o.only, "only", "", "names of those to measure, with commas; empty means all")
-	flags.StringVar(&o.out, "out", "", "file for the results; - for none (default docs/benchmarks/"+name+".json for a whole run)")
-	flags.StringVar(&o.dir, "dir", "", "directory for data, on a real disk (default .cache/bench of the repository)")
-	flags.Float64Var(&o.scale, "scale", 1, "shorten all times by this factor, to try things out")
-	flags.BoolVar(&o.quick, "quick", false, "the main ratios in two minutes")
+	flags.StringVar(&o.only, "only", "", "comma-separated benchmarks or systems to measure (default all)")
+	flags.StringVar(&o.out, "out", "", "results file, or - for none (default docs/benchmarks/"+name+".json for a full run)")
+	flags.StringVar(&o.dir, "dir", "", "data directory, which must be on a disk (default .cache/bench in the repository)")
+	flags.Float64Var(&o.scale, "scale", 1, "multiply durations by this factor; below 1, also reduce lock and session counts")
+	flags.BoolVar(&o.quick, "quick", false, "run a subset in about two minutes")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
 	if flags.NArg() > 0 {
-		return o, fmt.Errorf("%q is not expected", flags.Arg(0))
+		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
 	if o.scale <= 0 || o.scale > 10 {
-		return o, fmt.Errorf("-scale %g: more than 0, at most 10", o.scale)
+		return o, fmt.Errorf("-scale %g: must be greater than 0 and at most 10", o.scale)
 	}
 	return o, nil
 }
 
-// names are those given by -only.
+// names returns the values of -only, or nil if it is unset.
 func (o options) names() []string {
 	if o.only == "" {
 		return nil
@@ -133,16 +130,17 @@ func (o options) names() []string {
 	return strings.Split(o.only, ",")
 }
 
-// place is where a run works.
-type place struct {
+// paths locates the repository root, the holdfast and bench executables, and the data directory.
+type paths struct {
 	root, binary, self, dir string
 }
 
-// prepare finds the repository, checks what is needed, and makes a directory for data.
-func prepare(o options) (place, func(), error) {
-	p := place{}
+// prepare checks the prerequisites and creates a data directory, which the returned function
+// removes.
+func prepare(o options) (paths, func(), error) {
+	p := paths{}
 	var err error
-	if p.root, err = repository(); err != nil {
+	if p.root, err = repositoryRoot(); err != nil {
 		return p, nil, err
 	}
 	p.binary = filepath.Join(p.root, "bin", "holdfast")
@@ -165,14 +163,14 @@ func prepare(o options) (place, func(), error) {
 	if p.dir, err = os.MkdirTemp(parent, "run-"); err != nil {
 		return p, nil, err
 	}
-	if _, err := proc.RaiseFiles(); err != nil {
-		fmt.Fprintln(os.Stderr, "bench: the limit of open files stays as it is:", err)
+	if _, err := proc.RaiseFileLimit(); err != nil {
+		fmt.Fprintln(os.Stderr, "bench: cannot raise the open file limit:", err)
 	}
 	return p, func() { _ = os.RemoveAll(p.dir) }, nil
 }
 
-// repository is the directory above us with the Makefile and the server.
-func repository() (string, error) {
+// repositoryRoot searches upwards from the working directory for server/go.mod.
+func repositoryRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
 		return "", err
@@ -182,14 +180,14 @@ func repository() (string, error) {
 			return dir, nil
 		}
 	}
-	return "", errors.New("this is not within the repository")
+	return "", errors.New("bench must be run inside the Holdfast repository")
 }
 
-func (p place) newRun(kind string, o options) *results.Run {
+func (p paths) newRun(kind string, o options) *results.Run {
 	r := &results.Run{Kind: kind, Started: time.Now().UTC().Truncate(time.Second), Scale: o.scale, Only: o.names(),
-		Machine: results.ThisMachine(p.dir), Remark: others()}
-	if r.Remark != "" {
-		fmt.Println("This run will be worth little:", r.Remark)
+		Machine: results.ThisMachine(p.dir), Caveat: backgroundLoadWarning()}
+	if r.Caveat != "" {
+		fmt.Println("warning:", r.Caveat)
 	}
 	if out, err := exec.Command(p.binary, "version").Output(); err == nil {
 		if fields := strings.Fields(string(out)); len(fields) > 1 {
@@ -200,33 +198,33 @@ func (p place) newRun(kind string, o options) *results.Run {
 }
 
 func run(ctx context.Context, args []string) error {
-	o, err := parse("bench", args)
+	o, err := parseFlags("bench", args)
 	if err != nil {
 		return err
 	}
-	all, err := chosen(o)
+	scenarios, err := selectScenarios(o)
 	if err != nil {
 		return err
 	}
-	p, done, err := prepare(o)
+	p, cleanup, err := prepare(o)
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer cleanup()
 	r := p.newRun("bench", o)
-	began, lost := time.Now(), watchStolen()
-	if err := p.measure(ctx, r, o, all); err != nil {
+	start, stolen := time.Now(), watchStolen()
+	if err := p.measure(ctx, r, o, scenarios); err != nil {
 		return err
 	}
-	r.Seconds, r.Stolen = time.Since(began).Seconds(), lost()
+	r.Seconds, r.Stolen = time.Since(start).Seconds(), stolen()
 	return finish(p, r, o, "bench")
 }
 
-// measure adds scenarios to a run. It fails only if it is interrupted: what went wrong in one is told by the run.
-func (p place) measure(ctx context.Context, r *results.Run, o options, all []scenario.Scenario) error {
+// measure runs the scenarios. It returns an error only if interrupted; failures are recorded in r.
+func (p paths) measure(ctx context.Context, r *results.Run, o options, scenarios []scenario.Scenario) error {
 	config := scenario.Config{Root: p.root, Binary: p.binary, Self: p.self, Dir: p.dir, Scale: o.scale, Quick: o.quick,
-		Run: r, Say: say}
-	for _, sc := range all {
+		Run: r, Logf: logf}
+	for _, sc := range scenarios {
 		_ = scenario.Measure(ctx, config, sc)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -235,85 +233,83 @@ func (p place) measure(ctx context.Context, r *results.Run, o options, all []sce
 	return nil
 }
 
-func say(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+func logf(format string, args ...any) { fmt.Printf(format+"\n", args...) }
 
-// watchStolen returns a function that tells which part of the processor time was not ours since.
+// watchStolen returns a function that reports the fraction of CPU steal time since this call.
 func watchStolen() func() float64 {
-	began := results.Processors()
+	start := results.CPUTicks()
 	return func() float64 {
-		now := results.Processors().Since(began)
+		now := results.CPUTicks().Since(start)
 		return now.Stolen / now.All
 	}
 }
 
-// othersMost is the part of the processors that others may have before a run begins.
-const othersMost = 0.03
+// maxBackgroundCPU is the fraction of CPU time that other processes may use without a warning.
+const maxBackgroundCPU = 0.03
 
-// others tells if somebody else is busy: something forgotten spoils all figures, and nobody sees it in them.
-func others() string {
-	before := results.Processors()
+// backgroundLoadWarning samples CPU usage for two seconds. It returns "" if the machine is idle.
+func backgroundLoadWarning() string {
+	before := results.CPUTicks()
 	time.Sleep(2 * time.Second)
-	now := results.Processors().Since(before)
-	if part := 1 - (now.Idle+now.Stolen)/now.All; part > othersMost {
-		return fmt.Sprintf("others used %.0f %% of the processors when it began", 100*part)
+	now := results.CPUTicks().Since(before)
+	if busy := 1 - (now.Idle+now.Stolen)/now.All; busy > maxBackgroundCPU {
+		return fmt.Sprintf("Other processes were using %.0f%% of the CPU when the run started.", 100*busy)
 	}
 	return ""
 }
 
-// chosen are the scenarios that are asked for.
-func chosen(o options) ([]scenario.Scenario, error) {
-	all, names := scenario.Order(), o.names()
+// selectScenarios applies -only and -quick.
+func selectScenarios(o options) ([]scenario.Scenario, error) {
+	scenarios, names := scenario.Order(), o.names()
 	if o.quick {
-		all = scenario.All()
+		scenarios = scenario.All()
 	} else if names != nil {
-		all = append(all, slices.DeleteFunc(scenario.All(), func(sc scenario.Scenario) bool { return !sc.Aside })...)
+		scenarios = append(scenarios, slices.DeleteFunc(scenario.All(), func(sc scenario.Scenario) bool { return !sc.Optional })...)
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(all, func(sc scenario.Scenario) bool { return sc.Name == name }) {
-			return nil, fmt.Errorf("no scenario is called %s (hint: bench list)", name)
+		if !slices.ContainsFunc(scenarios, func(sc scenario.Scenario) bool { return sc.Name == name }) {
+			return nil, fmt.Errorf("unknown benchmark %q (hint: bench list)", name)
 		}
 	}
-	return slices.DeleteFunc(all, func(sc scenario.Scenario) bool {
+	return slices.DeleteFunc(scenarios, func(sc scenario.Scenario) bool {
 		return names != nil && !slices.Contains(names, sc.Name) || o.quick && !sc.Quick
 	}), nil
 }
 
 func runPeers(ctx context.Context, args []string) error {
-	o, err := parse("peers", args)
+	o, err := parseFlags("peers", args)
 	if err != nil {
 		return err
 	}
-	p, done, err := prepare(o)
+	p, cleanup, err := prepare(o)
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer cleanup()
 	r := p.newRun("peers", o)
-	began, lost := time.Now(), watchStolen()
-	if err := p.measure(ctx, r, o, scenario.Limits()); err != nil {
+	start, stolen := time.Now(), watchStolen()
+	if err := p.measure(ctx, r, o, scenario.Baselines()); err != nil {
 		return err
 	}
 	err = peers.Measure(ctx, peers.Config{Root: p.root, Binary: p.binary, Self: p.self, Dir: p.dir, Scale: o.scale,
-		Only: o.names(), Run: r, Say: say})
+		Only: o.names(), Run: r, Logf: logf})
 	if err != nil {
 		return err
 	}
-	if err := report.Ratios(os.Stdout, r); err != nil {
+	if err := report.WritePeakTable(os.Stdout, r); err != nil {
 		return err
 	}
-	r.Seconds, r.Stolen = time.Since(began).Seconds(), lost()
+	r.Seconds, r.Stolen = time.Since(start).Seconds(), stolen()
 	return finish(p, r, o, "peers")
 }
 
-// finish keeps the results, writes the page after a whole run, and says what was not met.
-func finish(p place, r *results.Run, o options, name string) error {
-	whole := !o.quick && o.only == "" && o.scale == 1
+// finish saves the results and, after a full run, regenerates the page. It returns an error if a
+// phase failed or a metric is missing.
+func finish(p paths, r *results.Run, o options, name string) error {
+	fullRun := !o.quick && o.only == "" && o.scale == 1
 	file := o.out
-	if file == "" && whole {
+	if file == "" && fullRun {
 		file = filepath.Join(p.root, "docs", "benchmarks", name+".json")
-		if err := setAside(filepath.Dir(file), name); err != nil {
-			return err
-		}
 	}
 	if file != "" && file != "-" {
 		if err := r.Write(file); err != nil {
@@ -321,75 +317,49 @@ func finish(p place, r *results.Run, o options, name string) error {
 		}
 		fmt.Println("results:", file)
 	}
-	if whole && o.out == "" {
-		if err := page(); err != nil {
+	if fullRun && o.out == "" {
+		if err := writePage(); err != nil {
 			return err
 		}
 	}
-	notMet, notMeasured := r.Count(results.NotMet), r.Count(results.NotMeasured)
-	fmt.Printf("%d targets, %d out of reach, %d not met, %d not measured, in %.0f s\n", len(r.Checks),
-		r.Count(results.OutOfReach), notMet, notMeasured, r.Seconds)
-	for _, part := range r.Parts {
-		if part.Error != "" { // maybe after its targets had their figures
-			return fmt.Errorf("%s has failed: %s", part.Name, part.Error)
+	missing := r.Missing()
+	fmt.Printf("measured %d of %d metrics in %.0f s\n", len(r.Measurements)-missing, len(r.Measurements), r.Seconds)
+	for _, phase := range r.Phases {
+		if phase.Error != "" { // A phase can fail after recording all its metrics.
+			return fmt.Errorf("%s failed: %s", phase.Name, phase.Error)
 		}
 	}
-	if notMet+notMeasured > 0 {
-		return errTargets
+	if missing > 0 {
+		return fmt.Errorf("%d metrics could not be measured", missing)
 	}
 	return nil
 }
 
-// keptRuns are names of files with the last runs of a kind, the newest first.
-func keptRuns(kind string) []string { return []string{kind, kind + "-before", kind + "-long-before"} }
-
-// setAside keeps the last results beside those that come, to tell how far runs agree.
-func setAside(dir, kind string) error {
-	newer := keptRuns(kind)
-	for i := len(newer) - 1; i > 0; i-- {
-		err := os.Rename(filepath.Join(dir, newer[i-1]+".json"), filepath.Join(dir, newer[i]+".json"))
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
-}
-
-// page writes docs/benchmarks/README.md from what was measured last.
-func page() error {
-	root, err := repository()
+// writePage generates docs/benchmarks/README.md from the JSON files in the same directory.
+func writePage() error {
+	root, err := repositoryRoot()
 	if err != nil {
 		return err
 	}
-	docs := filepath.Join(root, "docs")
+	docs := filepath.Join(root, "docs", "benchmarks")
 	read := func(name string) (*results.Run, error) {
-		r, err := results.Read(filepath.Join(docs, "benchmarks", name+".json"))
+		r, err := results.Read(filepath.Join(docs, name+".json"))
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, nil
 		}
 		return r, err
 	}
 	bench, err1 := read("bench")
-	others, err2 := read("peers")
+	peerRun, err2 := read("peers")
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	var earlier []*results.Run
-	for _, name := range slices.Concat(keptRuns("bench")[1:], keptRuns("peers")[1:]) {
-		r, err := read(name)
-		if err != nil {
-			return err
-		}
-		if r != nil {
-			earlier = append(earlier, r)
-		}
-	}
-	return report.Page(docs, bench, others, earlier...)
+	return report.WritePage(docs, bench, peerRun)
 }
 
 func compare(files []string) error {
 	if len(files) < 2 {
-		return errors.New("which files? (bench compare a.json b.json c.json)")
+		return errors.New("usage: bench compare FILE FILE [FILE...]")
 	}
 	var runs []*results.Run
 	for _, f := range files {
@@ -400,7 +370,7 @@ func compare(files []string) error {
 		runs = append(runs, r)
 	}
 	if !report.Compare(os.Stdout, runs) {
-		return fmt.Errorf("some ratios differ by more than %.0f %%, or are missing", 100*report.SpreadMost)
+		return fmt.Errorf("some ratios differ by more than %.0f %%, or are missing", 100*report.MaxSpread)
 	}
 	return nil
 }

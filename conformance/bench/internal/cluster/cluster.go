@@ -1,4 +1,4 @@
-// Package cluster runs three real Holdfast servers with their data on the disk.
+// Package cluster runs a three-node Holdfast cluster as child processes with on-disk storage.
 package cluster
 
 import (
@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	nodes     = 3
-	portsEach = 3 // clients, peers, admin
+	nodes        = 3
+	portsPerNode = 3 // client, peer and admin ports
 
-	startLimit = 60 * time.Second
-	stopLimit  = 15 * time.Second
-	pollEvery  = 10 * time.Millisecond
+	startTimeout = 60 * time.Second
+	stopTimeout  = 15 * time.Second
+	pollInterval = 10 * time.Millisecond
 )
 
-// Cluster is three servers.
+// Cluster is a running three-node cluster.
 type Cluster struct {
 	Nodes []*Node
 
@@ -37,7 +37,7 @@ type Cluster struct {
 // Node is one server.
 type Node struct {
 	Name    string
-	Process *proc.Process // of its present life
+	Process *proc.Process // replaced by Restart
 	URL     string
 	Admin   string
 
@@ -45,20 +45,20 @@ type Node struct {
 	command proc.Command
 }
 
-// Start starts a new cluster below a directory, and waits until all three vote.
+// Start creates a cluster with its data in dir and waits until it is healthy.
 func Start(ctx context.Context, binary, dir string) (*Cluster, error) {
 	return StartIn(ctx, &proc.Group{}, binary, dir)
 }
 
-// StartIn does the same within a group of processes, which ends the servers.
+// StartIn is like Start but adds the server processes to an existing group.
 func StartIn(ctx context.Context, group *proc.Group, binary, dir string) (*Cluster, error) {
-	first, err := proc.FreePorts(nodes * portsEach)
+	first, err := proc.FreePorts(nodes * portsPerNode)
 	if err != nil {
 		return nil, err
 	}
 	c := &Cluster{group: group, http: &http.Client{Timeout: 5 * time.Second}}
 	for i := range nodes {
-		port, name := first+portsEach*i, fmt.Sprintf("n%d", i+1)
+		port, name := first+portsPerNode*i, fmt.Sprintf("n%d", i+1)
 		args := []string{"server", "--dir", filepath.Join(dir, name), "--client-port", strconv.Itoa(port)}
 		if i == 0 {
 			args = append(args, "--bootstrap")
@@ -77,9 +77,9 @@ func StartIn(ctx context.Context, group *proc.Group, binary, dir string) (*Clust
 	return c, nil
 }
 
-// startAll starts one after the other, since one joins at a time.
+// startAll starts the nodes sequentially, because only one node can join at a time.
 func (c *Cluster) startAll(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, errors.New("the cluster does not come up"))
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errors.New("timed out starting the cluster"))
 	defer cancel()
 	for _, n := range c.Nodes {
 		if err := c.Restart(n); err != nil {
@@ -89,19 +89,19 @@ func (c *Cluster) startAll(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.WaitWhole(ctx)
+	return c.WaitHealthy(ctx)
 }
 
-// Restart starts a node that has ended, or never ran.
+// Restart starts a process for n, which must not be running.
 func (c *Cluster) Restart(n *Node) (err error) {
 	n.Process, err = c.group.Start(n.command)
 	return err
 }
 
-// Stop ends all servers.
-func (c *Cluster) Stop() { c.group.Stop(stopLimit) }
+// Stop terminates every process in the cluster's group.
+func (c *Cluster) Stop() { c.group.Stop(stopTimeout) }
 
-// Endpoints of all nodes.
+// Endpoints returns the client URL of each node.
 func (c *Cluster) Endpoints() []string {
 	var all []string
 	for _, n := range c.Nodes {
@@ -110,7 +110,7 @@ func (c *Cluster) Endpoints() []string {
 	return all
 }
 
-// Processes of all nodes.
+// Processes returns the current process of each node.
 func (c *Cluster) Processes() []*proc.Process {
 	var all []*proc.Process
 	for _, n := range c.Nodes {
@@ -119,7 +119,7 @@ func (c *Cluster) Processes() []*proc.Process {
 	return all
 }
 
-// WaitReady waits until a node says that it serves.
+// WaitReady polls the node's /readyz endpoint until it succeeds.
 func (c *Cluster) WaitReady(ctx context.Context, n *Node) error {
 	for {
 		if c.ready(ctx, n) {
@@ -127,10 +127,10 @@ func (c *Cluster) WaitReady(ctx context.Context, n *Node) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is not ready: %w; its log ends:\n%s", n.Name, context.Cause(ctx), n.Process.LogTail())
+			return fmt.Errorf("%s is not ready: %w; log tail:\n%s", n.Name, context.Cause(ctx), n.Process.LogTail())
 		case <-n.Process.Exited():
-			return errors.New(n.Process.How())
-		case <-time.After(pollEvery):
+			return errors.New(n.Process.ExitSummary())
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -148,30 +148,30 @@ func (c *Cluster) ready(ctx context.Context, n *Node) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// Status is the cluster as a node sees it.
+// Status returns the cluster status reported by n.
 func (c *Cluster) Status(ctx context.Context, n *Node) (*v1.GetStatusResponse, error) {
 	return holdfastv1connect.NewClusterServiceClient(c.http, n.URL).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
-// lagMost entries may be missing at a node of a whole cluster.
-const lagMost = 64
+// maxLag is the number of unapplied entries at which a node no longer counts as caught up.
+const maxLag = 64
 
-// WaitWhole waits until the nodes agree on a leader, all vote, and none is far behind.
-func (c *Cluster) WaitWhole(ctx context.Context) error {
+// WaitHealthy waits until there is a leader and all nodes are reachable, caught-up voters.
+func (c *Cluster) WaitHealthy(ctx context.Context) error {
 	for {
-		err := c.whole(ctx)
+		err := c.checkHealth(ctx)
 		if err == nil {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(5 * pollEvery):
+		case <-time.After(5 * pollInterval):
 		}
 	}
 }
 
-func (c *Cluster) whole(ctx context.Context) error {
+func (c *Cluster) checkHealth(ctx context.Context) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
@@ -182,18 +182,18 @@ func (c *Cluster) whole(ctx context.Context) error {
 	}
 	voters := 0
 	for _, m := range status.GetMembers() {
-		behind := int64(status.GetStamp().GetIndex()) - int64(m.GetAppliedIndex())
-		if m.GetRole() != v1.MemberRole_MEMBER_ROLE_LEARNER && m.GetReachable() && behind < lagMost {
+		lag := int64(status.GetStamp().GetIndex()) - int64(m.GetAppliedIndex())
+		if m.GetRole() != v1.MemberRole_MEMBER_ROLE_LEARNER && m.GetReachable() && lag < maxLag {
 			voters++
 		}
 	}
 	if !status.GetHealthy() || voters < len(c.Nodes) {
-		return fmt.Errorf("%d of %d nodes vote and are up to date", voters, len(c.Nodes))
+		return fmt.Errorf("cluster is unhealthy: %d of %d nodes are caught-up voters", voters, len(c.Nodes))
 	}
 	return nil
 }
 
-// Leader finds the node that all who run take for the leader.
+// Leader returns the first reachable node that reports itself as the leader.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 	for _, n := range c.Nodes {
 		status, err := c.Status(ctx, n)
@@ -210,10 +210,10 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 			return n, nil
 		}
 	}
-	return nil, errors.New("no node says that it leads")
+	return nil, errors.New("no leader")
 }
 
-// WaitLeader waits until a node leads.
+// WaitLeader retries Leader until it succeeds or ctx is done.
 func (c *Cluster) WaitLeader(ctx context.Context) (*Node, error) {
 	for {
 		n, err := c.Leader(ctx)
@@ -223,12 +223,12 @@ func (c *Cluster) WaitLeader(ctx context.Context) (*Node, error) {
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// Transfer hands leadership to another node.
+// Transfer transfers leadership to another node.
 func (c *Cluster) Transfer(ctx context.Context) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Metric reads a metric without labels of a node.
+// Metric scrapes the value of an unlabeled Prometheus metric from n.
 func (c *Cluster) Metric(ctx context.Context, n *Node, name string) (float64, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.Admin+"/metrics", nil)
 	if err != nil {
@@ -30,5 +30,5 @@ func findMetric(text io.Reader, name string) (float64, error) {
 			return strconv.ParseFloat(value, 64)
 		}
 	}
-	return 0, fmt.Errorf("the server has no metric %s", name)
+	return 0, fmt.Errorf("metric %s not found", name)
 }

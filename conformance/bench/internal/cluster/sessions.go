@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	pageSize     = 1000
-	renewersMost = 1000 // each renewal waits 50 ms for company
+	pageSize         = 1000
+	renewConcurrency = 1000 // high because the server may delay a renewal by 50 ms to batch it
 )
 
-// Sessions are the ids of all sessions that hold something.
+// Sessions returns the IDs of all sessions that hold at least one grant.
 func (c *Cluster) Sessions(ctx context.Context) ([]uint64, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
@@ -40,34 +40,34 @@ func (c *Cluster) Sessions(ctx context.Context) ([]uint64, error) {
 	}
 }
 
-// RenewTogether renews sessions as fast as it can, so that all of them end at the same time if
-// nobody renews them again. It returns how long it took.
-func (c *Cluster) RenewTogether(ctx context.Context, sessions []uint64) (time.Duration, error) {
+// RenewAll renews the sessions concurrently, so that their deadlines nearly coincide. It returns
+// the elapsed time, which bounds the spread of the deadlines.
+func (c *Cluster) RenewAll(ctx context.Context, sessions []uint64) (time.Duration, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return 0, err
 	}
-	speaks := new(http.Protocols)
-	speaks.SetUnencryptedHTTP2(true)
-	transport := &http.Transport{Protocols: speaks}
+	protocols := new(http.Protocols)
+	protocols.SetUnencryptedHTTP2(true)
+	transport := &http.Transport{Protocols: protocols}
 	defer transport.CloseIdleConnections()
 	service := holdfastv1connect.NewSessionServiceClient(&http.Client{Transport: transport}, leader.URL)
-	began := time.Now()
+	start := time.Now()
 	var next atomic.Int64
-	var running sync.WaitGroup
-	failed := make(chan error, renewersMost)
-	for range renewersMost {
-		running.Go(func() {
+	var wg sync.WaitGroup
+	errs := make(chan error, renewConcurrency)
+	for range renewConcurrency {
+		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(sessions)); i = next.Add(1) - 1 {
 				_, err := service.RenewSession(ctx, &v1.RenewSessionRequest{SessionId: sessions[i]})
 				if err != nil {
-					failed <- err
+					errs <- err
 					return
 				}
 			}
 		})
 	}
-	running.Wait()
-	close(failed)
-	return time.Since(began), <-failed
+	wg.Wait()
+	close(errs)
+	return time.Since(start), <-errs
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 )
 
-// Snapshots are the times in which the nodes wrote the snapshots that they still have.
+// Snapshots returns the time span in which each retained snapshot was written, for all nodes.
 func (c *Cluster) Snapshots() (all []proc.Span, err error) {
 	for _, n := range c.Nodes {
-		written, err := snapshotsBelow(n.dir)
+		written, err := snapshotSpans(n.dir)
 		if err != nil {
 			return nil, err
 		}
@@ -23,23 +23,24 @@ func (c *Cluster) Snapshots() (all []proc.Span, err error) {
 	return all, nil
 }
 
-// snapshotsBelow reads when each snapshot began, which its name tells, and when its last file was written.
-func snapshotsBelow(dir string) (all []proc.Span, err error) {
+// snapshotSpans takes a snapshot's start time from its directory name (TERM-INDEX-MILLIS) and its
+// end time from meta.crc, which is written last.
+func snapshotSpans(dir string) (all []proc.Span, err error) {
 	names, err := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
 	if err != nil {
 		return nil, err
 	}
 	for _, path := range names {
 		name := strings.TrimSuffix(filepath.Base(path), ".tmp")
-		began, err := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 10, 64)
+		start, err := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("when did snapshot %s begin? %w", name, err)
+			return nil, fmt.Errorf("parse start time of snapshot %s: %w", name, err)
 		}
-		ended := time.Now()
-		if last, err := os.Stat(filepath.Join(path, "meta.crc")); err == nil { // else it is still written
-			ended = last.ModTime()
+		end := time.Now()
+		if last, err := os.Stat(filepath.Join(path, "meta.crc")); err == nil { // missing while in progress
+			end = last.ModTime()
 		}
-		all = append(all, proc.Span{From: time.UnixMilli(began), To: ended})
+		all = append(all, proc.Span{From: time.UnixMilli(start), To: end})
 	}
 	return all, nil
 }

@@ -1,21 +1,19 @@
 // Package generator runs `holdfast bench`, the load generator, and reads its report.
 package generator
 
-// Report is what the generator says at the end. Fields that nobody here reads are left out.
+// Report is a subset of the JSON report printed by `holdfast bench`.
 type Report struct {
 	Scenario            string  `json:"scenario"`
-	StartedUnixMS       int64   `json:"started_unix_ms"` // of the measured window
+	StartedUnixMS       int64   `json:"started_unix_ms"` // start of the measurement window
 	Seconds             float64 `json:"seconds"`
 	OperationsPerSecond float64 `json:"operations_per_second"`
 	Operations          int64   `json:"operations"`
 	Acquire             Latency `json:"acquire"`
 	Release             Latency `json:"release"`
 
-	Unfinished   int64    `json:"unfinished"` // operations that were given up in the end
-	BacklogMost  int64    `json:"backlog_most"`
-	NotStarted   int64    `json:"not_started"`
-	Saturated    bool     `json:"saturated"`
-	SaturatedWhy []string `json:"saturated_why"`
+	Unfinished        int64    `json:"unfinished"` // operations abandoned at the end of the run
+	Saturated         bool     `json:"saturated"`
+	SaturationReasons []string `json:"saturation_reasons"`
 
 	Errors     map[string]int64 `json:"errors"`
 	FirstError string           `json:"first_error"`
@@ -59,18 +57,18 @@ type Latency struct {
 	Max   float64 `json:"max_us"`
 }
 
-// Checks are what the generator looked at while it measured.
+// Checks holds the results of the correctness checks made during the run.
 type Checks struct {
 	Grants     int64    `json:"grants"`
 	Lost       int64    `json:"lost"`
 	LeftHeld   int64    `json:"left_held"`
-	FIFOGrants int64    `json:"fifo_grants"` // whose order was compared with the queue
-	FIFOGaps   int64    `json:"fifo_gaps"`   // times at which events were missed, and an order went unchecked
+	FIFOGrants int64    `json:"fifo_grants"` // grants checked for FIFO order
+	FIFOGaps   int64    `json:"fifo_gaps"`   // gaps in the watch stream, which leave grants unchecked
 	Violations int64    `json:"violations"`
 	Examples   []string `json:"violation_examples"`
 }
 
-// Second of a run.
+// Second holds the statistics for one second of a run.
 type Second struct {
 	Second       float64 `json:"second"`
 	Acquires     int64   `json:"acquires"`
@@ -80,14 +78,14 @@ type Second struct {
 	AcquireMaxUS float64 `json:"acquire_max_us"`
 }
 
-// Gap is a time of at least 50 ms in which a client completed no operation.
+// Gap is an interval of at least 50 ms in which a client completed no operation.
 type Gap struct {
 	Client   int     `json:"client"`
 	StartMS  float64 `json:"start_ms"`
 	LengthMS float64 `json:"length_ms"`
 }
 
-// Failed is how many operations failed, or never ended.
+// Failed returns the number of failed or unfinished operations.
 func (r *Report) Failed() int64 {
 	n := r.Unfinished
 	for _, count := range r.Errors {

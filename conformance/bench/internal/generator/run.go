@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 )
 
-// Generator starts load against one cluster.
+// Generator runs `holdfast bench` against one cluster.
 type Generator struct {
 	Binary    string // bin/holdfast
 	Endpoints []string
@@ -21,26 +21,26 @@ type Generator struct {
 	Processes *proc.Group
 }
 
-// stopLimit is how long a generator may take to end what is under way.
-const stopLimit = 2 * time.Minute
+// stopTimeout is the time a generator gets to drain in-flight operations and exit.
+const stopTimeout = 2 * time.Minute
 
-// Load is a generator at work.
+// Load is a running generator process.
 type Load struct {
 	Process *proc.Process
 	lines   chan []byte
 }
 
-// Command is what a person would type for it.
+// Command returns the command line for args, for display in reports.
 func Command(args ...string) string {
 	return "holdfast bench " + strings.Join(args, " ")
 }
 
-// Start starts the generator.
+// Start runs the generator in the background.
 func (g *Generator) Start(args ...string) (*Load, error) {
 	args = append([]string{"bench"}, args...)
 	args = append(args, "--endpoints", strings.Join(g.Endpoints, ","), "--output", "json")
 	p, err := g.Processes.Start(proc.Command{
-		Name: "load generator", Path: g.Binary, Args: args, LogFile: g.LogFile, Talk: true})
+		Name: "load generator", Path: g.Binary, Args: args, LogFile: g.LogFile, Pipes: true})
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (g *Generator) Start(args ...string) (*Load, error) {
 	return l, nil
 }
 
-// read passes lines on until the generator has ended.
+// read forwards the generator's output to l.lines until EOF.
 func (l *Load) read() {
 	defer close(l.lines)
 	in := bufio.NewReaderSize(l.Process.Stdout, 1<<20)
@@ -64,7 +64,7 @@ func (l *Load) read() {
 	}
 }
 
-// WaitEvent waits for a line that tells of an event.
+// WaitEvent waits for the named progress event and returns its fields.
 func (l *Load) WaitEvent(ctx context.Context, event string) (map[string]any, error) {
 	for {
 		line, err := l.line(ctx)
@@ -79,7 +79,7 @@ func (l *Load) WaitEvent(ctx context.Context, event string) (map[string]any, err
 			return found, nil
 		}
 		if found["scenario"] != nil {
-			return nil, fmt.Errorf("the generator ended before %q: %s", event, l.Process.How())
+			return nil, fmt.Errorf("generator exited before event %q: %s", event, l.Process.ExitSummary())
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (l *Load) line(ctx context.Context) ([]byte, error) {
 	select {
 	case line, ok := <-l.lines:
 		if !ok {
-			return nil, errors.New(l.Process.How())
+			return nil, errors.New(l.Process.ExitSummary())
 		}
 		return line, nil
 	case <-ctx.Done():
@@ -96,8 +96,7 @@ func (l *Load) line(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// Report waits for the generator's report, and checks that nothing went wrong that must not: a
-// measurement that was not correct is none.
+// Report waits for the final report. It returns an error if the generator found a safety violation.
 func (l *Load) Report(ctx context.Context) (*Report, error) {
 	for {
 		line, err := l.line(ctx)
@@ -111,11 +110,11 @@ func (l *Load) Report(ctx context.Context) (*Report, error) {
 		r := &Report{}
 		if err := json.Unmarshal(line, r); err != nil {
 			l.Process.Stop(time.Second)
-			return nil, fmt.Errorf("report of the generator: %w", err)
+			return nil, fmt.Errorf("parse generator report: %w", err)
 		}
 		select {
 		case <-l.Process.Exited():
-		case <-time.After(stopLimit):
+		case <-time.After(stopTimeout):
 			l.Process.Kill()
 		}
 		if r.Checks.Violations > 0 {
@@ -125,7 +124,8 @@ func (l *Load) Report(ctx context.Context) (*Report, error) {
 	}
 }
 
-// isEvent tells lines of events, whose fields have names of the report, too.
+// isEvent reports whether line is a progress event. Events cannot be decoded as a Report, because
+// they use some of the same keys with different types.
 func isEvent(line []byte) bool {
 	var e struct {
 		Event string `json:"event"`
@@ -133,19 +133,19 @@ func isEvent(line []byte) bool {
 	return json.Unmarshal(line, &e) == nil && e.Event != ""
 }
 
-// Stop ends the measurement now and gives the report.
+// Stop interrupts the generator and returns its report.
 func (l *Load) Stop(ctx context.Context) (*Report, error) {
 	if err := syscall.Kill(l.Process.PID(), syscall.SIGINT); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, stopLimit, fmt.Errorf("the generator does not end within %v", stopLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, stopTimeout, fmt.Errorf("generator did not exit within %v", stopTimeout))
 	defer cancel()
 	return l.Report(ctx)
 }
 
-// Run runs the generator to its end, which must come within the limit.
-func (g *Generator) Run(ctx context.Context, limit time.Duration, args ...string) (*Report, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s took more than %v", Command(args...), limit))
+// Run runs the generator to completion and returns its report.
+func (g *Generator) Run(ctx context.Context, timeout time.Duration, args ...string) (*Report, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%s took more than %v", Command(args...), timeout))
 	defer cancel()
 	l, err := g.Start(args...)
 	if err != nil {

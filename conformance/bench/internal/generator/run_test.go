@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 )
 
-// fake is a generator that says these lines, and ends when it is interrupted.
-func fake(t *testing.T, lines string) *Generator {
+// fakeGenerator returns a Generator whose binary prints lines and exits.
+func fakeGenerator(t *testing.T, lines string) *Generator {
 	t.Helper()
 	dir := t.TempDir()
 	script := "#!/bin/sh\ncat <<'END'\n" + lines + "\nEND\n"
@@ -25,9 +25,9 @@ func fake(t *testing.T, lines string) *Generator {
 	return g
 }
 
-// An event has fields of the same names as the report, with other types.
-func TestEventsAndTheReport(t *testing.T) {
-	l, err := fake(t, `{"event":"open","sessions":10,"open_seconds":0.5}
+// The "sessions" key is a number in the event but an object in the report.
+func TestWaitEventThenReport(t *testing.T) {
+	l, err := fakeGenerator(t, `{"event":"open","sessions":10,"open_seconds":0.5}
 {"scenario":"sessions","operations_per_second":5000,"acquire":{"p50_us":12},"sessions":{"lost":0}}`).Start("sessions")
 	if err != nil {
 		t.Fatal(err)
@@ -42,25 +42,24 @@ func TestEventsAndTheReport(t *testing.T) {
 	}
 }
 
-func TestAReportSkipsEvents(t *testing.T) {
-	r, err := fake(t, `{"event":"open","sessions":10}
+func TestReportSkipsEvents(t *testing.T) {
+	r, err := fakeGenerator(t, `{"event":"open","sessions":10}
 {"scenario":"sessions","operations":7}`).Run(t.Context(), time.Minute, "sessions")
 	if err != nil || r.Operations != 7 {
 		t.Errorf("report %+v, %v", r, err)
 	}
 }
 
-// What was measured while the service broke its word is no measurement.
-func TestViolationsAreAnError(t *testing.T) {
-	_, err := fake(t, `{"scenario":"hot","checks":{"violations":1,"violation_examples":["two holders of a"]}}`).
+func TestRunFailsOnViolation(t *testing.T) {
+	_, err := fakeGenerator(t, `{"scenario":"hot","checks":{"violations":1,"violation_examples":["two holders of a"]}}`).
 		Run(t.Context(), time.Minute, "hot")
 	if err == nil || !strings.Contains(err.Error(), "two holders of a") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the violation", err)
 	}
 }
 
-func TestAGeneratorThatSaysNothingIsAnError(t *testing.T) {
-	if _, err := fake(t, "").Run(t.Context(), time.Minute, "hot"); err == nil || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want how it ended", err)
+func TestRunFailsWithoutReport(t *testing.T) {
+	if _, err := fakeGenerator(t, "").Run(t.Context(), time.Minute, "hot"); err == nil || errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want the exit status", err)
 	}
 }

@@ -1,4 +1,4 @@
-// Package gobench runs Go benchmarks of other modules and reads what they print.
+// Package gobench runs the Go benchmarks of another module and parses their output.
 package gobench
 
 import (
@@ -15,10 +15,10 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-// Results are the values of benchmarks, by name (without "Benchmark") and unit, one for each round.
+// Results maps a benchmark name (without the "Benchmark" prefix) and a unit to one value per round.
 type Results map[string]map[string][]float64
 
-// Build compiles the benchmarks of a package, so that compiling is not in the way of measuring.
+// Build compiles a package's test binary up front, so that compilation does not affect timing.
 func Build(ctx context.Context, module, pkg, binary string) error {
 	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", binary, pkg)
 	cmd.Dir, cmd.Env = module, append(os.Environ(), "GOWORK=")
@@ -28,38 +28,38 @@ func Build(ctx context.Context, module, pkg, binary string) error {
 	return nil
 }
 
-// Run runs benchmarks in the directory of their package, with so many operations, again and again: all of them in
-// each round, so that what slows the machine down for some seconds does not meet one of them alone. The pattern is
-// a whole name without "Benchmark", with patterns of names within after slashes.
-func Run(ctx context.Context, dir, binary, pattern string, operations, rounds int) (Results, error) {
+// Run runs the matching benchmarks in dir with a fixed iteration count. Every round runs all of
+// them, which spreads machine noise evenly. pattern omits the "Benchmark" prefix, and each of its
+// slash-separated elements must match a whole name.
+func Run(ctx context.Context, dir, binary, pattern string, iterations, rounds int) (Results, error) {
 	anchored := "^Benchmark" + strings.ReplaceAll(pattern, "/", "$/^") + "$"
 	r := Results{}
 	for range rounds {
 		cmd := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench="+anchored, "-test.benchmem",
-			"-test.benchtime="+strconv.Itoa(operations)+"x")
+			"-test.benchtime="+strconv.Itoa(iterations)+"x")
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			return nil, fmt.Errorf("benchmark %s: %w\n%s", pattern, err, out)
 		}
-		r.read(out)
+		r.parse(out)
 	}
 	if len(r) == 0 {
-		return nil, fmt.Errorf("there is no benchmark %s", pattern)
+		return nil, fmt.Errorf("no benchmark matches %s", pattern)
 	}
 	return r, nil
 }
 
-var procs = regexp.MustCompile(`-\d+$`)
+var gomaxprocsSuffix = regexp.MustCompile(`-\d+$`)
 
-// read adds what lines such as "BenchmarkApply/held=0-2  1000  950 ns/op  0 B/op" say.
-func (r Results) read(out []byte) {
+// parse adds the values from lines such as "BenchmarkApply/held=0-2 1000 950 ns/op 0 B/op".
+func (r Results) parse(out []byte) {
 	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
 		if len(fields) < 4 || !strings.HasPrefix(fields[0], "Benchmark") {
 			continue
 		}
-		name := procs.ReplaceAllString(strings.TrimPrefix(fields[0], "Benchmark"), "")
+		name := gomaxprocsSuffix.ReplaceAllString(strings.TrimPrefix(fields[0], "Benchmark"), "")
 		if r[name] == nil {
 			r[name] = map[string][]float64{}
 		}
@@ -71,11 +71,11 @@ func (r Results) read(out []byte) {
 	}
 }
 
-// Get is the median of a benchmark's value over the rounds.
+// Get returns the median over all rounds.
 func (r Results) Get(name, unit string) (float64, error) {
 	values := r[name][unit]
 	if len(values) == 0 {
-		return 0, fmt.Errorf("benchmark %s tells no %s", name, unit)
+		return 0, fmt.Errorf("benchmark %s did not report %s", name, unit)
 	}
 	return results.Median(values...), nil
 }

@@ -1,4 +1,4 @@
-// Package load is a closed loop of workers: each does something, and begins again.
+// Package load generates closed-loop and open-loop load for the baselines and the peer comparison.
 package load
 
 import (
@@ -10,12 +10,12 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Step is one round of a worker. It returns the time that counts, of all that it took.
+// Step runs one iteration of a worker and returns the latency to record for it.
 type Step func(ctx context.Context, worker int) (time.Duration, error)
 
-// Result of a run.
+// Result summarizes a closed-loop run. Failed and Err include the warm-up; the other fields do not.
 type Result struct {
-	Rounds        int64
+	Completed     int64
 	PerSecond     float64
 	P50, P95, P99 time.Duration
 	Max           time.Duration
@@ -23,7 +23,7 @@ type Result struct {
 	Err           error // the first failure
 }
 
-// shards keep workers from waiting for each other's histogram.
+// shards is the number of histograms. Sharding reduces mutex contention between workers.
 const shards = 16
 
 type shard struct {
@@ -31,62 +31,63 @@ type shard struct {
 	h *hdrhistogram.Histogram // microseconds
 }
 
-// failPause keeps a service that is down from being hammered.
-const failPause = 10 * time.Millisecond
+// errorBackoff keeps workers from spinning while the server is down.
+const errorBackoff = 10 * time.Millisecond
 
-// Run runs so many workers for a warm-up and then for the time that is measured.
+// Run runs a closed loop: each worker calls step repeatedly for warmUp plus duration. A step is
+// recorded if it completes after the warm-up and before the end.
 func Run(ctx context.Context, workers int, warmUp, duration time.Duration, step Step) Result {
-	var all [shards]shard
-	for i := range all {
-		all[i].h = hdrhistogram.New(1, 120_000_000, 3)
+	var histograms [shards]shard
+	for i := range histograms {
+		histograms[i].h = hdrhistogram.New(1, 120_000_000, 3)
 	}
 	var failed atomic.Int64
-	var first atomic.Pointer[error]
+	var firstErr atomic.Pointer[error]
 	start := time.Now().Add(warmUp)
 	ctx, cancel := context.WithDeadline(ctx, start.Add(duration))
 	defer cancel()
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for w := range workers {
-		s := &all[w%shards]
-		running.Go(func() {
+		s := &histograms[w%shards]
+		wg.Go(func() {
 			for ctx.Err() == nil {
-				took, err := step(ctx, w)
+				elapsed, err := step(ctx, w)
 				switch {
-				case ctx.Err() != nil: // what ends after the time is not counted
+				case ctx.Err() != nil: // completed after the deadline
 				case err != nil:
 					failed.Add(1)
-					first.CompareAndSwap(nil, &err)
-					pause(ctx)
+					firstErr.CompareAndSwap(nil, &err)
+					backOff(ctx)
 				case time.Now().After(start):
-					s.record(took)
+					s.record(elapsed)
 				}
 			}
 		})
 	}
-	running.Wait()
-	sum := all[0].h
-	for i := range all[1:] {
-		sum.Merge(all[i+1].h)
+	wg.Wait()
+	sum := histograms[0].h
+	for i := range histograms[1:] {
+		sum.Merge(histograms[i+1].h)
 	}
 	us := func(v int64) time.Duration { return time.Duration(v) * time.Microsecond }
-	r := Result{Rounds: sum.TotalCount(), P50: us(sum.ValueAtQuantile(50)), P95: us(sum.ValueAtQuantile(95)),
+	r := Result{Completed: sum.TotalCount(), P50: us(sum.ValueAtQuantile(50)), P95: us(sum.ValueAtQuantile(95)),
 		P99: us(sum.ValueAtQuantile(99)), Max: us(sum.Max()), Failed: failed.Load()}
-	r.PerSecond = float64(r.Rounds) / duration.Seconds()
-	if err := first.Load(); err != nil {
+	r.PerSecond = float64(r.Completed) / duration.Seconds()
+	if err := firstErr.Load(); err != nil {
 		r.Err = *err
 	}
 	return r
 }
 
-func (s *shard) record(took time.Duration) {
+func (s *shard) record(elapsed time.Duration) {
 	s.Lock()
 	defer s.Unlock()
-	_ = s.h.RecordValue(took.Microseconds()) // the range is wide enough
+	_ = s.h.RecordValue(elapsed.Microseconds()) // fails only for latencies above two minutes
 }
 
-func pause(ctx context.Context) {
+func backOff(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-	case <-time.After(failPause):
+	case <-time.After(errorBackoff):
 	}
 }

@@ -8,28 +8,28 @@ import (
 	"time"
 )
 
-// Each of ten workers takes 10 ms for a round, so that a second has a thousand; what fails is not
-// counted as done.
+// Ten workers at 10 ms per step complete 1,000 steps per second. The eleventh always fails and must
+// not be counted.
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broken := errors.New("broken")
+		errInjected := errors.New("broken")
 		r := Run(t.Context(), 11, time.Second, time.Second, func(_ context.Context, worker int) (time.Duration, error) {
 			if worker == 10 {
-				return 0, broken
+				return 0, errInjected
 			}
 			time.Sleep(10 * time.Millisecond)
 			return 3 * time.Millisecond, nil
 		})
-		if r.Rounds < 950 || r.Rounds > 1000 || r.P50.Round(time.Millisecond) != 3*time.Millisecond {
-			t.Errorf("%d rounds, P50 %v", r.Rounds, r.P50)
+		if r.Completed < 950 || r.Completed > 1000 || r.P50.Round(time.Millisecond) != 3*time.Millisecond {
+			t.Errorf("got %d steps and P50 %v, want about 1000 and 3ms", r.Completed, r.P50)
 		}
 		if slow := Run(t.Context(), 1000, time.Second, time.Second, func(context.Context, int) (time.Duration, error) {
 			time.Sleep(700 * time.Millisecond)
 			return 0, nil
-		}); slow.Rounds != 1000 { // the second of each, which began before the time that is measured
-			t.Errorf("%d rounds end within the second", slow.Rounds)
+		}); slow.Completed != 1000 { // Each worker's second step starts in the warm-up but counts.
+			t.Errorf("got %d steps, want 1000", slow.Completed)
 		}
-		if r.Failed == 0 || !errors.Is(r.Err, broken) {
+		if r.Failed == 0 || !errors.Is(r.Err, errInjected) {
 			t.Errorf("%d failed, %v", r.Failed, r.Err)
 		}
 	})

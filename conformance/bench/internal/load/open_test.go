@@ -10,16 +10,16 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/generator"
 )
 
-// An acquire counts from when it was to begin, a release from the grant. A service that stands still for a while does
-// not stop the arrivals: they wait, and each client is without an answer for so long.
-func TestOpen(t *testing.T) {
+// Arrivals continue during a 500 ms server stall. The stall must appear in the maximum latency and
+// as one gap per client.
+func TestOpenLoopRecordsStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
+		start := time.Now()
 		const from, until = 3 * time.Second, 3500 * time.Millisecond
-		o := Open{Clients: 2, Callers: 100, Rate: 1000, WarmUp: time.Second, Duration: 10 * time.Second}
+		o := OpenLoop{Clients: 2, Callers: 100, Rate: 1000, WarmUp: time.Second, Duration: 10 * time.Second}
 		r, err := o.Run(t.Context(), func(int, int) error {
 			time.Sleep(10 * time.Millisecond)
-			if since := time.Since(began); since > from && since < until {
+			if since := time.Since(start); since > from && since < until {
 				time.Sleep(until - since)
 			}
 			return nil
@@ -28,11 +28,11 @@ func TestOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.OperationsPerSecond < 990 || r.OperationsPerSecond > 1010 {
-			t.Errorf("%v operations a second", r.OperationsPerSecond)
+			t.Errorf("got %v ops/s, want about 1000", r.OperationsPerSecond)
 		}
-		for what, l := range map[string]generator.Latency{"acquire": r.Acquire, "release": r.Release} {
+		for name, l := range map[string]generator.Latency{"acquire": r.Acquire, "release": r.Release} {
 			if l.P50 < 10_000 || l.P50 > 11_000 || l.Max < 490_000 || l.Max > 520_000 {
-				t.Errorf("%s: %+v", what, l)
+				t.Errorf("%s: %+v", name, l)
 			}
 		}
 		if len(r.Failover.ClientGaps) != 2 {
@@ -46,12 +46,11 @@ func TestOpen(t *testing.T) {
 	})
 }
 
-// Who has fewer callers than it needs is late, and that is in the latency.
-func TestOpenCountsWaitingForACaller(t *testing.T) {
+func TestOpenLoopLatencyIncludesQueueing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := Open{Clients: 1, Callers: 1, Rate: 200, Duration: time.Second}
+		o := OpenLoop{Clients: 1, Callers: 1, Rate: 200, Duration: time.Second}
 		r, err := o.Run(t.Context(), func(int, int) error {
-			time.Sleep(10 * time.Millisecond) // twice as long as there is for each
+			time.Sleep(10 * time.Millisecond) // twice the time available at this rate
 			return nil
 		})
 		if err != nil || r.Acquire.Max < 900_000 || r.Release.Max > 11_000 {
@@ -60,17 +59,17 @@ func TestOpenCountsWaitingForACaller(t *testing.T) {
 	})
 }
 
-func TestOpenEndsAtAFailure(t *testing.T) {
+func TestOpenLoopStopsOnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broken := errors.New("broken")
-		var asked atomic.Int64
-		_, err := Open{Clients: 4, Callers: 10, Rate: 1000, Duration: time.Hour}.Run(t.Context(), func(int, int) error {
-			if asked.Add(1) > 100 {
-				return broken
+		errInjected := errors.New("broken")
+		var calls atomic.Int64
+		_, err := OpenLoop{Clients: 4, Callers: 10, Rate: 1000, Duration: time.Hour}.Run(t.Context(), func(int, int) error {
+			if calls.Add(1) > 100 {
+				return errInjected
 			}
 			return nil
 		})
-		if !errors.Is(err, broken) {
+		if !errors.Is(err, errInjected) {
 			t.Errorf("got %v", err)
 		}
 	})

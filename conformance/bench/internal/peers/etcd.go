@@ -19,22 +19,22 @@ import (
 )
 
 const (
-	etcdName  = "etcd"
-	etcdQuota = 8 << 30 // the most that is recommended: it must not run full
-	ttl       = 30      // seconds, of sessions
+	etcdName   = "etcd"
+	etcdQuota  = 8 << 30 // the recommended maximum, so that the backend never fills up
+	ttlSeconds = 30      // session or key TTL for etcd, ZooKeeper and Redis
 )
 
-// etcd is three processes of the server from its module, and its own client's mutex.
+// etcd runs a three-node cluster and locks with the official client's concurrency.Mutex.
 type etcd struct {
 	version   string
 	endpoints []string
 }
 
-func (e *etcd) about() results.Peer {
-	return results.Peer{Name: etcdName, Version: e.version, Durability: "on the disks of a majority of 3, fsynced"}
+func (e *etcd) describe() results.Peer {
+	return results.Peer{Name: etcdName, Version: e.version, Durability: "fsync on a majority of 3 nodes"}
 }
 
-func (e *etcd) start(ctx context.Context, s *servers) error {
+func (e *etcd) start(ctx context.Context, s *environment) error {
 	binary := filepath.Join(s.Root, ".bin", "etcd")
 	out, err := exec.CommandContext(ctx, binary, "--version").Output()
 	if err != nil {
@@ -86,8 +86,8 @@ func (e *etcd) waitServing(ctx context.Context) error {
 	}
 }
 
-func (e *etcd) connect(ctx context.Context, callers int, one bool, prefix string) (lock, func(), error) {
-	n := shared(callers)
+func (e *etcd) connect(ctx context.Context, callers int, contended bool, prefix string) (lockFunc, func(), error) {
+	n := sharedClients(callers)
 	clients := make([]*clientv3.Client, n)
 	closeAll := func() {
 		for _, c := range clients {
@@ -103,8 +103,9 @@ func (e *etcd) connect(ctx context.Context, callers int, one bool, prefix string
 		}
 		clients[i] = c
 	}
-	// A mutex's key is its name and its session, so callers of one lock cannot share a session.
-	if one {
+	// A mutex key consists of the lock name and the lease ID, so contending callers cannot share a
+	// session.
+	if contended {
 		n = callers
 	}
 	sessions, err := openSessions(ctx, clients, n)
@@ -113,14 +114,14 @@ func (e *etcd) connect(ctx context.Context, callers int, one bool, prefix string
 	}
 	mutexes := make([]*concurrency.Mutex, callers)
 	for i := range mutexes {
-		mutexes[i] = concurrency.NewMutex(sessions[i%n], lockName(prefix, i, one))
+		mutexes[i] = concurrency.NewMutex(sessions[i%n], lockName(prefix, i, contended))
 	}
 	closeSessions := func() {
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for _, s := range sessions {
-			all.Go(func() { _ = s.Close() }) // its lease ends by itself, if not now
+			wg.Go(func() { _ = s.Close() }) // On failure, the lease expires.
 		}
-		all.Wait()
+		wg.Wait()
 		closeAll()
 	}
 	return func(ctx context.Context, caller int) (func(context.Context) error, error) {
@@ -133,13 +134,13 @@ func (e *etcd) connect(ctx context.Context, callers int, one bool, prefix string
 
 func openSessions(ctx context.Context, clients []*clientv3.Client, n int) ([]*concurrency.Session, error) {
 	sessions, failed := make([]*concurrency.Session, n), make([]error, n)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range sessions {
-		all.Go(func() {
+		wg.Go(func() {
 			sessions[i], failed[i] = concurrency.NewSession(clients[i%len(clients)],
-				concurrency.WithTTL(ttl), concurrency.WithContext(ctx))
+				concurrency.WithTTL(ttlSeconds), concurrency.WithContext(ctx))
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return sessions, errors.Join(failed...)
 }

@@ -11,18 +11,18 @@ import (
 	sdk "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// holdfast is us: three nodes, and the Go SDK with its defaults.
+// holdfast runs a three-node cluster and locks with the Go SDK's default settings.
 type holdfast struct {
 	version string
 	cluster *cluster.Cluster
 }
 
-func (h *holdfast) about() results.Peer {
+func (h *holdfast) describe() results.Peer {
 	return results.Peer{Name: results.Holdfast, Version: h.version,
-		Durability: "on the disks of a majority of 3, fsynced"}
+		Durability: "fsync on a majority of 3 nodes"}
 }
 
-func (h *holdfast) start(ctx context.Context, s *servers) (err error) {
+func (h *holdfast) start(ctx context.Context, s *environment) (err error) {
 	if out, err := exec.CommandContext(ctx, s.Binary, "version").Output(); err == nil {
 		h.version = strings.Fields(string(out) + " holdfast unknown")[1]
 	}
@@ -30,18 +30,18 @@ func (h *holdfast) start(ctx context.Context, s *servers) (err error) {
 	return err
 }
 
-func (h *holdfast) connect(ctx context.Context, callers int, one bool, prefix string) (lock, func(), error) {
-	n := shared(callers)
-	if one {
+func (h *holdfast) connect(ctx context.Context, callers int, contended bool, prefix string) (lockFunc, func(), error) {
+	n := sharedClients(callers)
+	if contended {
 		n = callers
 	}
 	clients := make([]*sdk.Client, n)
 	closeAll := func() {
-		limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		closeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		for _, c := range clients {
 			if c != nil {
-				_ = c.Close(limit) // its session ends by itself, if not now
+				_ = c.Close(closeCtx) // On failure, the session expires.
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (h *holdfast) connect(ctx context.Context, callers int, one bool, prefix st
 	}
 	locks := make([]*sdk.Lock, callers)
 	for i := range locks {
-		locks[i] = clients[i%n].Lock(lockName(prefix, i, one))
+		locks[i] = clients[i%n].Lock(lockName(prefix, i, contended))
 	}
 	return func(ctx context.Context, caller int) (func(context.Context) error, error) {
 		handle, err := locks[caller].Acquire(ctx)

@@ -1,4 +1,8 @@
-// Package peers does the same lock work with several systems, in turns on the same machine.
+// Package peers runs the same lock workload against Holdfast, etcd, ZooKeeper and Redis.
+//
+// A run first sweeps each system over a range of caller counts. It then interleaves Holdfast with
+// each peer, using the count at which each was fastest. Those counts usually differ, so the
+// resulting ratios are not at equal concurrency.
 package peers
 
 import (
@@ -12,89 +16,89 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/baseline"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
 const (
-	rounds     = 2  // that say with how many callers each does best
-	duelRounds = 5  // in which Holdfast is compared
-	sharedMost = 16 // connections or sessions that callers share
-	startLimit = time.Minute
-	drain      = 20 * time.Second // for what is under way when the time is up
-	slot       = 4 * time.Second
+	sweepRounds      = 2
+	pairingRounds    = 5
+	maxSharedClients = 16 // connections or sessions shared by uncontended callers
+	startTimeout     = time.Minute
+	drainTimeout     = 20 * time.Second // for operations in flight at the end of a sample
+	sampleDuration   = 4 * time.Second
 )
 
-// How many callers each system is tried with.
+// Caller counts of the uncontended and contended sweeps.
 var (
 	pairCallers    = []int{1, 64, 256, 1024, 6400}
 	handOffCallers = []int{2, 16, 64}
 )
 
-// lock acquires what a caller wants, and returns how to release it. Its context ends with the run.
-type lock func(ctx context.Context, caller int) (unlock func(ctx context.Context) error, err error)
+// lockFunc acquires the given caller's lock and returns a function that releases it.
+type lockFunc func(ctx context.Context, caller int) (unlock func(ctx context.Context) error, err error)
 
-// system is one that has locks.
+// system is an adapter for one lock service.
 type system interface {
-	// about names it and says what is safe when it acknowledges a lock.
-	about() results.Peer
-	// start starts its servers and waits until they serve.
-	start(ctx context.Context, s *servers) error
-	// connect prepares so many callers; all of them want the one lock, or each its own. Names begin
-	// with the prefix.
-	connect(ctx context.Context, callers int, one bool, prefix string) (lock, func(), error)
+	// describe returns the system's name, version and durability guarantee.
+	describe() results.Peer
+	// start starts the servers and waits until they are ready.
+	start(ctx context.Context, s *environment) error
+	// connect creates clients and returns a lock function and a cleanup function. If contended is
+	// set, all callers use the same lock; otherwise each has its own. Lock names start with prefix.
+	connect(ctx context.Context, callers int, contended bool, prefix string) (lockFunc, func(), error)
 }
 
-// servers is where a system starts its processes.
-type servers struct {
+// environment provides a system with a data directory and a process group.
+type environment struct {
 	Config
 	dir   string
 	group *proc.Group
 }
 
-// Config of a run.
+// Config configures a peer comparison.
 type Config struct {
-	Root   string // of the repository
+	Root   string // repository root
 	Binary string // bin/holdfast
-	Self   string // our own executable
-	Dir    string // for data
+	Self   string // path of the bench executable
+	Dir    string // data directory
 	Scale  float64
 	Only   []string
 	Run    *results.Run
-	Say    func(format string, args ...any)
+	Logf   func(format string, args ...any)
 }
 
-// all systems, in the order of a round.
-func all() map[string]system {
+// newSystems returns the adapters, keyed by the names accepted by -only.
+func newSystems() map[string]system {
 	return map[string]system{
 		"holdfast": &holdfast{}, "etcd": &etcd{}, "zookeeper": &zookeeper{},
 		"redis": &redis{}, "redis-always": &redis{fsync: true},
 	}
 }
 
-var order = []string{"holdfast", "etcd", "zookeeper", "redis", "redis-always"}
+var systemOrder = []string{"holdfast", "etcd", "zookeeper", "redis", "redis-always"}
 
-// contestant is a system with what it has done so far.
-type contestant struct {
+// candidate is a system under test together with its results so far.
+type candidate struct {
 	results.Peer
-	system   system
-	pairs    map[int][]load.Result // by callers
-	handOffs map[int][]load.Result
-	measured int  // times
-	out      bool // it cannot be measured, or what it did was wrong
+	system       system
+	pairs        map[int][]load.Result // keyed by caller count
+	handOffs     map[int][]load.Result
+	sampleCount  int  // number of samples taken, used to make lock names unique
+	disqualified bool // the system failed to run or violated mutual exclusion
 }
 
-// leave takes a system out, with all it has done.
-func (c *contestant) leave(err error) {
-	c.out, c.Why = true, err.Error()
+// disqualify excludes the system from the rest of the run and discards its results.
+func (c *candidate) disqualify(err error) {
+	c.disqualified, c.Error = true, err.Error()
 	c.Pairs, c.HandOffs = nil, nil
 	clear(c.pairs)
 	clear(c.handOffs)
 }
 
-// rounds are fewer when things are only tried out.
+// rounds returns n, or 1 in a scaled-down run.
 func (c Config) rounds(n int) int {
 	if c.Scale < 1 {
 		return 1
@@ -102,189 +106,191 @@ func (c Config) rounds(n int) int {
 	return n
 }
 
-var errDouble = errors.New("two callers held one lock")
+var errDoubleGrant = errors.New("mutual exclusion violated")
 
-// Measure measures all systems and judges the targets that speak of them.
+// Measure benchmarks the selected systems and adds the results to config.Run.
 func Measure(ctx context.Context, config Config) error {
 	group := &proc.Group{}
 	defer group.Stop(10 * time.Second)
-	contestants, err := startAll(ctx, config, group)
+	candidates, err := startAll(ctx, config, group)
 	if err != nil {
 		return err
 	}
-	raft, err := bare.StartRaft(ctx, group, config.Self, filepath.Join(config.Dir, "bare"), bare.Journal)
+	raft, err := baseline.StartRaft(ctx, group, config.Self, filepath.Join(config.Dir, "baseline"), baseline.WAL)
 	if err != nil {
 		return err
 	}
-	for round := range config.rounds(rounds) {
-		for _, c := range contestants {
-			if c.out {
+	for round := range config.rounds(sweepRounds) {
+		for _, c := range candidates {
+			if c.disqualified {
 				continue
 			}
-			config.Say("== round %d of %d: %s", round+1, config.rounds(rounds), c.Name)
-			if err := c.round(ctx, config, round); err != nil {
-				c.leave(err)
-				config.Say("   failed: %v", err)
+			config.Logf("== round %d of %d: %s", round+1, config.rounds(sweepRounds), c.Name)
+			if err := c.sweep(ctx, config, round); err != nil {
+				c.disqualify(err)
+				config.Logf("   failed: %v", err)
 			}
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
 		}
 	}
-	for _, c := range contestants {
-		c.Pairs, c.HandOffs = summary(pairCallers, c.pairs), summary(handOffCallers, c.handOffs)
+	for _, c := range candidates {
+		c.Pairs, c.HandOffs = summarize(pairCallers, c.pairs), summarize(handOffCallers, c.handOffs)
 	}
-	duels(ctx, config, contestants, func() (float64, error) { return barePairs(ctx, config, raft) })
-	for _, c := range contestants {
+	runPairings(ctx, config, candidates, func() (float64, error) { return baselinePairs(ctx, config, raft) })
+	for _, c := range candidates {
 		config.Run.Peers = append(config.Run.Peers, c.Peer)
 	}
 	return context.Cause(ctx)
 }
 
-const bareAbout = "pairs of operations through Connect and Raft, without a lock service"
+const baselineDescription = "RPC and Raft only"
 
-// barePairs is how many pairs of operations the libraries on our way bring to as many callers as are tried at most.
-func barePairs(ctx context.Context, config Config, raft *bare.Raft) (float64, error) {
-	most := pairCallers[len(pairCallers)-1]
-	r, err := raft.Callers(ctx, sharedMost, most/sharedMost, time.Second, max(time.Duration(float64(slot)*config.Scale), time.Second))
-	config.Say("   %s: %s/s", bareAbout, results.Number(r.PerSecond/2))
+// baselinePairs returns the pairs per second of the Raft baseline at the highest caller count.
+func baselinePairs(ctx context.Context, config Config, raft *baseline.Raft) (float64, error) {
+	maxCallers := pairCallers[len(pairCallers)-1]
+	r, err := raft.ClosedLoop(ctx, maxSharedClients, maxCallers/maxSharedClients, time.Second,
+		max(time.Duration(float64(sampleDuration)*config.Scale), time.Second))
+	config.Logf("   %s: %s/s", baselineDescription, results.Number(r.PerSecond/2))
 	return r.PerSecond / 2, err
 }
 
-// startAll starts the servers of all systems; one that cannot be started is out.
-func startAll(ctx context.Context, config Config, group *proc.Group) ([]*contestant, error) {
-	var contestants []*contestant
-	systems := all()
+// startAll starts the selected systems and disqualifies those that fail to start.
+func startAll(ctx context.Context, config Config, group *proc.Group) ([]*candidate, error) {
+	var candidates []*candidate
+	systems := newSystems()
 	for _, name := range config.Only {
 		if systems[name] == nil {
-			return nil, fmt.Errorf("no system is called %s (there are %v)", name, order)
+			return nil, fmt.Errorf("unknown system %q (available: %v)", name, systemOrder)
 		}
 	}
-	for _, name := range order {
+	for _, name := range systemOrder {
 		if config.Only != nil && !slices.Contains(config.Only, name) {
 			continue
 		}
-		began := time.Now()
-		c := &contestant{system: systems[name], pairs: map[int][]load.Result{}, handOffs: map[int][]load.Result{}}
-		s := &servers{Config: config, dir: filepath.Join(config.Dir, name), group: group}
-		limit := startLimit + time.Duration(float64(zookeeperWarmUp)*config.Scale)
-		starting, cancel := context.WithTimeoutCause(ctx, limit, errors.New("its servers do not come up"))
-		err := errors.Join(os.MkdirAll(s.dir, 0o700), c.system.start(starting, s))
+		start := time.Now()
+		c := &candidate{system: systems[name], pairs: map[int][]load.Result{}, handOffs: map[int][]load.Result{}}
+		s := &environment{Config: config, dir: filepath.Join(config.Dir, name), group: group}
+		timeout := startTimeout + time.Duration(float64(zookeeperWarmUp)*config.Scale)
+		startCtx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("timed out starting the servers"))
+		err := errors.Join(os.MkdirAll(s.dir, 0o700), c.system.start(startCtx, s))
 		cancel()
-		c.Peer = c.system.about()
-		part := results.Part{Name: "start " + name, Seconds: time.Since(began).Seconds()}
+		c.Peer = c.system.describe()
+		phase := results.Phase{Name: "start " + name, Seconds: time.Since(start).Seconds()}
 		if err != nil {
-			c.leave(err)
-			part.Error = err.Error()
-			config.Say("%s cannot be started: %v", name, err)
+			c.disqualify(err)
+			phase.Error = err.Error()
+			config.Logf("%s failed to start: %v", name, err)
 		}
-		config.Run.Parts = append(config.Run.Parts, part)
-		contestants = append(contestants, c)
+		config.Run.Phases = append(config.Run.Phases, phase)
+		candidates = append(candidates, c)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
 	}
-	return contestants, nil
+	return candidates, nil
 }
 
-// round measures each number of callers once.
-func (c *contestant) round(ctx context.Context, config Config, round int) error {
-	began := time.Now()
-	if err := c.excludes(ctx); err != nil { // or it is not known
+// sweep measures each caller count once.
+func (c *candidate) sweep(ctx context.Context, config Config, round int) error {
+	start := time.Now()
+	if err := c.checkExclusion(ctx); err != nil {
 		return err
 	}
-	for _, what := range []struct {
-		name    string
-		callers []int
-		one     bool
-		to      map[int][]load.Result
+	for _, series := range []struct {
+		name      string
+		callers   []int
+		contended bool
+		samples   map[int][]load.Result
 	}{{"pairs", pairCallers, false, c.pairs}, {"hand-offs", handOffCallers, true, c.handOffs}} {
-		for _, n := range what.callers {
-			r, err := c.measure(ctx, config.Scale, work{callers: n, one: what.one})
-			if errors.Is(err, errDouble) || ctx.Err() != nil {
+		for _, n := range series.callers {
+			r, err := c.measure(ctx, config.Scale, workload{callers: n, contended: series.contended})
+			if errors.Is(err, errDoubleGrant) || ctx.Err() != nil {
 				return err
 			}
-			if err != nil { // the other numbers can still be measured
-				config.Say("   %-9s %5d callers: failed: %v", what.name, n, err)
-				c.Why = strings.TrimSpace(fmt.Sprintf("%s %d callers, %s: %v;", c.Why, n, what.name, err))
+			if err != nil { // Continue with the remaining caller counts.
+				config.Logf("   %-9s %5d callers: failed: %v", series.name, n, err)
+				c.Error = strings.TrimSpace(fmt.Sprintf("%s %d callers, %s: %v;", c.Error, n, series.name, err))
 				continue
 			}
-			what.to[n] = append(what.to[n], r)
-			config.Say("   %-9s %5d callers: %9s/s, P50 %s ms, P99 %s ms", what.name, n, results.Number(r.PerSecond),
+			series.samples[n] = append(series.samples[n], r)
+			config.Logf("   %-9s %5d callers: %9s/s, P50 %s ms, P99 %s ms", series.name, n, results.Number(r.PerSecond),
 				results.Number(r.P50.Seconds()*1000), results.Number(r.P99.Seconds()*1000))
 			if r.Failed > 0 {
-				config.Say("   %d failed, the first: %v", r.Failed, r.Err)
+				config.Logf("   %d operations failed, first error: %v", r.Failed, r.Err)
 			}
 		}
 	}
-	config.Run.Parts = append(config.Run.Parts,
-		results.Part{Name: fmt.Sprintf("%s, round %d", c.Name, round+1), Seconds: time.Since(began).Seconds()})
+	config.Run.Phases = append(config.Run.Phases,
+		results.Phase{Name: fmt.Sprintf("%s, round %d", c.Name, round+1), Seconds: time.Since(start).Seconds()})
 	return nil
 }
 
-// work is what callers do.
-type work struct {
-	callers int
-	one     bool          // all want the same lock
-	hold    time.Duration // for so long
+// workload describes the load of one sample.
+type workload struct {
+	callers   int
+	contended bool          // all callers use the same lock
+	hold      time.Duration // time between acquire and release
 }
 
-// excludes has callers keep one lock for a while. Those who are measured give it back at once, and two holders would hardly meet.
-func (c *contestant) excludes(ctx context.Context) error {
-	_, err := c.measure(ctx, 0, work{callers: sharedMost, one: true, hold: 2 * time.Millisecond})
+// checkExclusion tests mutual exclusion with callers that hold the lock for 2 ms. The timed
+// workloads release immediately, so they would rarely detect overlapping holders.
+func (c *candidate) checkExclusion(ctx context.Context) error {
+	_, err := c.measure(ctx, 0, workload{callers: maxSharedClients, contended: true, hold: 2 * time.Millisecond})
 	return err
 }
 
-// measure has callers acquire and release for a time, and sees that no two hold one lock.
-func (c *contestant) measure(ctx context.Context, scale float64, w work) (load.Result, error) {
-	callers, one := w.callers, w.one
-	c.measured++
-	prefix := fmt.Sprintf("bench-%d", c.measured)
-	// Callers connect while it warms up.
+// measure runs one closed-loop sample. It returns errDoubleGrant if two callers hold the same lock.
+func (c *candidate) measure(ctx context.Context, scale float64, w workload) (load.Result, error) {
+	callers, contended := w.callers, w.contended
+	c.sampleCount++
+	prefix := fmt.Sprintf("bench-%d", c.sampleCount)
+	// Some clients connect lazily, so the warm-up grows with the number of callers.
 	warmUp := max(time.Duration(float64(1500*time.Millisecond)*scale), 500*time.Millisecond) +
 		time.Duration(callers)*300*time.Microsecond
-	d := max(time.Duration(float64(slot)*scale), time.Second)
-	whole, cancel := context.WithTimeoutCause(ctx, startLimit+warmUp+d+drain, errors.New("it takes too long"))
+	d := max(time.Duration(float64(sampleDuration)*scale), time.Second)
+	sampleCtx, cancel := context.WithTimeoutCause(ctx, startTimeout+warmUp+d+drainTimeout, errors.New("measurement timed out"))
 	defer cancel()
-	acquire, closeAll, err := c.system.connect(whole, callers, one, prefix)
+	acquire, closeAll, err := c.system.connect(sampleCtx, callers, contended, prefix)
 	if err != nil {
 		return load.Result{}, err
 	}
 	defer closeAll()
 	holders := make([]atomic.Int32, callers)
-	var doubles atomic.Int64
-	r := load.Run(whole, callers, warmUp, d, func(ctx context.Context, caller int) (time.Duration, error) {
-		began := time.Now()
+	var violations atomic.Int64
+	r := load.Run(sampleCtx, callers, warmUp, d, func(ctx context.Context, caller int) (time.Duration, error) {
+		start := time.Now()
 		unlock, err := acquire(ctx, caller)
 		if err != nil {
 			return 0, err
 		}
-		took := time.Since(began)
+		elapsed := time.Since(start)
 		holder := &holders[caller]
-		if one {
+		if contended {
 			holder = &holders[0]
 		}
 		if holder.Add(1) != 1 {
-			doubles.Add(1)
+			violations.Add(1)
 		}
 		time.Sleep(w.hold)
 		holder.Add(-1)
-		return took, unlock(whole)
+		return elapsed, unlock(sampleCtx)
 	})
-	if n := doubles.Load(); n > 0 {
-		return r, fmt.Errorf("%w, %d times", errDouble, n)
+	if n := violations.Load(); n > 0 {
+		return r, fmt.Errorf("%w, %d times", errDoubleGrant, n)
 	}
-	if r.Failed > 0 && c.Name == results.Holdfast { // others may refuse some under a load that they are not made for
-		return r, fmt.Errorf("%d failed, the first: %w", r.Failed, r.Err)
+	if r.Failed > 0 && c.Name == results.Holdfast { // Peers are allowed to shed load.
+		return r, fmt.Errorf("%d operations failed, first error: %w", r.Failed, r.Err)
 	}
-	if r.Rounds == 0 {
-		return r, errors.Join(errors.New("nothing was acquired"), r.Err)
+	if r.Completed == 0 {
+		return r, errors.Join(errors.New("no acquire succeeded"), r.Err)
 	}
 	return r, nil
 }
 
-// summary takes the median of the rounds.
-func summary(callers []int, all map[int][]load.Result) []results.PeerResult {
+// summarize returns the medians over all rounds for each caller count.
+func summarize(callers []int, all map[int][]load.Result) []results.PeerResult {
 	var sums []results.PeerResult
 	for _, n := range callers {
 		var rates, p50, p99 []float64
@@ -304,12 +310,11 @@ func summary(callers []int, all map[int][]load.Result) []results.PeerResult {
 	return sums
 }
 
-// shared is how many connections or sessions callers share.
-func shared(callers int) int { return min(callers, sharedMost) }
+// sharedClients returns the number of connections or sessions to spread callers over.
+func sharedClients(callers int) int { return min(callers, maxSharedClients) }
 
-// lockName is what a caller wants.
-func lockName(prefix string, caller int, one bool) string {
-	if one {
+func lockName(prefix string, caller int, contended bool) string {
+	if contended {
 		return prefix + "/hot"
 	}
 	return fmt.Sprintf("%s/own-%d", prefix, caller)

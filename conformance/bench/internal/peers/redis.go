@@ -18,25 +18,25 @@ import (
 
 const (
 	redisName  = "Redis"
-	redisRetry = time.Millisecond // between two attempts at a lock that is held
+	redisRetry = time.Millisecond // polling interval for a held lock
 )
 
-// redis is one process of the Debian package; nothing is replicated.
+// redis runs a single unreplicated server and locks with SET NX, without pipelining.
 type redis struct {
 	fsync   bool
 	version string
 	address string
 }
 
-func (r *redis) about() results.Peer {
-	p := results.Peer{Name: redisName, Version: r.version, Durability: "nowhere: in the memory of one process"}
+func (r *redis) describe() results.Peer {
+	p := results.Peer{Name: redisName, Version: r.version, Durability: "none (memory only)"}
 	if r.fsync {
-		p.Name, p.Durability = redisName+", fsync", "on the disk of one process, fsynced (appendfsync always)"
+		p.Name, p.Durability = redisName+", fsync", "fsync on one node (appendfsync always)"
 	}
 	return p
 }
 
-func (r *redis) start(ctx context.Context, s *servers) error {
+func (r *redis) start(ctx context.Context, s *environment) error {
 	binary, err := exec.LookPath("redis-server")
 	if err != nil {
 		return fmt.Errorf("%w (hint: conformance/bench/install-peers.sh)", err)
@@ -69,23 +69,23 @@ func (r *redis) start(ctx context.Context, s *servers) error {
 
 func (r *redis) client(callers int) *client.Client {
 	return client.NewClient(&client.Options{Addr: r.address, PoolSize: callers, MaxActiveConns: callers, MaxRetries: -1,
-		PoolTimeout: drain, DisableIdentity: true, Protocol: 2,
+		PoolTimeout: drainTimeout, DisableIdentity: true, Protocol: 2,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}})
 }
 
-// unlockScript deletes a key if it still has our value.
+// unlockScript deletes the key only if the caller still owns it.
 var unlockScript = client.NewScript(`if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end return 0`)
 
-func (r *redis) connect(_ context.Context, callers int, one bool, prefix string) (lock, func(), error) {
+func (r *redis) connect(_ context.Context, callers int, contended bool, prefix string) (lockFunc, func(), error) {
 	c := r.client(callers)
 	names := make([]string, callers)
 	for i := range names {
-		names[i] = lockName(prefix, i, one)
+		names[i] = lockName(prefix, i, contended)
 	}
 	return func(ctx context.Context, caller int) (func(context.Context) error, error) {
 		value := strconv.Itoa(caller)
 		for {
-			ok, err := c.SetNX(ctx, names[caller], value, ttl*time.Second).Result()
+			ok, err := c.SetNX(ctx, names[caller], value, ttlSeconds*time.Second).Result()
 			if err != nil {
 				return nil, err
 			}
@@ -99,8 +99,8 @@ func (r *redis) connect(_ context.Context, callers int, one bool, prefix string)
 			}
 		}
 		return func(ctx context.Context) error {
-			gone, err := unlockScript.Run(ctx, c, []string{names[caller]}, value).Int()
-			if err == nil && gone == 0 {
+			deleted, err := unlockScript.Run(ctx, c, []string{names[caller]}, value).Int()
+			if err == nil && deleted == 0 {
 				err = errors.New("the lock was lost")
 			}
 			return err

@@ -20,19 +20,19 @@ import (
 const (
 	zookeeperName = "ZooKeeper"
 	zookeeperJar  = "/usr/share/java/zookeeper.jar"
-	// Three compilers of Java share two cores with the load: the servers are at half their speed after a minute of it,
-	// and at their best after 100 s.
+	// zookeeperWarmUp allows for JIT compilation. On two cores, three JVMs reach half of their peak
+	// throughput after a minute of load and the peak after 100 s.
 	zookeeperWarmUp = 100 * time.Second
 )
 
-// zookeeper is three processes of the Debian package, and the lock recipe of the Go client.
+// zookeeper runs a three-node ensemble and locks with the go-zookeeper lock recipe.
 type zookeeper struct {
 	version string
 	servers []string
 }
 
-func (z *zookeeper) about() results.Peer {
-	return results.Peer{Name: zookeeperName, Version: z.version, Durability: "on the disks of a majority of 3, fsynced"}
+func (z *zookeeper) describe() results.Peer {
+	return results.Peer{Name: zookeeperName, Version: z.version, Durability: "fsync on a majority of 3 nodes"}
 }
 
 const zookeeperConfig = `tickTime=2000
@@ -57,7 +57,7 @@ log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout
 log4j.appender.CONSOLE.layout.ConversionPattern=%d %-5p %c: %m%n
 `
 
-func (z *zookeeper) start(ctx context.Context, s *servers) error {
+func (z *zookeeper) start(ctx context.Context, s *environment) error {
 	if _, err := os.Stat(zookeeperJar); err != nil {
 		return fmt.Errorf("%w (hint: conformance/bench/install-peers.sh)", err)
 	}
@@ -92,7 +92,7 @@ func (z *zookeeper) start(ctx context.Context, s *servers) error {
 	return z.warmUp(ctx, s)
 }
 
-// packageVersion is what the package's manager says, without the distribution's own part.
+// packageVersion returns the upstream version of an installed Debian package, or "" if unknown.
 func packageVersion(ctx context.Context, name string) string {
 	out, err := exec.CommandContext(ctx, "dpkg-query", "-W", "-f", "${Version}", name).Output()
 	if err != nil {
@@ -105,8 +105,8 @@ func packageVersion(ctx context.Context, name string) string {
 	return version
 }
 
-// warmUp runs the recipe for a while before anything counts, as the compiler of Java needs it.
-func (z *zookeeper) warmUp(ctx context.Context, s *servers) error {
+// warmUp runs unmeasured load until the JVMs have compiled their hot paths.
+func (z *zookeeper) warmUp(ctx context.Context, s *environment) error {
 	const callers = 1024
 	acquire, closeAll, err := z.connect(ctx, callers, false, "bench-warm")
 	if err != nil {
@@ -121,20 +121,20 @@ func (z *zookeeper) warmUp(ctx context.Context, s *servers) error {
 		}
 		return 0, unlock(ctx)
 	})
-	if r.Rounds == 0 {
-		return errors.Join(errors.New("nothing could be locked"), r.Err)
+	if r.Completed == 0 {
+		return errors.Join(errors.New("no acquire succeeded during warm-up"), r.Err)
 	}
 	return nil
 }
 
-// quiet keeps the client's words off the terminal.
-type quiet struct{}
+// discardLogger silences the ZooKeeper client.
+type discardLogger struct{}
 
-func (quiet) Printf(string, ...any) {}
+func (discardLogger) Printf(string, ...any) {}
 
-func (z *zookeeper) connect(ctx context.Context, callers int, one bool, prefix string) (lock, func(), error) {
-	n := shared(callers)
-	if one {
+func (z *zookeeper) connect(ctx context.Context, callers int, contended bool, prefix string) (lockFunc, func(), error) {
+	n := sharedClients(callers)
+	if contended {
 		n = callers
 	}
 	conns := make([]*zk.Conn, n)
@@ -146,7 +146,7 @@ func (z *zookeeper) connect(ctx context.Context, callers int, one bool, prefix s
 		}
 	}
 	for i := range conns {
-		c, events, err := zk.Connect(z.servers, ttl*time.Second, zk.WithLogger(quiet{}), zk.WithLogInfo(false))
+		c, events, err := zk.Connect(z.servers, ttlSeconds*time.Second, zk.WithLogger(discardLogger{}), zk.WithLogInfo(false))
 		if err != nil {
 			return nil, closeAll, err
 		}
@@ -157,9 +157,9 @@ func (z *zookeeper) connect(ctx context.Context, callers int, one bool, prefix s
 	}
 	locks := make([]*zk.Lock, callers)
 	for i := range locks {
-		locks[i] = zk.NewLock(conns[i%n], "/"+lockName(prefix, i, one), zk.WorldACL(zk.PermAll))
+		locks[i] = zk.NewLock(conns[i%n], "/"+lockName(prefix, i, contended), zk.WorldACL(zk.PermAll))
 	}
-	// The recipe knows no context: what waits when the time is up gets its turn and ends.
+	// zk.Lock cannot be canceled. At the end of a sample, the remaining waiters drain normally.
 	return func(_ context.Context, caller int) (func(context.Context) error, error) {
 		if err := locks[caller].Lock(); err != nil {
 			return nil, err

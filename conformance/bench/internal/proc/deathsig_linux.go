@@ -2,5 +2,5 @@ package proc
 
 import "syscall"
 
-// dieWithParent has the kernel kill a process when the thread that started it ends.
+// dieWithParent makes the kernel kill the child when the thread that started it exits.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }

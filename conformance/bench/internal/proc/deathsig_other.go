@@ -4,5 +4,5 @@ package proc
 
 import "syscall"
 
-// dieWithParent does nothing where the kernel cannot do it.
+// dieWithParent is a no-op on platforms other than Linux.
 func dieWithParent(*syscall.SysProcAttr) {}

@@ -2,23 +2,23 @@ package proc
 
 import "syscall"
 
-// filesWanted is what ten thousand sessions, with two or three connections each, need on one side.
-const filesWanted = 65_536
+// wantedFileLimit is enough for 10,000 sessions with up to three connections each.
+const wantedFileLimit = 65_536
 
-// RaiseFiles raises how many files this process and its children may open, as far as it may, and
-// returns the limit.
-func RaiseFiles() (uint64, error) {
+// RaiseFileLimit raises RLIMIT_NOFILE towards 65,536 for this process and its children, and returns
+// the resulting limit.
+func RaiseFileLimit() (uint64, error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, err
 	}
-	if limit.Cur >= filesWanted {
+	if limit.Cur >= wantedFileLimit {
 		return limit.Cur, nil
 	}
-	more := syscall.Rlimit{Cur: filesWanted, Max: max(limit.Max, filesWanted)}
-	if syscall.Setrlimit(syscall.RLIMIT_NOFILE, &more) == nil {
-		return more.Cur, nil
+	raised := syscall.Rlimit{Cur: wantedFileLimit, Max: max(limit.Max, wantedFileLimit)}
+	if syscall.Setrlimit(syscall.RLIMIT_NOFILE, &raised) == nil {
+		return raised.Cur, nil
 	}
-	limit.Cur = min(limit.Max, filesWanted) // not everybody may raise the hard limit
+	limit.Cur = min(limit.Max, wantedFileLimit) // Raising the hard limit requires privileges.
 	return limit.Cur, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 }

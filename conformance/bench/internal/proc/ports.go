@@ -7,20 +7,19 @@ import (
 	"net"
 )
 
-// FreePorts finds so many free ports in a row on 127.0.0.1, below those that the system gives to
-// outgoing connections.
+// FreePorts returns the first of n consecutive free loopback ports below the ephemeral range.
 func FreePorts(n int) (first int, err error) {
 	const low, high = 10_000, 32_000
 	for range 100 {
 		first := low + rand.IntN(high-low-n)
-		if free(first, n) {
+		if portsFree(first, n) {
 			return first, nil
 		}
 	}
-	return 0, errors.New("no free ports were found")
+	return 0, errors.New("no free ports found")
 }
 
-func free(first, n int) bool {
+func portsFree(first, n int) bool {
 	for port := first; port < first+n; port++ {
 		l, err := net.Listen("tcp", Address(port))
 		if err != nil {
@@ -31,5 +30,5 @@ func free(first, n int) bool {
 	return true
 }
 
-// Address is a port of 127.0.0.1.
+// Address returns the loopback address for port.
 func Address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

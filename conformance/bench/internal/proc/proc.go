@@ -1,5 +1,4 @@
-// Package proc starts the processes that are measured, looks at what they cost, and ends them: only
-// those it started, and all of them.
+// Package proc starts and stops child processes and measures their CPU and memory usage.
 package proc
 
 import (
@@ -16,42 +15,42 @@ import (
 	"time"
 )
 
-// Command is a process to be.
+// Command describes a process to start.
 type Command struct {
-	Name    string // for errors
+	Name    string // used in error messages
 	Path    string
 	Args    []string
-	Env     []string // besides ours
-	Dir     string   // working directory; empty means ours
-	LogFile string   // gets stdout, unless Stdout is wanted, and stderr; its directory is made
-	Talk    bool     // with pipes to stdin and from stdout
+	Env     []string // added to the parent's environment
+	Dir     string   // working directory (default: the parent's)
+	LogFile string   // receives stderr, and stdout unless Pipes is set
+	Pipes   bool     // connect Process.Stdin and Process.Stdout
 }
 
-// Process is one that was started.
+// Process is a started child process.
 type Process struct {
 	Name   string
-	Stdin  io.WriteCloser // with Talk
-	Stdout io.Reader      // with Talk
+	Stdin  io.WriteCloser // nil unless Command.Pipes is set
+	Stdout io.Reader      // nil unless Command.Pipes is set
 
 	logFile string
 	cmd     *exec.Cmd
 	exited  chan struct{}
 }
 
-// spawner starts all processes from one thread that lives as long as we do: the kernel ends them
-// with the thread that started them (see deathsig_linux.go).
+// spawner starts all children from one OS thread that never exits, because the parent-death signal
+// is tied to the thread that started the child (see dieWithParent).
 var spawner = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
 		runtime.LockOSThread()
-		for do := range work {
-			do()
+		for fn := range work {
+			fn()
 		}
 	}()
 	return work
 })
 
-// Start starts a process, which ends with ours at the latest.
+// Start starts a child process. On Linux, the child is killed if this process exits.
 func Start(c Command) (*Process, error) {
 	if err := os.MkdirAll(filepath.Dir(c.LogFile), 0o700); err != nil {
 		return nil, err
@@ -60,15 +59,15 @@ func Start(c Command) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = log.Close() }() // the child has its own
+	defer func() { _ = log.Close() }() // The child has its own descriptor.
 	p := &Process{Name: c.Name, logFile: c.LogFile, cmd: exec.Command(c.Path, c.Args...), exited: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env = c.Dir, append(os.Environ(), c.Env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us, not for it
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Keep Ctrl-C from reaching the child.
 	dieWithParent(p.cmd.SysProcAttr)
-	var ours []io.Closer
-	if c.Talk {
-		// Pipes of our own: those of os/exec are closed by Wait before all was read.
+	var childEnds []io.Closer
+	if c.Pipes {
+		// Cmd.StdoutPipe is unsuitable because Wait closes it even if output is still unread.
 		in, toIn, err1 := os.Pipe()
 		fromOut, out, err2 := os.Pipe()
 		if err := errors.Join(err1, err2); err != nil {
@@ -76,62 +75,62 @@ func Start(c Command) (*Process, error) {
 		}
 		p.cmd.Stdin, p.cmd.Stdout = in, out
 		p.Stdin, p.Stdout = toIn, fromOut
-		ours = []io.Closer{in, out}
+		childEnds = []io.Closer{in, out}
 	}
 	done := make(chan error, 1)
 	spawner() <- func() { done <- p.cmd.Start() }
 	err = <-done
-	for _, c := range ours {
+	for _, c := range childEnds {
 		_ = c.Close()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", c.Name, err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // how it ended is in its state
+		_ = p.cmd.Wait() // ExitSummary reports the status.
 		close(p.exited)
 	}()
 	return p, nil
 }
 
-// PID is the process id.
+// PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Exited is closed when the process has ended.
+// Exited returns a channel that is closed when the process exits.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Paused does something while the process stands still.
-func (p *Process) Paused(do func()) error {
+// WhilePaused suspends the process with SIGSTOP, calls fn and resumes the process.
+func (p *Process) WhilePaused(fn func()) error {
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	do()
+	fn()
 	return p.cmd.Process.Signal(syscall.SIGCONT)
 }
 
-// Kill ends the process as kill -9 does, and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it fails only if the process has ended
+	_ = p.cmd.Process.Kill() // fails only if the process has already exited
 	<-p.exited
 }
 
-// Stop asks the process to end, and kills it if it has not within the limit.
-func (p *Process) Stop(limit time.Duration) {
+// Stop sends SIGTERM and kills the process if it has not exited within timeout.
+func (p *Process) Stop(timeout time.Duration) {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-p.exited:
-	case <-time.After(limit):
+	case <-time.After(timeout):
 		p.Kill()
 	}
 }
 
-// How tells how the process ended, and its last words.
-func (p *Process) How() string {
+// ExitSummary waits for the process to exit and returns its status and log tail.
+func (p *Process) ExitSummary() string {
 	<-p.exited
-	return fmt.Sprintf("%s ended (%s)\n%s", p.Name, p.cmd.ProcessState, p.LogTail())
+	return fmt.Sprintf("%s exited (%s)\n%s", p.Name, p.cmd.ProcessState, p.LogTail())
 }
 
-// LogTail is the end of the log.
+// LogTail returns the last eight lines of the log file, indented.
 func (p *Process) LogTail() string {
 	const lines = 8
 	text, err := os.ReadFile(p.logFile)
@@ -142,13 +141,13 @@ func (p *Process) LogTail() string {
 	return "  " + strings.Join(all[max(0, len(all)-lines):], "\n  ")
 }
 
-// Group is a number of processes that are ended together.
+// Group is a set of processes that are stopped together. It is safe for concurrent use.
 type Group struct {
-	mu  sync.Mutex
-	all []*Process
+	mu        sync.Mutex
+	processes []*Process
 }
 
-// Start starts a process of the group.
+// Start starts a process and adds it to the group.
 func (g *Group) Start(c Command) (*Process, error) {
 	p, err := Start(c)
 	if err != nil {
@@ -156,18 +155,18 @@ func (g *Group) Start(c Command) (*Process, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.all = append(g.all, p)
+	g.processes = append(g.processes, p)
 	return p, nil
 }
 
-// Stop ends all of the group at once.
-func (g *Group) Stop(limit time.Duration) {
+// Stop stops all processes concurrently and empties the group.
+func (g *Group) Stop(timeout time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	var all sync.WaitGroup
-	for _, p := range g.all {
-		all.Go(func() { p.Stop(limit) })
+	var wg sync.WaitGroup
+	for _, p := range g.processes {
+		wg.Go(func() { p.Stop(timeout) })
 	}
-	all.Wait()
-	g.all = nil
+	wg.Wait()
+	g.processes = nil
 }

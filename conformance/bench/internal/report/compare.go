@@ -10,30 +10,30 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-// SpreadMost is how far the ratios of several runs may lie apart: (most - least) / median.
-const SpreadMost = 0.15
+// MaxSpread is the largest (max - min) / median at which ratios from different runs agree.
+const MaxSpread = 0.15
 
-// chanceOfThree is how far three runs may lie apart by chance, where two standard errors of each are one.
-const chanceOfThree = 1.7
+// noiseFactor is the spread that noise alone can cause among three runs, in units of their margin.
+const noiseFactor = 1.7
 
-// Compare prints how far runs agree, and tells whether all ratios do. Of those that do not it says whether the rounds of
-// a single run lie so far apart that more was not to be expected.
+// Compare prints the runs side by side and reports whether all ratios agree. A disagreement is
+// marked "within noise" if the variation between rounds is large enough to explain it.
 func Compare(w io.Writer, runs []*results.Run) bool {
 	agree := true
-	heads := ""
+	headers := ""
 	for _, r := range runs {
-		heads += fmt.Sprintf(" %s, %s", r.Started.UTC().Format("01-02 15:04"), r.Version)
+		headers += fmt.Sprintf(" %s, %s", r.Started.UTC().Format("01-02 15:04"), r.Version)
 		if r.Machine.CPU != runs[0].Machine.CPU {
-			heads += ", on " + r.Machine.CPU
+			headers += ", on " + r.Machine.CPU
 		}
-		heads += " |"
+		headers += " |"
 	}
-	fmt.Fprintf(w, "| row | what | unit |%s spread | |\n", heads)
+	fmt.Fprintf(w, "| benchmark | metric | unit |%s spread | |\n", headers)
 	fmt.Fprintf(w, "|---|---|---|%s---|---|\n", strings.Repeat("---|", len(runs)))
 	for _, key := range keys(runs) {
 		values, cells, missing := key.values(runs)
 		if len(values) == 0 {
-			fmt.Fprintf(w, "| %d | %s | %s | %s | | not measured |\n", key.row, key.what, key.unit, strings.Join(cells, " | "))
+			fmt.Fprintf(w, "| %s | %s | %s | %s | | not measured |\n", key.benchmark, key.name, key.unit, strings.Join(cells, " | "))
 			agree = false
 			continue
 		}
@@ -42,53 +42,53 @@ func Compare(w io.Writer, runs []*results.Run) bool {
 			verdict = "agree"
 			switch {
 			case missing:
-				verdict, agree = "not in all", false
-			case spread > chanceOfThree*key.chance(runs) && spread > SpreadMost:
+				verdict, agree = "incomplete", false
+			case spread > noiseFactor*key.minMargin(runs) && spread > MaxSpread:
 				verdict, agree = "**differ**", false
-			case spread > SpreadMost:
-				verdict, agree = "**differ** by chance", false
+			case spread > MaxSpread:
+				verdict, agree = "**differ** within noise", false
 			}
 		}
-		fmt.Fprintf(w, "| %d | %s | %s | %s | %.0f %% | %s |\n", key.row, key.what, key.unit, strings.Join(cells, " | "),
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %.0f %% | %s |\n", key.benchmark, key.name, key.unit, strings.Join(cells, " | "),
 			100*spread, verdict)
 	}
 	return agree
 }
 
-// key names a check of any run.
+// key identifies a metric across runs.
 type key struct {
-	row        int
-	what, unit string
+	benchmark  string
+	name, unit string
 }
 
-// keys are those of all runs, by row, and else in the order in which they were measured.
+// keys returns the metrics of all runs, sorted by benchmark and then in measurement order.
 func keys(runs []*results.Run) []key {
 	var all []key
 	for _, r := range runs {
-		for _, c := range r.Checks {
-			if k := (key{c.Row, c.What, c.Unit}); !slices.Contains(all, k) {
+		for _, c := range r.Measurements {
+			if k := (key{c.Benchmark, c.Name, c.Unit}); !slices.Contains(all, k) {
 				all = append(all, k)
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b key) int { return a.row - b.row })
+	slices.SortStableFunc(all, func(a, b key) int { return strings.Compare(a.benchmark, b.benchmark) })
 	return all
 }
 
-// of gives the check of a run, nil if it was not measured.
-func (k key) of(r *results.Run) *results.Check {
-	i := slices.IndexFunc(r.Checks, func(c results.Check) bool {
-		return c.Row == k.row && c.What == k.what && c.Verdict != results.NotMeasured
+// find returns the measurement for k in r, or nil if it is missing or failed.
+func (k key) find(r *results.Run) *results.Measurement {
+	i := slices.IndexFunc(r.Measurements, func(c results.Measurement) bool {
+		return c.Benchmark == k.benchmark && c.Name == k.name && c.Error == ""
 	})
 	if i < 0 {
 		return nil
 	}
-	return &r.Checks[i]
+	return &r.Measurements[i]
 }
 
 func (k key) values(runs []*results.Run) (values []float64, cells []string, missing bool) {
 	for _, r := range runs {
-		c := k.of(r)
+		c := k.find(r)
 		if c == nil {
 			cells, missing = append(cells, "-"), true
 			continue
@@ -98,13 +98,13 @@ func (k key) values(runs []*results.Run) (values []float64, cells []string, miss
 	return values, cells, missing
 }
 
-// chance is how far the surest of the runs may be from another by chance.
-func (k key) chance(runs []*results.Run) float64 {
-	least := math.Inf(1)
+// minMargin returns the smallest margin of error for k among the runs.
+func (k key) minMargin(runs []*results.Run) float64 {
+	smallest := math.Inf(1)
 	for _, r := range runs {
-		if c := k.of(r); c != nil {
-			least = min(least, c.Chance)
+		if c := k.find(r); c != nil {
+			smallest = min(smallest, c.Margin)
 		}
 	}
-	return least
+	return smallest
 }

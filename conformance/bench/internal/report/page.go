@@ -1,7 +1,9 @@
 package report
 
 import (
-	_ "embed" // the template
+	"bytes"
+	"cmp"
+	_ "embed" // for go:embed
 	"fmt"
 	"io"
 	"os"
@@ -13,202 +15,147 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-// rows are the targets, by number.
-var rows = []string{
-	1:  "Uncontended acquire and release, SDK batches, open loop at 100 K ops/s",
-	2:  "The same, closed loop, 50 clients x 128 outstanding",
-	3:  "Pairs per second against peers, 3 nodes, each at its best number of callers",
-	4:  "One client, one outstanding",
-	5:  "Hot lock: 2, 16, 64, 1,000 clients queue for one name",
-	6:  "1,000 hot locks x 10 waiters",
-	7:  "One unary call per operation",
-	8:  "10 K connected sessions",
-	9:  "1 M locks held by 10 K sessions",
-	10: "Growth",
-	11: "Fail-over under the load of row 1",
-	12: "Deadlock storm: cycles of 2 to 32 among 1,000 waiting owners; 10 K waiters on one name",
-	13: "Apply in the table alone",
+// titles maps benchmark names to section headings. Other documents link to these headings.
+var titles = map[string]string{
+	"serial":   "One caller and one contended lock",
+	"open":     "Uncontended latency at 100,000 ops/s",
+	"closed":   "Uncontended throughput, 50 clients with 128 callers each",
+	"many-hot": "1,000 contended locks with 10 waiters each",
+	"unary":    "One RPC per operation, 256 callers",
+	"sessions": "10,000 connected sessions",
+	"million":  "One million held locks",
+	"depth":    "Hierarchical names",
+	"failover": "Leader changes under load",
+	"table":    "Lock table microbenchmarks",
 }
 
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// page is what the template sees.
+var templates = template.Must(template.New("page").Funcs(template.FuncMap{
+	"number":  results.Number,
+	"percent": formatPercent,
+	"value":   formatValue,
+	"details": formatDetails,
+	"best":    results.Best,
+	"cell":    escapeCell,
+}).Parse(pageTemplate))
+
+// page is the data for page.md.tmpl.
 type page struct {
 	Bench, Peers *results.Run
-	Rows         []pageRow
+	Runs         []*results.Run // Bench and Peers, if present
+	Sections     []section
 	Plots        []results.Plot
-	Agreement    []string // how far runs agree, as a table for each kind
-	Failed       []results.Part
 }
 
-// pageRow is a row of the table of targets with its checks.
-type pageRow struct {
-	Number int
-	Title  string
-	Checks []results.Check
+// section holds the measurements of one benchmark.
+type section struct {
+	Name, Title  string
+	Measurements []results.Measurement
 }
 
-var funcs = template.FuncMap{
-	"number":   results.Number,
-	"percent":  func(v float64) string { return fmt.Sprintf("%.0f %%", 100*v) },
-	"value":    value,
-	"atBest":   atBest,
-	"best":     results.Best,
-	"cell":     cell,
-	"one":      oneCaller,
-	"ratio":    ratio,
-	"minutes":  func(seconds float64) string { return fmt.Sprintf("%.0f min", seconds/60) },
-	"verdict":  verdict,
-	"commands": commands,
-	"day":      func(r *results.Run) string { return r.Started.UTC().Format("2006-01-02 15:04 UTC") },
-}
-
-var templates = template.Must(template.New("page").Funcs(funcs).Parse(pageTemplate))
-
-// Page writes docs/benchmarks/README.md and its pictures below a directory. One of the runs may be nil.
-// Earlier are runs before these, to tell how far they agree.
-func Page(dir string, bench, peers *results.Run, earlier ...*results.Run) error {
+// WritePage writes README.md and its SVG charts to dir. Either run may be nil.
+func WritePage(dir string, bench, peers *results.Run) error {
 	p := page{Bench: bench, Peers: peers}
-	var checks []results.Check
-	for _, r := range []*results.Run{bench, peers} {
-		if r == nil {
-			continue
-		}
-		checks = append(checks, r.Checks...)
-		p.Plots = append(p.Plots, r.Plots...)
-		p.Failed = append(p.Failed, slices.DeleteFunc(slices.Clone(r.Parts), func(p results.Part) bool { return p.Error == "" })...)
-		if before := slices.DeleteFunc(slices.Clone(earlier), func(e *results.Run) bool { return e.Kind != r.Kind }); len(before) > 0 {
-			var b strings.Builder
-			Compare(&b, append([]*results.Run{r}, before...))
-			p.Agreement = append(p.Agreement, b.String())
-		}
+	if bench != nil {
+		p.Runs = append(p.Runs, bench)
+		p.Plots = append(p.Plots, bench.Plots...)
+		p.Sections = groupByBenchmark(bench.Measurements)
 	}
 	if peers != nil {
+		p.Runs = append(p.Runs, peers)
 		p.Plots = append(p.Plots, peerPlots(peers.Peers)...)
 	}
-	for n, title := range rows {
-		row := pageRow{Number: n, Title: title}
-		for _, c := range checks {
-			if c.Row == n {
-				row.Checks = append(row.Checks, c)
-			}
-		}
-		if title != "" {
-			p.Rows = append(p.Rows, row)
-		}
-	}
-	return p.write(dir)
-}
-
-// Ratios prints the table of the page that sums up a run with peers.
-func Ratios(w io.Writer, peers *results.Run) error {
-	return templates.ExecuteTemplate(w, "ratios", peers)
-}
-
-func (p page) write(dir string) error {
-	var b strings.Builder
-	if err := templates.Execute(&b, p); err != nil {
+	var text bytes.Buffer
+	if err := templates.Execute(&text, p); err != nil {
 		return err
 	}
-	pictures := filepath.Join(dir, "benchmarks")
-	if err := os.MkdirAll(pictures, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	for _, plot := range p.Plots {
-		if err := os.WriteFile(filepath.Join(pictures, plot.Name+".svg"), []byte(SVG(plot)), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, plot.Name+".svg"), []byte(SVG(plot)), 0o644); err != nil {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(dir, "benchmarks.md"), []byte(b.String()), 0o644)
+	return os.WriteFile(filepath.Join(dir, "README.md"), text.Bytes(), 0o644)
 }
 
-// cell is a text that does not end a cell of a table.
-func cell(text string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(strings.TrimSpace(text), "|", "\\|"), "\n", " ")
+// WritePeakTable prints the peak throughput of each system as a Markdown table.
+func WritePeakTable(w io.Writer, peers *results.Run) error {
+	return templates.ExecuteTemplate(w, "peak", peers)
 }
 
-func value(c results.Check) string {
-	if c.Verdict == results.NotMeasured {
-		return "-"
+// groupByBenchmark returns one section per benchmark, in measurement order.
+func groupByBenchmark(measurements []results.Measurement) []section {
+	var sections []section
+	for _, m := range measurements {
+		i := slices.IndexFunc(sections, func(s section) bool { return s.Name == m.Benchmark })
+		if i < 0 {
+			i = len(sections)
+			sections = append(sections, section{Name: m.Benchmark, Title: cmp.Or(titles[m.Benchmark], m.Benchmark)})
+		}
+		sections[i].Measurements = append(sections[i].Measurements, m)
 	}
-	text := quantity(c.Value, c.Unit)
-	if c.Chance > 0 {
-		text += fmt.Sprintf(" ± %.0f %%", 100*c.Chance)
+	return sections
+}
+
+// escapeCell makes text safe to use in a Markdown table cell.
+func escapeCell(text string) string {
+	return strings.NewReplacer("|", `\|`, "\n", " ").Replace(strings.TrimSpace(text))
+}
+
+func formatPercent(fraction float64) string { return fmt.Sprintf("%.0f%%", 100*fraction) }
+
+func formatQuantity(v float64, unit string) string {
+	if unit == "x" {
+		return results.Number(v) + "×"
+	}
+	return strings.TrimSpace(results.Number(v) + " " + unit)
+}
+
+func formatValue(m results.Measurement) string {
+	if m.Error != "" {
+		return "not measured"
+	}
+	text := formatQuantity(m.Value, m.Unit)
+	if m.Margin > 0 {
+		text += " ± " + formatPercent(m.Margin)
 	}
 	return text
 }
 
-// atBest is what something gets that does less.
-func atBest(c results.Check) string {
-	if c.Bare == nil {
-		return ""
-	}
-	return quantity(c.Bare.Value, c.Unit) + ": " + c.Bare.Of
-}
-
-func quantity(v float64, unit string) string {
-	text := results.Number(v)
-	switch unit {
-	case "":
+func formatDetails(m results.Measurement) string {
+	text := cmp.Or(m.Error, m.Note)
+	if m.Baseline == nil {
 		return text
-	case "x":
-		return "**" + text + "**"
 	}
-	return text + " " + unit
-}
-
-func verdict(c results.Check) string {
-	if c.Verdict == results.Met {
-		return "met"
+	if text != "" {
+		text += ". "
 	}
-	return "**" + string(c.Verdict) + "**"
+	return fmt.Sprintf("%sBaseline: %s (%s)", text, formatQuantity(m.Baseline.Value, m.Unit), m.Baseline.Description)
 }
 
-// commands are the different ones of a row.
-func commands(row pageRow) []string {
-	var all []string
-	for _, c := range row.Checks {
-		if c.Command != "" && !slices.Contains(all, c.Command) {
-			all = append(all, c.Command)
-		}
-	}
-	return all
-}
-
-// oneCaller is the result of a single caller.
-func oneCaller(all []results.PeerResult) results.PeerResult {
-	for _, r := range all {
-		if r.Callers == 1 {
-			return r
-		}
-	}
-	return results.PeerResult{}
-}
-
-// ratio is how many times more Holdfast does.
-func ratio(c results.Compared) string {
-	return value(results.Check{Value: c.Ratio, Unit: "x", Chance: c.Chance})
-}
-
+// peerPlots charts the throughput of each system by caller count.
 func peerPlots(peers []results.Peer) []results.Plot {
-	pairs := results.Plot{Name: "peers-pairs", Title: "Uncontended lock and unlock: pairs per second, best number of callers",
-		Y: "/s", Bars: true, LogY: true, Lines: []results.Line{{Name: "pairs"}}}
-	hot := results.Plot{Name: "peers-hot", Title: "One lock for all: hand-offs per second", Y: "/s", Bars: true, LogY: true}
+	pairs := results.Plot{Name: "peers-pairs", Title: "Uncontended pairs per second, by system", Y: "/s", Bars: true, LogY: true}
+	hot := results.Plot{Name: "peers-hot", Title: "Contended hand-offs per second, by system", Y: "/s", Bars: true, LogY: true}
 	for _, p := range peers {
-		if len(p.Pairs) > 0 {
-			pairs.Lines[0].Labels = append(pairs.Lines[0].Labels, p.Name)
-			pairs.Lines[0].Y = append(pairs.Lines[0].Y, p.PairsPerSecond())
-		}
-		if len(p.HandOffs) == 0 {
-			continue
-		}
-		line := results.Line{Name: p.Name}
-		for _, r := range p.HandOffs {
-			line.Labels = append(line.Labels, fmt.Sprintf("%d clients", r.Callers))
-			line.Y = append(line.Y, r.PerSecond)
-		}
-		hot.Lines = append(hot.Lines, line)
+		addSweep(&pairs, p.Name, p.Pairs)
+		addSweep(&hot, p.Name, p.HandOffs)
 	}
 	return []results.Plot{pairs, hot}
+}
+
+func addSweep(plot *results.Plot, name string, sweep []results.PeerResult) {
+	if len(sweep) == 0 {
+		return
+	}
+	series := results.Series{Name: name}
+	for _, r := range sweep {
+		series.Labels = append(series.Labels, fmt.Sprintf("callers: %d", r.Callers))
+		series.Y = append(series.Y, r.PerSecond)
+	}
+	plot.Series = append(plot.Series, series)
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ThisMachine describes the machine, and the file system of a directory.
+// ThisMachine describes the local machine and the file system that contains dir.
 func ThisMachine(dir string) Machine {
 	m := Machine{CPU: field("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(), Filesystem: filesystem(dir),
 		Go: strings.TrimPrefix(runtime.Version(), "go")}
@@ -18,28 +18,28 @@ func ThisMachine(dir string) Machine {
 		m.MemoryMiB = kib >> 10
 	}
 	if release, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
-		// Only the number: what distributors and owners add may name the machine.
+		// Drop the release suffix, which may identify the host.
 		m.Kernel, _, _ = strings.Cut(strings.TrimSpace(string(release)), "-")
 	}
 	return m
 }
 
-// Ticks is processor time since the machine started.
+// Ticks is system-wide CPU time in clock ticks.
 type Ticks struct {
 	All    float64
-	Idle   float64 // nobody wanted it
-	Stolen float64 // the host gave it to others
+	Idle   float64 // includes I/O wait
+	Stolen float64 // taken by the hypervisor for other guests
 }
 
-// Processors tells how much processor time there was.
-func Processors() Ticks {
+// CPUTicks returns the CPU time since boot, or zero if /proc/stat is unreadable.
+func CPUTicks() Ticks {
 	var t Ticks
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return t
 	}
 	first, _, _ := strings.Cut(string(text), "\n")
-	const user, idle, waiting, steal = 1, 4, 5, 8 // fields; those behind steal are in user already
+	const user, idle, iowait, steal = 1, 4, 5, 8 // Later fields (guest time) are already included.
 	for i, f := range strings.Fields(first) {
 		ticks, err := strconv.ParseFloat(f, 64)
 		if err != nil || i < user || i > steal {
@@ -47,7 +47,7 @@ func Processors() Ticks {
 		}
 		t.All += ticks
 		switch i {
-		case idle, waiting:
+		case idle, iowait:
 			t.Idle += ticks
 		case steal:
 			t.Stolen = ticks
@@ -56,12 +56,12 @@ func Processors() Ticks {
 	return t
 }
 
-// Since is what has come since another look.
+// Since returns t minus before. All is at least 1, so callers can divide by it.
 func (t Ticks) Since(before Ticks) Ticks {
 	return Ticks{max(t.All-before.All, 1), t.Idle - before.Idle, t.Stolen - before.Stolen}
 }
 
-// field is the value of the first line "key : value".
+// field returns the value of the first "key : value" line in file.
 func field(file, key string) string {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -76,7 +76,7 @@ func field(file, key string) string {
 	return ""
 }
 
-// InMemory tells whether files below a directory are on no disk, so that fsync would mean nothing.
+// InMemory reports whether dir is on a RAM-backed file system, where fsync is a no-op.
 func InMemory(dir string) bool { return filesystem(dir) == "tmpfs" }
 
 func filesystem(dir string) string {

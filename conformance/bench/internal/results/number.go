@@ -6,11 +6,11 @@ import (
 	"strconv"
 )
 
-// Number writes a value with three digits that count, and thousands apart.
+// Number formats v with three significant digits, or from 1,000 up as an integer with separators.
 func Number(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 1000:
-		return grouped(int64(math.Round(v)))
+		return groupThousands(int64(math.Round(v)))
 	case a >= 100:
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	case a >= 10:
@@ -22,7 +22,7 @@ func Number(v float64) string {
 	}
 }
 
-func grouped(n int64) string {
+func groupThousands(n int64) string {
 	text := strconv.FormatInt(n, 10)
 	sign := ""
 	if n < 0 {
@@ -34,7 +34,7 @@ func grouped(n int64) string {
 	return sign + text
 }
 
-// Median of some values; 0 if there are none.
+// Median returns the median of values, or 0 if there are none.
 func Median(values ...float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -47,7 +47,7 @@ func Median(values ...float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// Spread of some values: (most - least) / median.
+// Spread returns (max - min) / median, or 0 if the median is 0.
 func Spread(values ...float64) float64 {
 	median := Median(values...)
 	if median == 0 {

@@ -1,4 +1,4 @@
-// Package results holds what a run measured, as it is kept in a JSON file.
+// Package results defines the JSON format of benchmark results and the statistics behind them.
 package results
 
 import (
@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// Run is one run of a command.
+// Run holds the results of one invocation of `bench run` or `bench peers`.
 type Run struct {
-	Kind    string    `json:"kind"` // "bench" or "peers"
-	Started time.Time `json:"started"`
-	Seconds float64   `json:"seconds"`
-	Version string    `json:"version"`          // of Holdfast
-	Scale   float64   `json:"scale"`            // 1, or how much shorter than meant
-	Only    []string  `json:"only,omitempty"`   // scenarios, if not all
-	Remark  string    `json:"remark,omitempty"` // what was amiss
-	Machine Machine   `json:"machine"`          // where
-	Stolen  float64   `json:"stolen"`           // part of the processor time that the host gave to others
-	Bare    []Figure  `json:"bare,omitempty"`   // limits of the machine and the libraries
-	Checks  []Check   `json:"checks"`           // what the targets ask for
-	Peers   []Peer    `json:"peers,omitempty"`  // with kind "peers"
-	Plots   []Plot    `json:"plots,omitempty"`
-	Parts   []Part    `json:"parts"` // how long each took
+	Kind         string        `json:"kind"` // "bench" or "peers"
+	Started      time.Time     `json:"started"`
+	Seconds      float64       `json:"seconds"`
+	Version      string        `json:"version"`          // the Holdfast commit that was measured
+	Scale        float64       `json:"scale"`            // the -scale flag; 1 for a full-length run
+	Only         []string      `json:"only,omitempty"`   // the -only flag
+	Caveat       string        `json:"caveat,omitempty"` // Markdown shown at the top of the report
+	Machine      Machine       `json:"machine"`
+	Stolen       float64       `json:"stolen"` // CPU steal time as a fraction of the total
+	Figures      []Figure      `json:"figures,omitempty"`
+	Measurements []Measurement `json:"measurements"`
+	Peers        []Peer        `json:"peers,omitempty"` // only for kind "peers"
+	Plots        []Plot        `json:"plots,omitempty"`
+	Phases       []Phase       `json:"phases"`
 }
 
-// Machine is where a run took place. It has no name on purpose.
+// Machine describes the benchmark host. It omits the host name because results are published.
 type Machine struct {
 	CPU        string `json:"cpu"`
 	Cores      int    `json:"cores"`
@@ -39,76 +39,64 @@ type Machine struct {
 	Go         string `json:"go"`
 }
 
-// Figure is something that was measured and has no target of its own.
+// Figure is a supporting value, such as the disk's fsync rate. It is not compared between runs.
 type Figure struct {
-	What  string  `json:"what"`
+	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
 }
 
-// Verdict on a target.
-type Verdict string
-
-// Verdicts.
-const (
-	Met         Verdict = "met"
-	NotMet      Verdict = "not met"
-	OutOfReach  Verdict = "out of reach" // for the machine or the libraries alone, too, in the same run
-	NotMeasured Verdict = "not measured"
-)
-
-// Check is one target and what was measured for it.
-type Check struct {
-	Row     int     `json:"row"`  // of the table of targets
-	What    string  `json:"what"` // which part of the row
-	Target  string  `json:"target"`
-	Value   float64 `json:"value"`
-	Unit    string  `json:"unit"`             // "x" for ratios
-	Chance  float64 `json:"chance,omitempty"` // two standard errors of a ratio, as a part of it
-	Verdict Verdict `json:"verdict"`
-	Note    string  `json:"note,omitempty"` // what the value was made of; or why there is none
-	Bare    *Bare   `json:"bare,omitempty"` // what nobody can do better, if that was measured
-	Command string  `json:"command"`
+// Measurement is the value of one metric. Benchmark and Name identify it within a run.
+type Measurement struct {
+	Benchmark string    `json:"benchmark"` // a scenario name, or "peers"
+	Name      string    `json:"name"`
+	Value     float64   `json:"value"`
+	Unit      string    `json:"unit"`             // "x" for ratios
+	Margin    float64   `json:"margin,omitempty"` // see Comparison.Margin
+	Note      string    `json:"note,omitempty"`
+	Error     string    `json:"error,omitempty"` // if set, the metric was not measured
+	Baseline  *Baseline `json:"baseline,omitempty"`
+	Command   string    `json:"command"` // how to reproduce the load
 }
 
-// Bare is the value that something gets which does less than a lock service must.
-type Bare struct {
-	Value float64 `json:"value"`
-	Of    string  `json:"of"`
+// Baseline is the value of a metric under the same load but without lock logic.
+type Baseline struct {
+	Value       float64 `json:"value"`
+	Description string  `json:"description"`
 }
 
-// Peer is what one system did in a run with others.
+// Peer holds the results of one system in the peer comparison.
 type Peer struct {
 	Name       string       `json:"name"`
 	Version    string       `json:"version"`
 	Durability string       `json:"durability"`
-	Pairs      []PeerResult `json:"pairs"`              // uncontended
-	HandOffs   []PeerResult `json:"handoffs"`           // one lock for all
-	InTurns    *Compared    `json:"in_turns,omitempty"` // pairs per second of Holdfast and of it, each at its best
-	Why        string       `json:"why,omitempty"`
+	Pairs      []PeerResult `json:"pairs"`          // uncontended acquire/release pairs
+	HandOffs   []PeerResult `json:"handoffs"`       // all callers contend for one lock
+	Peak       *Comparison  `json:"peak,omitempty"` // pairs/s against Holdfast, each at its best caller count
+	Error      string       `json:"error,omitempty"`
 }
 
-// PairsPerSecond is what it does at its best; in turns with Holdfast, if it has taken any.
+// PairsPerSecond returns the peak throughput, preferring the value interleaved with Holdfast.
 func (p Peer) PairsPerSecond() float64 {
-	if p.InTurns != nil {
-		return p.InTurns.Theirs
+	if p.Peak != nil {
+		return p.Peak.Reference
 	}
 	return Best(p.Pairs).PerSecond
 }
 
-// PeerResult is the median over the rounds for a number of callers.
+// PeerResult holds the medians over all rounds at one caller count.
 type PeerResult struct {
 	Callers    int     `json:"callers"`
-	PerSecond  float64 `json:"per_second"` // pairs, or hand-offs
-	P50        float64 `json:"p50_ms"`     // of the acquire
+	PerSecond  float64 `json:"per_second"` // pairs or hand-offs
+	P50        float64 `json:"p50_ms"`     // acquire latency
 	P99        float64 `json:"p99_ms"`
 	Rounds     int     `json:"rounds"`
-	Spread     float64 `json:"spread"` // of the rounds: (most - least) / median
+	Spread     float64 `json:"spread"` // (max - min) / median of the rounds' throughput
 	Violations int     `json:"violations"`
 	Failed     int     `json:"failed"`
 }
 
-// Best is the result with the most per second.
+// Best returns the result with the highest throughput.
 func Best(all []PeerResult) PeerResult {
 	best := PeerResult{}
 	for _, r := range all {
@@ -119,86 +107,68 @@ func Best(all []PeerResult) PeerResult {
 	return best
 }
 
-// Part of a run, and how long it took.
-type Part struct {
+// Phase records the duration and outcome of one step of a run.
+type Phase struct {
 	Name    string  `json:"name"`
 	Seconds float64 `json:"seconds"`
 	Error   string  `json:"error,omitempty"`
 }
 
-// Plot is what a picture shows.
+// Plot holds the data for one chart.
 type Plot struct {
-	Name  string `json:"name"` // of the file, without .svg
-	Title string `json:"title"`
-	X     string `json:"x"`
-	Y     string `json:"y"`
-	Bars  bool   `json:"bars,omitempty"` // a bar for each label, not lines
-	LogY  bool   `json:"log_y,omitempty"`
-	LogX  bool   `json:"log_x,omitempty"`
-	Lines []Line `json:"lines"`
+	Name   string   `json:"name"` // file name without .svg
+	Title  string   `json:"title"`
+	X      string   `json:"x"`
+	Y      string   `json:"y"`
+	Bars   bool     `json:"bars,omitempty"` // draw a bar chart instead of lines
+	LogY   bool     `json:"log_y,omitempty"`
+	LogX   bool     `json:"log_x,omitempty"`
+	Series []Series `json:"series"`
 }
 
-// Line of a plot; with bars, Labels name the values.
-type Line struct {
+// Series is one data series. Line charts use X, and bar charts use Labels.
+type Series struct {
 	Name   string    `json:"name"`
 	X      []float64 `json:"x,omitempty"`
 	Y      []float64 `json:"y"`
 	Labels []string  `json:"labels,omitempty"`
 }
 
-// Add puts the checks in, as far as their values are numbers that JSON knows, each in the place of an earlier one of the
-// same target.
-func (r *Run) Add(checks ...Check) {
-	for _, c := range checks {
-		if math.IsNaN(c.Value) || math.IsInf(c.Value, 0) {
-			c.Value, c.Verdict = 0, NotMeasured
-			c.Note = join(c.Note, "the value is no number")
+// Add records measurements, replacing earlier values of the same metrics. NaN and infinite values
+// are recorded as errors, because JSON cannot represent them.
+func (r *Run) Add(measurements ...Measurement) {
+	for _, m := range measurements {
+		if math.IsNaN(m.Value) || math.IsInf(m.Value, 0) {
+			m.Value, m.Error = 0, "value is not finite"
 		}
-		same := func(earlier Check) bool { return earlier.Row == c.Row && earlier.What == c.What }
-		if i := slices.IndexFunc(r.Checks, same); i >= 0 {
-			r.Checks[i] = c
+		same := func(earlier Measurement) bool { return earlier.Benchmark == m.Benchmark && earlier.Name == m.Name }
+		if i := slices.IndexFunc(r.Measurements, same); i >= 0 {
+			r.Measurements[i] = m
 			continue
 		}
-		r.Checks = append(r.Checks, c)
+		r.Measurements = append(r.Measurements, m)
 	}
 }
 
-// Draw puts plots in, each in the place of an earlier one of the same name.
-func (r *Run) Draw(plots ...Plot) {
+// AddPlots records plots, replacing earlier ones with the same name.
+func (r *Run) AddPlots(plots ...Plot) {
 	for _, p := range plots {
 		r.Plots = append(slices.DeleteFunc(r.Plots, func(earlier Plot) bool { return earlier.Name == p.Name }), p)
 	}
 }
 
-func join(a, b string) string {
-	if a == "" {
-		return b
-	}
-	return a + "; " + b
-}
-
-// Count tells how many targets there are with a verdict.
-func (r *Run) Count(v Verdict) int {
+// Missing returns the number of metrics that could not be measured.
+func (r *Run) Missing() int {
 	n := 0
-	for _, c := range r.Checks {
-		if c.Verdict == v {
+	for _, m := range r.Measurements {
+		if m.Error != "" {
 			n++
 		}
 	}
 	return n
 }
 
-// Figure finds one by what it is.
-func (r *Run) Figure(what string) (Figure, bool) {
-	for _, f := range r.Bare {
-		if f.What == what {
-			return f, true
-		}
-	}
-	return Figure{}, false
-}
-
-// Write writes the run into a file.
+// Write saves the run as JSON, creating the directory if necessary.
 func (r *Run) Write(file string) error {
 	text, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
@@ -210,7 +180,7 @@ func (r *Run) Write(file string) error {
 	return os.WriteFile(file, append(text, '\n'), 0o644)
 }
 
-// Read reads what Write wrote.
+// Read loads a run saved by Write.
 func Read(file string) (*Run, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -223,5 +193,5 @@ func Read(file string) (*Run, error) {
 	return r, nil
 }
 
-// Holdfast is its own name among the peers.
+// Holdfast is the value of Peer.Name for Holdfast itself.
 const Holdfast = "Holdfast"

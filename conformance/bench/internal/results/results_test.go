@@ -12,44 +12,43 @@ func TestNumber(t *testing.T) {
 		-1234: "-1,234",
 	} {
 		if got := Number(v); got != want {
-			t.Errorf("%v is written %s, want %s", v, got, want)
+			t.Errorf("Number(%v) = %s, want %s", v, got, want)
 		}
 	}
 }
 
 func TestMedianAndSpread(t *testing.T) {
 	if m := Median(3, 1, 2); m != 2 {
-		t.Errorf("median %v", m)
+		t.Errorf("median = %v, want 2", m)
 	}
 	if m := Median(4, 1, 2, 3); m != 2.5 {
-		t.Errorf("median %v", m)
+		t.Errorf("median = %v, want 2.5", m)
 	}
 	if s := Spread(9, 10, 11); math.Abs(s-0.2) > 1e-9 {
-		t.Errorf("spread %v", s)
+		t.Errorf("spread = %v, want 0.2", s)
 	}
 	if Median() != 0 || Spread() != 0 {
-		t.Error("nothing has neither")
+		t.Error("want 0 for empty input")
 	}
 }
 
-// A value that is no number cannot be kept, and is said to be missing.
-func TestWhatIsNoNumberWasNotMeasured(t *testing.T) {
+func TestAddRecordsNonFiniteValueAsMissing(t *testing.T) {
 	r := &Run{Kind: "bench"}
-	r.Add(Check{Row: 1, What: "a ratio", Value: math.Inf(1), Verdict: Met}, Check{Row: 1, What: "another", Value: 2, Verdict: NotMet})
-	if notMet, notMeasured := r.Count(NotMet), r.Count(NotMeasured); notMet != 1 || notMeasured != 1 {
-		t.Errorf("%d not met, %d not measured", notMet, notMeasured)
+	r.Add(Measurement{Name: "a ratio", Value: math.Inf(1)}, Measurement{Name: "another", Value: 2})
+	if got := r.Missing(); got != 1 {
+		t.Errorf("Missing() = %d, want 1", got)
 	}
 	file := filepath.Join(t.TempDir(), "new", "run.json")
 	if err := r.Write(file); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Read(file)
-	if err != nil || len(again.Checks) != 2 || again.Checks[0].Verdict != NotMeasured {
-		t.Errorf("read %+v, %v", again, err)
+	loaded, err := Read(file)
+	if err != nil || len(loaded.Measurements) != 2 || loaded.Measurements[0].Error == "" {
+		t.Errorf("read %+v, %v", loaded, err)
 	}
 }
 
-func TestThisMachineIsDescribed(t *testing.T) {
+func TestThisMachine(t *testing.T) {
 	m := ThisMachine(t.TempDir())
 	if m.Cores == 0 || m.MemoryMiB == 0 || m.Kernel == "" || m.Filesystem == "" || m.Go == "" {
 		t.Errorf("%+v", m)

@@ -7,94 +7,95 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/baseline"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/cluster"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/generator"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
 const (
-	kills      = 30
-	transfers  = 10
-	roundLimit = 45 * time.Second // for a node to die, and to come back
-	gapLeast   = 50               // ms; the generator tells of no shorter ones
+	kills        = 30
+	transfers    = 10
+	roundTimeout = 45 * time.Second // for killing and restarting one node
+	minGapMS     = 50               // the shortest gap that the generator reports
 
-	whatMedian   = "clients resume after kill -9 of the leader, median"
-	whatP99      = "clients resume after kill -9 of the leader, P99"
-	whatTransfer = "clients resume after a planned transfer, P99 over all"
+	metricMedian   = "Client stall after killing the leader, median"
+	metricP99      = "Client stall after killing the leader, P99"
+	metricTransfer = "Client stall after a leadership transfer, P99"
 )
 
-func failOverLoad() []string { return append([]string{"failover"}, openLoad[1:]...) }
+func failoverLoad() []string { return append([]string{"failover"}, openLoad[1:]...) }
 
-// failOver is row 11.
-func failOver() Scenario {
-	load := failOverLoad()
+// failover measures how long clients stall when the leader is killed or transfers leadership.
+func failover() Scenario {
+	load := failoverLoad()
 	command := generator.Command(load...)
-	return Scenario{Name: "failover", About: "30 leaders killed and 10 transfers at 100 K operations a second",
-		Targets: []Target{
-			{Row: 11, What: whatMedian, Text: "< 600 ms", Unit: "ms", Most: 600, Command: command + ", and kill -9"},
-			{Row: 11, What: whatP99, Text: "< 1 s", Unit: "ms", Most: 1000, Command: command + ", and kill -9"},
-			{Row: 11, What: whatTransfer, Text: "< 100 ms", Unit: "ms", Most: 100,
+	return Scenario{Name: "failover", Description: "30 leader kills and 10 leadership transfers at 100,000 ops/s",
+		Metrics: []Metric{
+			{Name: metricMedian, Unit: "ms", Command: command + ", and kill -9"},
+			{Name: metricP99, Unit: "ms", Command: command + ", and kill -9"},
+			{Name: metricTransfer, Unit: "ms",
 				Command: command + ", and holdfast cluster transfer"},
 		},
-		run: func(ctx context.Context, s *stage) error {
-			s.unlimited(s.gapLimit(ctx))
-			c, g, stop, err := s.cluster(ctx)
+		run: func(ctx context.Context, s *runner) error {
+			s.logBaselineError(s.gapBaseline(ctx))
+			c, g, stop, err := s.startCluster(ctx)
 			if err != nil {
 				return err
 			}
 			defer stop()
-			l, err := g.Start(append(slices.Clone(load), "--warm-up", s.time(3*time.Second).String(), "--duration", "15m")...)
+			l, err := g.Start(append(slices.Clone(load), "--warm-up", s.duration(3*time.Second).String(), "--duration", "15m")...)
 			if err != nil {
 				return err
 			}
-			// It warms up, and then clients are watched for as long as during the transfers, while nothing happens.
-			if err := sleep(ctx, max(6*time.Second, s.time(4*time.Second+transfers*around*time.Millisecond))); err != nil {
+			// Wait for the warm-up and for a control period with one undisturbed window per
+			// transfer.
+			if err := sleep(ctx, max(6*time.Second, s.duration(4*time.Second+transfers*gapWindowMS*time.Millisecond))); err != nil {
 				return err
 			}
-			planned, err := s.transferAll(ctx, c)
+			planned, err := s.transferRepeatedly(ctx, c)
 			if err != nil {
 				return err
 			}
-			killed, err := s.killAll(ctx, c)
+			killed, err := s.killRepeatedly(ctx, c)
 			if err != nil {
 				return err
 			}
 			if err := sleep(ctx, time.Second); err != nil {
 				return err
 			}
-			r, err := worked(l.Stop(ctx))
+			r, err := validate(l.Stop(ctx))
 			if err != nil {
 				return err
 			}
-			return s.judgeGaps(r, planned, killed)
+			return s.recordGaps(r, planned, killed)
 		}}
 }
 
-// gapLimit measures how long clients of the libraries alone are without an answer at that load, though nothing happens:
-// for as many times, each as long, as there are transfers.
-func (s *stage) gapLimit(ctx context.Context) error {
-	raft, err := s.bareRaft(ctx, bare.Journal)
+// gapBaseline measures response gaps of the Raft baseline under the same load with a stable leader.
+// It uses as many windows as there are transfers.
+func (s *runner) gapBaseline(ctx context.Context) error {
+	raft, err := s.startBaseline(ctx, baseline.WAL)
 	if err != nil {
 		return err
 	}
 	defer raft.Stop()
 	times := s.count(transfers)
-	r, err := raft.Open(ctx, bareOpen(s.time(3*time.Second), time.Duration(times)*around*time.Millisecond))
+	r, err := raft.OpenLoop(ctx, baselineOpenLoop(s.duration(3*time.Second), time.Duration(times)*gapWindowMS*time.Millisecond))
 	if err != nil {
 		return err
 	}
-	var quiet []time.Time
+	var controlTimes []time.Time
 	for i := range times {
-		quiet = append(quiet, time.UnixMilli(r.StartedUnixMS+int64(i*around)))
+		controlTimes = append(controlTimes, time.UnixMilli(r.StartedUnixMS+int64(i*gapWindowMS)))
 	}
-	waited, _ := resumes(r, openClients, quiet)
-	s.limit(whatTransfer, quantile(0.99, waited), "%s, asked as often, without any transfer", bareCallers)
+	waited, _ := longestGaps(r, openClients, controlTimes)
+	s.setBaseline(metricTransfer, quantile(0.99, waited), "%s, no transfer", raftBaseline)
 	return nil
 }
 
-// transferAll hands leadership over again and again, and tells when.
-func (s *stage) transferAll(ctx context.Context, c *cluster.Cluster) ([]time.Time, error) {
+// transferRepeatedly transfers leadership several times and returns the time of each transfer.
+func (s *runner) transferRepeatedly(ctx context.Context, c *cluster.Cluster) ([]time.Time, error) {
 	var at []time.Time
 	for range s.count(transfers) {
 		at = append(at, time.Now())
@@ -108,11 +109,11 @@ func (s *stage) transferAll(ctx context.Context, c *cluster.Cluster) ([]time.Tim
 	return at, nil
 }
 
-// killAll kills the leader again and again, and tells when. The dead node comes back each time.
-func (s *stage) killAll(ctx context.Context, c *cluster.Cluster) ([]time.Time, error) {
+// killRepeatedly kills and restarts the leader several times and returns the time of each kill.
+func (s *runner) killRepeatedly(ctx context.Context, c *cluster.Cluster) ([]time.Time, error) {
 	var at []time.Time
 	for range s.count(kills) {
-		killed, err := s.killOne(ctx, c)
+		killed, err := s.killLeader(ctx, c)
 		if err != nil {
 			return nil, fmt.Errorf("kill %d: %w", len(at)+1, err)
 		}
@@ -121,8 +122,8 @@ func (s *stage) killAll(ctx context.Context, c *cluster.Cluster) ([]time.Time, e
 	return at, nil
 }
 
-func (s *stage) killOne(ctx context.Context, c *cluster.Cluster) (time.Time, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, roundLimit, errors.New("the cluster is not whole again"))
+func (s *runner) killLeader(ctx context.Context, c *cluster.Cluster) (time.Time, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errors.New("timed out waiting for the cluster to recover"))
 	defer cancel()
 	leader, err := c.WaitLeader(ctx)
 	if err != nil {
@@ -130,37 +131,37 @@ func (s *stage) killOne(ctx context.Context, c *cluster.Cluster) (time.Time, err
 	}
 	killed := time.Now()
 	leader.Process.Kill()
-	if err := sleep(ctx, around*time.Millisecond); err != nil {
+	if err := sleep(ctx, gapWindowMS*time.Millisecond); err != nil {
 		return killed, err
 	}
-	if err := errors.Join(c.Restart(leader), c.WaitReady(ctx, leader), c.WaitWhole(ctx)); err != nil {
+	if err := errors.Join(c.Restart(leader), c.WaitReady(ctx, leader), c.WaitHealthy(ctx)); err != nil {
 		return killed, err
 	}
 	return killed, sleep(ctx, 200*time.Millisecond)
 }
 
-// around a moment lie the gaps that it explains.
-const around = 1200 // ms
+// gapWindowMS is the period after a kill or transfer in which gaps are attributed to it.
+const gapWindowMS = 1200
 
-// resumes are how long each client was without an answer around each of the moments: its longest
-// gap. Those without one had an answer within gapLeast.
-func resumes(r *generator.Report, clients int, moments []time.Time) (all []float64, without int) {
-	for _, m := range moments {
+// longestGaps returns each client's longest response gap after each event, in milliseconds. A
+// client without a reported gap is recorded as minGapMS and counted in belowMin.
+func longestGaps(r *generator.Report, clients int, events []time.Time) (gaps []float64, belowMin int) {
+	for _, m := range events {
 		since := float64(m.UnixMilli() - r.StartedUnixMS)
 		longest := make([]float64, clients)
 		for _, g := range r.Failover.ClientGaps {
-			if g.StartMS+g.LengthMS >= since && g.StartMS <= since+around && g.Client >= 0 && g.Client < clients {
+			if g.StartMS+g.LengthMS >= since && g.StartMS <= since+gapWindowMS && g.Client >= 0 && g.Client < clients {
 				longest[g.Client] = max(longest[g.Client], g.LengthMS)
 			}
 		}
 		for _, l := range longest {
 			if l == 0 {
-				without++
+				belowMin++
 			}
-			all = append(all, max(l, gapLeast))
+			gaps = append(gaps, max(l, minGapMS))
 		}
 	}
-	return all, without
+	return gaps, belowMin
 }
 
 func quantile(q float64, values []float64) float64 {
@@ -171,38 +172,38 @@ func quantile(q float64, values []float64) float64 {
 	return sorted[int(q*float64(len(sorted)-1)+0.5)]
 }
 
-func (s *stage) judgeGaps(r *generator.Report, planned, killed []time.Time) error {
-	all, without := resumes(r, openClients, killed)
-	if without == len(all) {
-		return errors.New("the generator noticed no kill")
+func (s *runner) recordGaps(r *generator.Report, planned, killed []time.Time) error {
+	gaps, belowMin := longestGaps(r, openClients, killed)
+	if belowMin == len(gaps) {
+		return errors.New("the generator reported no gap after any kill")
 	}
-	note := fmt.Sprintf("%d kills, %d clients; the longest %s ms; %d times a client waited less than %d ms, counted as that",
-		len(killed), openClients, results.Number(slices.Max(all)), without, gapLeast)
-	s.got(whatMedian, quantile(0.5, all), "%s", note)
-	s.got(whatP99, quantile(0.99, all), "%s", note)
-	s.Run.Draw(distribution("failover", "kill -9 of the leader: clients that have resumed", all))
+	note := fmt.Sprintf("%d kills, %d clients; max %s ms; %d samples rounded up to %d ms",
+		len(killed), openClients, results.Number(slices.Max(gaps)), belowMin, minGapMS)
+	s.record(metricMedian, quantile(0.5, gaps), "%s", note)
+	s.record(metricP99, quantile(0.99, gaps), "%s", note)
+	s.Run.AddPlots(cdfPlot("failover", "Share of clients resumed after killing the leader", gaps))
 
-	all, without = resumes(r, openClients, planned)
-	// A service that has all it can do leaves its clients without an answer for a while at any time.
-	var quiet []time.Time
+	gaps, belowMin = longestGaps(r, openClients, planned)
+	// A saturated cluster has gaps even without a transfer, so report the control period too.
+	var controlTimes []time.Time
 	for i := range planned {
-		quiet = append(quiet, planned[0].Add(-time.Duration(i+1)*around*time.Millisecond))
+		controlTimes = append(controlTimes, planned[0].Add(-time.Duration(i+1)*gapWindowMS*time.Millisecond))
 	}
-	calm, _ := resumes(r, openClients, quiet)
-	s.got(whatTransfer, quantile(0.99, all), "%d transfers; median %s ms, the longest %s ms; %d times less than %d ms; the same "+
-		"clients, for as long, without any transfer: %s ms", len(planned), results.Number(quantile(0.5, all)),
-		results.Number(slices.Max(all)), without, gapLeast, results.Number(quantile(0.99, calm)))
+	control, _ := longestGaps(r, openClients, controlTimes)
+	s.record(metricTransfer, quantile(0.99, gaps), "%d transfers; median %s ms, max %s ms; %d samples rounded up to %d ms; "+
+		"P99 without a transfer: %s ms", len(planned), results.Number(quantile(0.5, gaps)),
+		results.Number(slices.Max(gaps)), belowMin, minGapMS, results.Number(quantile(0.99, control)))
 	return nil
 }
 
-// distribution plots which part of the values is at most so great.
-func distribution(name, title string, values []float64) results.Plot {
+// cdfPlot plots the cumulative distribution of values.
+func cdfPlot(name, title string, values []float64) results.Plot {
 	sorted := slices.Sorted(slices.Values(values))
-	line := results.Line{Name: "Holdfast"}
+	line := results.Series{Name: "Holdfast"}
 	const points = 100
 	for i := range points + 1 {
 		at := i * (len(sorted) - 1) / points
 		line.X, line.Y = append(line.X, sorted[at]), append(line.Y, 100*float64(at+1)/float64(len(sorted)))
 	}
-	return results.Plot{Name: name, Title: title, X: "ms", Y: "%", Lines: []results.Line{line}}
+	return results.Plot{Name: name, Title: title, X: "ms", Y: "%", Series: []results.Series{line}}
 }

@@ -13,42 +13,44 @@ import (
 )
 
 const (
-	silences     = 100
+	freezes      = 100
 	queueClients = 16
 
-	whatReplaced = "another node leads after the leader fell silent, P99"
-	whatMoved    = "hand-offs after a planned transfer / before it"
-	whatStaying  = "hand-offs of clients at a follower / at the leader"
+	metricElection      = "Time to a new leader after a freeze, P99"
+	metricAfterTransfer = "Hand-offs after a leadership transfer, relative to before"
+	metricViaFollower   = "Hand-offs through a follower, relative to the leader"
 )
 
-// leaders is what rows 5 and 11 leave out: a leader that falls silent, as one does whose machine is gone, and what
-// becomes of a queue when the leader changes or cannot be called.
+// leaders measures failover from a frozen leader, which resembles a host failure because its
+// connections stay open. It also measures a contended lock after a leadership transfer and through
+// a follower.
 func leaders() Scenario {
-	return Scenario{Name: "leaders", About: "100 leaders that fall silent, and a hot lock whose leader changes", Aside: true,
-		Targets: []Target{
-			{Row: 11, What: whatReplaced, Text: "< 1 s", Unit: "ms", Most: 1000,
-				Command: generator.Command(failOverLoad()...) + ", and kill -STOP"},
-			{Row: 5, What: whatMoved, Text: ">= 0.8", Unit: "x", Least: 0.8,
+	return Scenario{Name: "leaders", Description: "100 frozen leaders, and a contended lock across leader changes", Optional: true,
+		Metrics: []Metric{
+			{Name: metricElection, Unit: "ms",
+				Command: generator.Command(failoverLoad()...) + ", and kill -STOP"},
+			{Name: metricAfterTransfer, Unit: "x",
 				Command: generator.Command(hotLoad(queueClients)...) + ", and holdfast cluster transfer"},
-			{Row: 5, What: whatStaying, Text: ">= 0.5", Unit: "x", Least: 0.5,
-				Command: generator.Command(append(hotLoad(queueClients), "--stay")...)},
+			{Name: metricViaFollower, Unit: "x",
+				Command: generator.Command(append(hotLoad(queueClients), "--no-follow-leader")...)},
 		},
-		run: func(ctx context.Context, s *stage) error {
-			c, g, stop, err := s.cluster(ctx)
+		run: func(ctx context.Context, s *runner) error {
+			c, g, stop, err := s.startCluster(ctx)
 			if err != nil {
 				return err
 			}
 			defer stop()
-			l := loaded{c, g}
-			return errors.Join(s.failed(s.queueStays(ctx, l), whatStaying), s.failed(s.queueMoves(ctx, l), whatMoved),
-				s.outage(ctx, l, "operations at 100 K a second", failOverLoad()),
-				s.outage(ctx, l, "hand-offs of a hot lock", hotLoad(queueClients)),
-				s.failed(s.silences(ctx, l), whatReplaced))
+			l := testbed{c, g}
+			return errors.Join(s.recordError(s.handOffsViaFollower(ctx, l), metricViaFollower),
+				s.recordError(s.handOffsAfterTransfer(ctx, l), metricAfterTransfer),
+				s.outage(ctx, l, "100,000 ops/s", failoverLoad()),
+				s.outage(ctx, l, "contended lock", hotLoad(queueClients)),
+				s.recordError(s.freezeRepeatedly(ctx, l), metricElection))
 		}}
 }
 
-// during does something once a load has run for some seconds, and tells how the load went.
-func (s *stage) during(ctx context.Context, c loaded, load []string, do func() error) (*generator.Report, error) {
+// underLoad starts the generator, calls fn after four seconds and returns the generator's report.
+func (s *runner) underLoad(ctx context.Context, c testbed, load []string, fn func() error) (*generator.Report, error) {
 	l, err := c.generator.Start(append(slices.Clone(load), "--warm-up", "1s", "--duration", "30m")...)
 	if err != nil {
 		return nil, err
@@ -57,14 +59,14 @@ func (s *stage) during(ctx context.Context, c loaded, load []string, do func() e
 	if err := sleep(ctx, 4*time.Second); err != nil {
 		return nil, err
 	}
-	if err := do(); err != nil {
+	if err := fn(); err != nil {
 		return nil, err
 	}
-	return worked(l.Stop(ctx))
+	return validate(l.Stop(ctx))
 }
 
-// queueStays compares a hot lock whose clients can only call a follower with one whose clients call the leader.
-func (s *stage) queueStays(ctx context.Context, c loaded) error {
+// handOffsViaFollower compares clients pinned to a follower with clients pinned to the leader.
+func (s *runner) handOffsViaFollower(ctx context.Context, c testbed) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
@@ -73,7 +75,7 @@ func (s *stage) queueStays(ctx context.Context, c loaded) error {
 		g := *c.generator
 		g.Endpoints = []string{n.URL}
 		return func() (float64, error) {
-			r, err := worked(g.Run(ctx, roundLimit, append(hotLoad(queueClients), "--stay", "--duration", "1s")...))
+			r, err := validate(g.Run(ctx, roundTimeout, append(hotLoad(queueClients), "--no-follow-leader", "--duration", "1s")...))
 			if err != nil {
 				return 0, err
 			}
@@ -81,64 +83,65 @@ func (s *stage) queueStays(ctx context.Context, c loaded) error {
 		}
 	}
 	follower := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
-	compared, err := results.InTurns(s.count(5), at(follower), at(leader))
+	compared, err := results.CompareThroughput(s.count(5), at(follower), at(leader))
 	if err == nil {
-		s.got(whatStaying, compared.Ratio, "in turns")
+		s.record(metricViaFollower, compared.Ratio, "")
 	}
 	return err
 }
 
-// queueMoves compares the first two whole seconds of a hot lock with its last two, between which the leader changes.
-func (s *stage) queueMoves(ctx context.Context, c loaded) error {
+// handOffsAfterTransfer transfers leadership in the middle of a contended run and compares the last
+// two full seconds with the first two.
+func (s *runner) handOffsAfterTransfer(ctx context.Context, c testbed) error {
 	var ratios []float64
 	for range s.count(5) {
-		r, err := s.during(ctx, c, hotLoad(queueClients), func() error {
+		r, err := s.underLoad(ctx, c, hotLoad(queueClients), func() error {
 			return errors.Join(c.Transfer(ctx), sleep(ctx, 4*time.Second))
 		})
 		if err != nil {
 			return err
 		}
-		const least = 6
+		const minSeconds = 6
 		n := len(r.Series)
-		if n < least {
-			return fmt.Errorf("the load has run for %d seconds, not %d", n, least)
+		if n < minSeconds {
+			return fmt.Errorf("load ran for %d seconds, want at least %d", n, minSeconds)
 		}
 		before, after := r.Series[0].Acquires+r.Series[1].Acquires, r.Series[n-3].Acquires+r.Series[n-2].Acquires
 		if before == 0 {
-			return errors.New("nothing was handed over before the transfer")
+			return errors.New("no hand-off completed before the transfer")
 		}
 		ratios = append(ratios, float64(after)/float64(before))
 	}
-	s.got(whatMoved, quantile(0.5, ratios), "the median of %.2f", ratios)
+	s.record(metricAfterTransfer, quantile(0.5, ratios), "median of %.2f", ratios)
 	return nil
 }
 
-// outage tells for how many whole seconds a load gets nowhere when the leader falls silent and stays so.
-func (s *stage) outage(ctx context.Context, c loaded, what string, load []string) error {
-	const silent = 25 * time.Second // longer than any client takes to notice
-	r, err := s.during(ctx, c, load, func() error {
-		return silence(ctx, c.Cluster, func(*cluster.Node) error { return sleep(ctx, silent) })
+// outage counts the full seconds without a successful acquire while the leader stays frozen.
+func (s *runner) outage(ctx context.Context, c testbed, name string, load []string) error {
+	const freezeDuration = 25 * time.Second // longer than any client's failure detection
+	r, err := s.underLoad(ctx, c, load, func() error {
+		return withFrozenLeader(ctx, c.Cluster, func(*cluster.Node) error { return sleep(ctx, freezeDuration) })
 	})
 	if err != nil {
 		return err
 	}
 	idle := slices.DeleteFunc(r.Series, func(second generator.Second) bool { return second.Acquires > 0 })
-	s.figure("whole seconds without "+what+" after the leader fell silent", float64(len(idle)), "s")
+	s.recordFigure("Full seconds without progress after freezing the leader, "+name, float64(len(idle)), "s")
 	return nil
 }
 
-// silences stops the leader again and again, each time until another one leads.
-func (s *stage) silences(ctx context.Context, c loaded) error {
-	var took []float64
+// freezeRepeatedly measures the time from freezing the leader until another node is elected.
+func (s *runner) freezeRepeatedly(ctx context.Context, c testbed) error {
+	var elapsed []float64
 	replaced := func(old *cluster.Node) error {
-		began := time.Now()
+		start := time.Now()
 		err := awaitOtherLeader(ctx, c.Cluster, old)
-		took = append(took, time.Since(began).Seconds()*1000)
+		elapsed = append(elapsed, time.Since(start).Seconds()*1000)
 		return err
 	}
-	_, err := s.during(ctx, c, failOverLoad(), func() error {
-		for range s.count(silences) {
-			if err := errors.Join(silence(ctx, c.Cluster, replaced), sleep(ctx, 2*time.Second)); err != nil {
+	_, err := s.underLoad(ctx, c, failoverLoad(), func() error {
+		for range s.count(freezes) {
+			if err := errors.Join(withFrozenLeader(ctx, c.Cluster, replaced), sleep(ctx, 2*time.Second)); err != nil {
 				return err
 			}
 		}
@@ -147,33 +150,33 @@ func (s *stage) silences(ctx context.Context, c loaded) error {
 	if err != nil {
 		return err
 	}
-	s.got(whatReplaced, quantile(0.99, took), "%d times; median %s ms, the longest %s ms", len(took),
-		results.Number(quantile(0.5, took)), results.Number(slices.Max(took)))
+	s.record(metricElection, quantile(0.99, elapsed), "%d freezes; median %s ms, max %s ms", len(elapsed),
+		results.Number(quantile(0.5, elapsed)), results.Number(slices.Max(elapsed)))
 	return nil
 }
 
-// silence does something while the leader stands still, and waits until the cluster is whole again.
-func silence(ctx context.Context, c *cluster.Cluster, do func(leader *cluster.Node) error) error {
+// withFrozenLeader calls fn while the leader is suspended, then waits for the cluster to recover.
+func withFrozenLeader(ctx context.Context, c *cluster.Cluster, fn func(leader *cluster.Node) error) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	paused := leader.Process.Paused(func() { err = do(leader) })
-	ctx, cancel := context.WithTimeoutCause(ctx, roundLimit, errors.New("the cluster is not whole again"))
+	pauseErr := leader.Process.WhilePaused(func() { err = fn(leader) })
+	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errors.New("timed out waiting for the cluster to recover"))
 	defer cancel()
-	return errors.Join(err, paused, c.WaitWhole(ctx))
+	return errors.Join(err, pauseErr, c.WaitHealthy(ctx))
 }
 
-// awaitOtherLeader reads metrics, since a node that is asked for the status waits for its silent peer.
+// awaitOtherLeader polls metrics instead of GetStatus, which would block on the frozen node.
 func awaitOtherLeader(ctx context.Context, c *cluster.Cluster, old *cluster.Node) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, roundLimit, errors.New("no other node leads"))
+	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errors.New("timed out waiting for a new leader"))
 	defer cancel()
 	for {
 		for _, n := range c.Nodes {
 			if n == old {
 				continue
 			}
-			if leads, err := c.Metric(ctx, n, "holdfast_leader"); err != nil || leads == 1 {
+			if isLeader, err := c.Metric(ctx, n, "holdfast_leader"); err != nil || isLeader == 1 {
 				return err
 			}
 		}

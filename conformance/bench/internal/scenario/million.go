@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	millionHeld  = 1_000_000
-	holders      = 10_000
-	holdTTL      = time.Minute
-	holdRest     = holdTTL/3 + 5*time.Second // then all sessions have been renewed, which acknowledges the answers to them
-	returnRest   = 25 * time.Second          // then the nodes have collected these, and given the memory back to the system
-	fillLimit    = 4 * time.Minute
-	fallLimit    = holdTTL + 20*time.Second // cluster time is late where processors are
-	afterFall    = 2 * time.Second          // waits in this time are still put down to the expiry
-	snapshotStop = "holdfast_snapshot_pause_seconds"
+	millionHeld        = 1_000_000
+	holders            = 10_000
+	holdTTL            = time.Minute
+	dedupSettleTime    = holdTTL/3 + 5*time.Second // until keepalives have acknowledged all deduplication entries
+	memorySettleTime   = 25 * time.Second          // allows the runtime to return freed memory to the OS
+	fillTimeout        = 4 * time.Minute
+	expiryTimeout      = holdTTL + 20*time.Second // cluster time can lag on a busy machine
+	expiryTail         = 2 * time.Second          // latency in this period still counts towards the expiry
+	snapshotPauseGauge = "holdfast_snapshot_pause_seconds"
 
-	whatRSS       = "memory of the largest node (RSS)"
-	whatWithLocks = "operations per second with the locks / without them"
-	whatLatency   = "acquire P50 with the locks and their clients / without them"
-	whatSnapshot  = "longest time that a snapshot stopped Apply"
-	whatNode      = "restart of one node to serving"
-	whatCluster   = "restart of all nodes to serving"
-	whatExpiry    = "longest operation while everything expires"
-	whatCPU       = "CPU per operation with the locks / without them, three nodes"
+	metricRSS            = "RSS of the largest node"
+	metricWithLocks      = "Throughput at 50,000 ops/s offered, relative to an empty cluster"
+	metricLatency        = "Acquire P50 relative to an empty cluster"
+	metricSnapshot       = "Longest Apply pause during a snapshot"
+	metricNodeRestart    = "Restart time, one follower"
+	metricClusterRestart = "Restart time, all nodes"
+	metricExpiry         = "Slowest acquire while all locks expire"
+	metricCPU            = "Server CPU per operation, relative to an empty cluster"
 )
 
 func holdLoad(locks, sessions int) []string {
@@ -40,83 +40,85 @@ func holdLoad(locks, sessions int) []string {
 		"--outstanding", "100", "--connections", "100", "--ttl", holdTTL.String()}
 }
 
-// halfLoad is half of what row 1 asks for.
+// halfLoad runs at half the rate of the open-loop benchmark.
 var halfLoad = atRate(openRate / 2)
 
-// calmLoad goes on while everything expires.
-var calmLoad = []string{"uncontended", "--rate", "5000", "--clients", "10", "--outstanding", "64"}
+// lightLoad samples latency during the mass expiry.
+var lightLoad = []string{"uncontended", "--rate", "5000", "--clients", "10", "--outstanding", "64"}
 
-// How long a round beside the locks is.
+// Round durations with and without the lock holders' clients running.
 const (
-	liveRound  = 5 * time.Second // with the clients that hold them: the leader collects its garbage once in it
-	aloneRound = 3 * time.Second
+	roundWithHolders    = 5 * time.Second // longer, to include a GC cycle on the leader
+	roundWithoutHolders = 3 * time.Second
 )
 
-func besideLocks(load []string, round time.Duration) string {
+func commandFor(load []string, round time.Duration) string {
 	return generator.Command(append(slices.Clone(load), "--duration", round.String())...)
 }
 
-// millionLocks is row 9, and what row 10 says about the whole service.
+// millionLocks measures memory, throughput, snapshots, restarts and expiry with a million held
+// locks.
 func millionLocks() Scenario {
 	hold := generator.Command(holdLoad(millionHeld, holders)...)
-	beside := besideLocks(halfLoad, liveRound)
-	return Scenario{Name: "million", About: "a million locks held by ten thousand sessions",
-		Targets: []Target{
-			{Row: 9, What: whatRSS, Text: "<= 500 MiB", Unit: "MiB", Most: 500, Command: hold},
-			{Row: 9, What: whatWithLocks, Text: ">= 0.8", Unit: "x", Least: 0.8, Command: beside},
-			{Row: 9, What: whatLatency, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: beside},
-			{Row: 9, What: whatSnapshot, Text: "<= 5 ms", Unit: "ms", Most: 5, Command: "metric " + snapshotStop},
-			{Row: 9, What: whatNode, Text: "<= 5 s", Unit: "s", Most: 5, Command: "kill -9 of a follower, start, /readyz"},
-			{Row: 9, What: whatCluster, Text: "<= 5 s", Unit: "s", Most: 5, Command: "kill -9 of all, start, /readyz of all"},
-			{Row: 9, What: whatExpiry, Text: "<= 50 ms", Unit: "ms", Most: 50, Command: generator.Command(calmLoad...)},
-			{Row: 10, What: whatCPU, Text: "<= 1.2", Unit: "x", Most: 1.2, Command: beside},
+	comparison := commandFor(halfLoad, roundWithHolders)
+	return Scenario{Name: "million", Description: "1,000,000 locks held by 10,000 sessions",
+		Metrics: []Metric{
+			{Name: metricRSS, Unit: "MiB", Command: hold},
+			{Name: metricWithLocks, Unit: "x", Command: comparison},
+			{Name: metricLatency, Unit: "x", Command: comparison},
+			{Name: metricSnapshot, Unit: "ms", Command: "metric " + snapshotPauseGauge},
+			{Name: metricNodeRestart, Unit: "s", Command: "kill -9 a follower, restart it and poll /readyz"},
+			{Name: metricClusterRestart, Unit: "s", Command: "kill -9 all nodes, restart them and poll /readyz"},
+			{Name: metricExpiry, Unit: "ms", Command: generator.Command(lightLoad...)},
+			{Name: metricCPU, Unit: "x", Command: comparison},
 		},
-		run: func(ctx context.Context, s *stage) error {
-			c, g, stop, err := s.cluster(ctx)
+		run: func(ctx context.Context, s *runner) error {
+			c, g, stop, err := s.startCluster(ctx)
 			if err != nil {
 				return err
 			}
 			defer stop()
-			hiccups := proc.Hiccups()
-			defer hiccups()
-			sessions, err := s.holdAndCompare(ctx, loaded{c, g})
+			longestStall := proc.WatchStalls()
+			defer longestStall()
+			sessions, err := s.holdAndCompare(ctx, testbed{c, g})
 			if err != nil {
 				return err
 			}
-			// One part that cannot be measured does not take the others with it.
-			return errors.Join(s.failed(s.snapshotPause(ctx, c, g, hiccups), whatSnapshot),
-				s.failed(s.restarts(ctx, c), whatNode, whatCluster), s.failed(s.expiry(ctx, c, g, sessions), whatExpiry))
+			// Run every step even if an earlier one fails.
+			return errors.Join(s.recordError(s.snapshotPause(ctx, c, g, longestStall), metricSnapshot),
+				s.recordError(s.restarts(ctx, c), metricNodeRestart, metricClusterRestart),
+				s.recordError(s.expiry(ctx, c, g, sessions), metricExpiry))
 		}}
 }
 
-// loaded is a cluster, and what makes load for it.
-type loaded struct {
+// testbed is a cluster with its load generator.
+type testbed struct {
 	*cluster.Cluster
 	generator *generator.Generator
 }
 
-// holdAndCompare has ten thousand sessions acquire a million locks, and measures what others do beside them, in turns
-// with a cluster that holds none. The clients of these sessions die on the way, and the sessions live on as long as they
-// are renewed here.
-func (s *stage) holdAndCompare(ctx context.Context, full loaded) (sessions []uint64, err error) {
+// holdAndCompare acquires the locks and compares the full cluster with an empty one. It kills the
+// holders' process partway through and returns their sessions, which expire unless the caller
+// renews them.
+func (s *runner) holdAndCompare(ctx context.Context, full testbed) (sessions []uint64, err error) {
 	holder, err := full.generator.Start(append(holdLoad(s.count(millionHeld), s.count(holders)), "--duration", "0s")...)
 	if err != nil {
 		return nil, err
 	}
 	defer holder.Process.Kill()
-	if err := s.filled(ctx, holder); err != nil {
+	if err := s.waitFilled(ctx, holder); err != nil {
 		return nil, err
 	}
-	if err := s.failed(s.memory(ctx, full.Cluster), whatRSS); err != nil {
+	if err := s.recordError(s.memory(ctx, full.Cluster), metricRSS); err != nil {
 		return nil, err
 	}
-	c, g, stop, err := s.cluster(ctx)
+	c, g, stop, err := s.startCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer stop()
-	empty := loaded{c, g}
-	live, err := s.besideClients(ctx, empty, full, holder.Process)
+	empty := testbed{c, g}
+	live, err := s.compareWithHolders(ctx, empty, full, holder.Process)
 	if err != nil {
 		return nil, err
 	}
@@ -125,146 +127,152 @@ func (s *stage) holdAndCompare(ctx context.Context, full loaded) (sessions []uin
 		return nil, err
 	}
 	if len(sessions) < s.count(holders) {
-		return nil, fmt.Errorf("%d of %d sessions that hold the locks have lived beside the load", len(sessions), s.count(holders))
+		return nil, fmt.Errorf("only %d of %d lock-holding sessions survived the load", len(sessions), s.count(holders))
 	}
-	operations, p50 := live.Rates(0), live.Times(0)
-	const who = "the clients that hold the locks are connected and renew their sessions; they stand still for the empty cluster"
-	s.ratio(whatWithLocks, operations, "%s/s / %s/s; %s", results.Number(operations.Ours), results.Number(operations.Theirs), who)
-	s.ratio(whatLatency, p50, "%s ms / %s ms", results.Number(p50.Ours), results.Number(p50.Theirs))
-	return sessions, s.failed(s.costOfLocks(ctx, empty, full, sessions), whatCPU)
+	operations, p50 := live.Throughput(0), live.Latency(0)
+	s.recordRatio(metricWithLocks, operations, "%s/s vs. %s/s; holders connected",
+		results.Number(operations.Subject), results.Number(operations.Reference))
+	s.recordRatio(metricLatency, p50, "%s ms vs. %s ms", results.Number(p50.Subject), results.Number(p50.Reference))
+	return sessions, s.recordError(s.compareCPU(ctx, empty, full, sessions), metricCPU)
 }
 
-// filled waits until the locks are held.
-func (s *stage) filled(ctx context.Context, holder *generator.Load) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, fillLimit, fmt.Errorf("%d locks are not held after %v", s.count(millionHeld), fillLimit))
+// waitFilled waits until the generator holds all its locks.
+func (s *runner) waitFilled(ctx context.Context, holder *generator.Load) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, fillTimeout,
+		fmt.Errorf("failed to acquire %d locks within %v", s.count(millionHeld), fillTimeout))
 	defer cancel()
 	event, err := holder.WaitEvent(ctx, "held")
 	if seconds, ok := event["fill_seconds"].(float64); ok {
-		s.figure("acquiring 1 M locks from 10 K sessions", seconds, "s")
+		s.recordFigure("Time to acquire 1M locks from 10,000 sessions", seconds, "s")
 	}
 	return err
 }
 
-// besideClients gives both clusters half the load of row 1. The clients that hold the locks stand still in the turns of
-// the empty one: with their renewals two clusters would be at work there, and one in the turns of the full one.
-func (s *stage) besideClients(ctx context.Context, empty, full loaded, holder *proc.Process) (*results.Turns, error) {
-	const catchUp = 1500 * time.Millisecond // for the renewals that became due meanwhile
-	t := &results.Turns{}
-	return t, t.Take(4, func() (sample results.Sample, err error) {
-		paused := holder.Paused(func() { sample, err = s.work(ctx, empty, aloneRound, halfLoad) })
-		return sample, errors.Join(err, paused, sleep(ctx, catchUp))
-	}, func() (results.Sample, error) { return s.work(ctx, full, liveRound, halfLoad) })
+// compareWithHolders alternates halfLoad between the clusters. The holders are paused while the
+// empty cluster is measured, so that their keepalives do not compete with it for CPU.
+func (s *runner) compareWithHolders(ctx context.Context, empty, full testbed, holder *proc.Process) (*results.Interleaved, error) {
+	const catchUp = 1500 * time.Millisecond // for keepalives that came due during the pause
+	t := &results.Interleaved{}
+	return t, t.Measure(4, func() (sample results.Sample, err error) {
+		pauseErr := holder.WhilePaused(func() { sample, err = s.sample(ctx, empty, roundWithoutHolders, halfLoad) })
+		return sample, errors.Join(err, pauseErr, sleep(ctx, catchUp))
+	}, func() (results.Sample, error) { return s.sample(ctx, full, roundWithHolders, halfLoad) })
 }
 
-// costOfLocks is for locks without their clients: what these cost is the matter of row 8.
-func (s *stage) costOfLocks(ctx context.Context, empty, full loaded, sessions []uint64) error {
-	if _, err := full.RenewTogether(ctx, sessions); err != nil {
+// compareCPU measures the CPU cost of the held locks after their clients have been killed. The
+// sessions benchmark covers the cost of connected clients.
+func (s *runner) compareCPU(ctx context.Context, empty, full testbed, sessions []uint64) error {
+	if _, err := full.RenewAll(ctx, sessions); err != nil {
 		return err
 	}
-	most, err := s.inTurns(ctx, 3, fullLoad, empty, full, sessions)
+	saturated, err := s.interleave(ctx, 3, fullLoad, empty, full, sessions)
 	if err != nil {
 		return err
 	}
-	// Who has too much to do makes larger batches, which cost less for an operation: both must have time left here.
-	rates := most.Rates(0)
-	calm := atRate(max(1, int(min(rates.Ours, rates.Theirs)/2000)) * 1000)
-	calmly, err := s.inTurns(ctx, 4, calm, empty, full, sessions)
+	// A saturated cluster forms larger batches and spends less per operation, so compare at half of
+	// the slower cluster's peak rate.
+	rates := saturated.Throughput(0)
+	moderateLoad := atRate(max(1, int(min(rates.Subject, rates.Reference)/2000)) * 1000)
+	moderate, err := s.interleave(ctx, 4, moderateLoad, empty, full, sessions)
 	if err != nil {
 		return err
 	}
-	cpu, p50 := calmly.Costs(0), calmly.Times(0)
-	s.target(whatCPU).Command = besideLocks(calm, aloneRound)
-	s.ratio(whatCPU, cpu, "%s us / %s us; acquire P50 %s ms / %s ms; at full load %s x the CPU and %s x the operations; "+
-		"the clients that hold the locks have been stopped", results.Number(cpu.Ours), results.Number(cpu.Theirs),
-		results.Number(p50.Ours), results.Number(p50.Theirs), results.Number(most.Costs(0).Ratio), results.Number(rates.Ratio))
+	cpu, p50 := moderate.CPU(0), moderate.Latency(0)
+	s.metric(metricCPU).Command = commandFor(moderateLoad, roundWithoutHolders)
+	s.recordRatio(metricCPU, cpu, "%s us vs. %s us; acquire P50 %s ms vs. %s ms; at saturation %s× CPU and %s× throughput; "+
+		"holders disconnected", results.Number(cpu.Subject), results.Number(cpu.Reference),
+		results.Number(p50.Subject), results.Number(p50.Reference), results.Number(saturated.CPU(0).Ratio), results.Number(rates.Ratio))
 	return nil
 }
 
-// inTurns gives both clusters a load, and renews the orphans of the full one, sessions without a client, after its turns.
-func (s *stage) inTurns(ctx context.Context, rounds int, load []string, empty, full loaded, orphans []uint64) (*results.Turns, error) {
-	t := &results.Turns{}
-	return t, t.Take(rounds, func() (results.Sample, error) { return s.work(ctx, empty, aloneRound, load) },
+// interleave alternates a load between the clusters and renews the orphaned sessions every round.
+func (s *runner) interleave(ctx context.Context, rounds int, load []string, empty, full testbed,
+	orphans []uint64) (*results.Interleaved, error) {
+	t := &results.Interleaved{}
+	return t, t.Measure(rounds, func() (results.Sample, error) { return s.sample(ctx, empty, roundWithoutHolders, load) },
 		func() (results.Sample, error) {
-			sample, err := s.work(ctx, full, aloneRound, load)
+			sample, err := s.sample(ctx, full, roundWithoutHolders, load)
 			if err != nil {
 				return sample, err
 			}
-			_, err = full.RenewTogether(ctx, orphans)
+			_, err = full.RenewAll(ctx, orphans)
 			return sample, err
 		})
 }
 
-// work measures operations, and what they cost the three nodes.
-func (s *stage) work(ctx context.Context, c loaded, round time.Duration, load []string) (results.Sample, error) {
-	warmUp, d := s.time(500*time.Millisecond), s.time(round)
-	before, err := procCPU(c.Cluster)
+// sample measures throughput, latency and the servers' CPU time per operation.
+func (s *runner) sample(ctx context.Context, c testbed, round time.Duration, load []string) (results.Sample, error) {
+	warmUp, d := s.duration(500*time.Millisecond), s.duration(round)
+	before, err := clusterCPU(c.Cluster)
 	if err != nil {
 		return results.Sample{}, err
 	}
-	r, err := s.load(ctx, c.generator, warmUp, d, load...)
+	r, err := s.runLoad(ctx, c.generator, warmUp, d, load...)
 	if err != nil {
 		return results.Sample{}, err
 	}
-	after, err := procCPU(c.Cluster)
+	after, err := clusterCPU(c.Cluster)
 	operations := r.OperationsPerSecond * (warmUp + d).Seconds()
 	return results.Sample{PerSecond: r.OperationsPerSecond, P50: r.Acquire.P50 / 1000,
 		CPU: (after - before).Seconds() * 1e6 / operations}, err
 }
 
-// memory measures what the nodes keep once they are at rest, and tells what they had on the way there.
-func (s *stage) memory(ctx context.Context, c *cluster.Cluster) error {
-	var sooner, now, most []float64
-	for _, rest := range []time.Duration{holdRest, returnRest} {
-		if err := sleep(ctx, s.time(rest)); err != nil {
+// memory records the RSS of each node after two consecutive idle periods, and the peak RSS.
+func (s *runner) memory(ctx context.Context, c *cluster.Cluster) error {
+	var earlier, now, peaks []float64
+	for _, idle := range []time.Duration{dedupSettleTime, memorySettleTime} {
+		if err := sleep(ctx, s.duration(idle)); err != nil {
 			return err
 		}
-		sooner, now, most = now, nil, nil
+		earlier, now, peaks = now, nil, nil
 		for _, p := range c.Processes() {
 			rss, peak, err := p.Memory()
 			if err != nil {
 				return err
 			}
-			now, most = append(now, float64(rss>>20)), append(most, float64(peak>>20))
+			now, peaks = append(now, float64(rss>>20)), append(peaks, float64(peak>>20))
 		}
 	}
-	s.got(whatRSS, slices.Max(now), "the three nodes: %.0f MiB, after %v of rest; after %v: %.0f MiB; the most ever: %.0f MiB",
-		now, s.time(holdRest+returnRest), s.time(holdRest), sooner, most)
+	s.record(metricRSS, slices.Max(now), "per node: %.0f MiB after %v idle; after %v: %.0f MiB; peak: %.0f MiB",
+		now, s.duration(dedupSettleTime+memorySettleTime), s.duration(dedupSettleTime), earlier, peaks)
 	return nil
 }
 
-// snapshotPause makes load until a snapshot was taken, which depends on the bytes of the log.
-func (s *stage) snapshotPause(ctx context.Context, c *cluster.Cluster, g *generator.Generator, hiccups func(...proc.Span) time.Duration) error {
+// snapshotPause records how long a snapshot blocked Apply. If no node has taken a snapshot yet, it
+// generates load to grow the log until one does.
+func (s *runner) snapshotPause(ctx context.Context, c *cluster.Cluster, g *generator.Generator,
+	longestStall func(...proc.Span) time.Duration) error {
 	const attempts = 4
 	for range attempts {
-		var all []float64
+		var pauses []float64
 		for _, n := range c.Nodes {
-			seconds, err := c.Metric(ctx, n, snapshotStop)
+			seconds, err := c.Metric(ctx, n, snapshotPauseGauge)
 			if err != nil {
 				return err
 			}
-			all = append(all, 1000*seconds)
+			pauses = append(pauses, 1000*seconds)
 		}
-		if slices.Max(all) > 0 {
+		if slices.Max(pauses) > 0 {
 			written, err := c.Snapshots()
 			if err != nil {
 				return err
 			}
-			s.got(whatSnapshot, slices.Max(all), "the three nodes: %.2f ms; while snapshots were written, an idle thread waited for a "+
-				"processor for up to %s ms", all, results.Number(hiccups(written...).Seconds()*1000))
+			s.record(metricSnapshot, slices.Max(pauses), "per node: %.2f ms; "+
+				"scheduling delay during snapshots reached %s ms", pauses, results.Number(longestStall(written...).Seconds()*1000))
 			return nil
 		}
-		if _, err := s.load(ctx, g, 0, s.time(8*time.Second), fullLoad...); err != nil {
+		if _, err := s.runLoad(ctx, g, 0, s.duration(8*time.Second), fullLoad...); err != nil {
 			return err
 		}
 	}
 	return errors.New("no node took a snapshot")
 }
 
-const restartLimit = time.Minute
+const restartTimeout = time.Minute
 
-// restarts kills a follower, and then all nodes.
-func (s *stage) restarts(ctx context.Context, c *cluster.Cluster) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*restartLimit, errors.New("the nodes do not come back"))
+// restarts measures the time to readiness after killing one follower, and then all nodes.
+func (s *runner) restarts(ctx context.Context, c *cluster.Cluster) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*restartTimeout, errors.New("timed out restarting the nodes"))
 	defer cancel()
 	leader, err := c.Leader(ctx)
 	if err != nil {
@@ -275,20 +283,20 @@ func (s *stage) restarts(ctx context.Context, c *cluster.Cluster) error {
 			continue
 		}
 		n.Process.Kill()
-		began := time.Now()
+		start := time.Now()
 		if err := errors.Join(c.Restart(n), c.WaitReady(ctx, n)); err != nil {
 			return err
 		}
-		s.got(whatNode, time.Since(began).Seconds(), "")
+		s.record(metricNodeRestart, time.Since(start).Seconds(), "")
 		break
 	}
-	if err := c.WaitWhole(ctx); err != nil {
+	if err := c.WaitHealthy(ctx); err != nil {
 		return err
 	}
 	for _, n := range c.Nodes {
 		n.Process.Kill()
 	}
-	began := time.Now()
+	start := time.Now()
 	for _, n := range c.Nodes {
 		if err := c.Restart(n); err != nil {
 			return err
@@ -299,63 +307,64 @@ func (s *stage) restarts(ctx context.Context, c *cluster.Cluster) error {
 			return err
 		}
 	}
-	s.got(whatCluster, time.Since(began).Seconds(), "an election is in it")
-	return c.WaitWhole(ctx)
+	s.record(metricClusterRestart, time.Since(start).Seconds(), "includes an election")
+	return c.WaitHealthy(ctx)
 }
 
-// expiry lets all sessions end together: all deadlines are moved to about the same moment by a last renewal of each.
-// Grants that were held through the restarts must still be there.
-func (s *stage) expiry(ctx context.Context, c *cluster.Cluster, g *generator.Generator, held []uint64) error {
-	sessions, err := s.sessionsOf(ctx, c)
+// expiry checks that the sessions survived the restarts, aligns their deadlines with a final
+// renewal, and measures acquire latency while they all expire.
+func (s *runner) expiry(ctx context.Context, c *cluster.Cluster, g *generator.Generator, held []uint64) error {
+	sessions, err := s.waitSessions(ctx, c)
 	if err != nil {
 		return err
 	}
 	if len(sessions) < len(held) {
-		return fmt.Errorf("%d of %d sessions live after the restarts", len(sessions), len(held))
+		return fmt.Errorf("only %d of %d sessions survived the restarts", len(sessions), len(held))
 	}
-	took, err := c.RenewTogether(ctx, sessions)
+	elapsed, err := c.RenewAll(ctx, sessions)
 	if err != nil {
 		return err
 	}
-	l, err := g.Start(append(slices.Clone(calmLoad), "--warm-up", "1s", "--duration", (2 * fallLimit).String())...)
+	l, err := g.Start(append(slices.Clone(lightLoad), "--warm-up", "1s", "--duration", (2 * expiryTimeout).String())...)
 	if err != nil {
 		return err
 	}
-	f, err := watchFall(ctx, c, uint64(s.count(millionHeld)))
+	f, err := watchExpiry(ctx, c, uint64(s.count(millionHeld)))
 	if err != nil {
 		return err
 	}
-	if err := sleep(ctx, afterFall+time.Second); err != nil {
+	if err := sleep(ctx, expiryTail+time.Second); err != nil {
 		return err
 	}
-	r, err := worked(l.Stop(ctx))
+	r, err := validate(l.Stop(ctx))
 	if err != nil {
 		return err
 	}
-	var around, calm []float64
+	var during, control []float64
 	for _, second := range r.Series {
 		at := time.UnixMilli(r.StartedUnixMS).Add(time.Duration(second.Second * float64(time.Second)))
-		if at.After(f.began.Add(-time.Second)) && at.Before(f.ended.Add(afterFall)) {
-			around = append(around, second.AcquireMaxUS/1000)
+		if at.After(f.start.Add(-time.Second)) && at.Before(f.end.Add(expiryTail)) {
+			during = append(during, second.AcquireMaxUS/1000)
 		} else {
-			calm = append(calm, second.AcquireMaxUS/1000)
+			control = append(control, second.AcquireMaxUS/1000)
 		}
 	}
-	if len(around) == 0 || len(calm) < len(around) {
+	if len(during) == 0 || len(control) < len(during) {
 		return errors.New("the load ended too early")
 	}
-	var longest []float64 // in each span of calm seconds that is as long as the expiry
-	for span := range slices.Chunk(calm, len(around)) {
+	var longest []float64 // maximum of each control window of the same length as the expiry
+	for span := range slices.Chunk(control, len(during)) {
 		longest = append(longest, slices.Max(span))
 	}
-	s.got(whatExpiry, slices.Max(around), "1 M locks gone within %s s (deadlines within %s s); the longest in %d s in which "+
-		"nothing expires: %s ms, median", results.Number(f.ended.Sub(f.began).Seconds()), results.Number(took.Seconds()),
-		len(around), results.Number(results.Median(longest...)))
+	s.record(metricExpiry, slices.Max(during), "expiry took %s s (deadlines within %s s); "+
+		"median maximum of %d s windows without expiry: %s ms", results.Number(f.end.Sub(f.start).Seconds()),
+		results.Number(elapsed.Seconds()),
+		len(during), results.Number(results.Median(longest...)))
 	return nil
 }
 
-// sessionsOf asks until the nodes have come to rest after their restart.
-func (s *stage) sessionsOf(ctx context.Context, c *cluster.Cluster) ([]uint64, error) {
+// waitSessions lists the lock-holding sessions, retrying while the cluster settles after a restart.
+func (s *runner) waitSessions(ctx context.Context, c *cluster.Cluster) ([]uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, holdTTL/2)
 	defer cancel()
 	for {
@@ -369,22 +378,22 @@ func (s *stage) sessionsOf(ctx context.Context, c *cluster.Cluster) ([]uint64, e
 	}
 }
 
-// fall is the time in which the locks went.
-type fall struct{ began, ended time.Time }
+// expiryWindow is the interval in which the locks expired.
+type expiryWindow struct{ start, end time.Time }
 
-// watchFall notes when the first percent of the locks has gone, and when all but one has.
-func watchFall(ctx context.Context, c *cluster.Cluster, locks uint64) (fall, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, fallLimit, errors.New("the locks did not expire"))
+// watchExpiry returns the times at which 1% and 99% of the locks had expired.
+func watchExpiry(ctx context.Context, c *cluster.Cluster, locks uint64) (expiryWindow, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, expiryTimeout, errors.New("the locks did not expire"))
 	defer cancel()
-	var f fall
+	var f expiryWindow
 	for {
 		status, err := c.Status(ctx, c.Nodes[0])
 		if err == nil {
-			if f.began.IsZero() && status.GetGrants() < locks-locks/100 {
-				f.began = time.Now()
+			if f.start.IsZero() && status.GetGrants() < locks-locks/100 {
+				f.start = time.Now()
 			}
 			if status.GetGrants() < locks/100 {
-				f.ended = time.Now()
+				f.end = time.Now()
 				return f, nil
 			}
 		}

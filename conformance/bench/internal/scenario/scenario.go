@@ -1,4 +1,4 @@
-// Package scenario measures the targets, one scenario after the other, each with servers of its own.
+// Package scenario defines the benchmarks of `bench run`. Each one starts its own servers.
 package scenario
 
 import (
@@ -12,148 +12,112 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/baseline"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/cluster"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/generator"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-// Target is one thing that a row of the table of targets asks for.
-type Target struct {
-	Row     int
-	What    string
-	Text    string // as a person says it
-	Unit    string // "x" for ratios, else ms, s, ops/s, MiB, B, %
-	Most    float64
-	Least   float64 // one of the two is set
-	Command string
-	Bare    *results.Bare // what was measured of something that does less
+// Metric declares a value that a scenario measures. Metrics are declared up front so that the
+// report can list those that a failed scenario did not reach.
+type Metric struct {
+	Name     string            // unique within the scenario
+	Unit     string            // "x" for ratios, otherwise ms, ops/s, MiB and so on
+	Command  string            // how to reproduce the load
+	Baseline *results.Baseline // set while the scenario runs
 }
 
-// doubt is by how much a limit must miss a target to forbid it: runs lie as far apart.
-const doubt = 0.15
-
-// Check judges a value.
-func (t Target) Check(value float64, note string) results.Check {
-	c := results.Check{Row: t.Row, What: t.What, Target: t.Text, Unit: t.Unit, Command: t.Command,
-		Value: value, Note: note, Bare: t.Bare, Verdict: results.Met}
-	if t.missed(value) {
-		c.Verdict = results.NotMet
-		if t.Bare != nil && t.missed(t.Bare.Value*(1+doubt)) && t.missed(t.Bare.Value*(1-doubt)) {
-			c.Verdict = results.OutOfReach
-		}
-	}
-	return c
-}
-
-// Compare judges a ratio of two sides.
-func (t Target) Compare(c results.Compared, note string) results.Check {
-	check := t.Check(c.Ratio, note)
-	check.Chance = c.Chance
-	return check
-}
-
-func (t Target) missed(value float64) bool {
-	return t.Most > 0 && value > t.Most || t.Least > 0 && value < t.Least
-}
-
-// Unmeasured says why there is no value.
-func (t Target) Unmeasured(why string) results.Check {
-	return results.Check{Row: t.Row, What: t.What, Target: t.Text, Unit: t.Unit, Command: t.Command,
-		Note: why, Verdict: results.NotMeasured}
-}
-
-// Scenario measures some targets.
+// Scenario is a named benchmark.
 type Scenario struct {
-	Name    string
-	About   string
-	Quick   bool // part of the quick run
-	Again   bool // it has several places in a whole run, and adds to what it has measured
-	Aside   bool // it has none, and is measured when it is named
-	Targets []Target
-	run     func(ctx context.Context, s *stage) error
+	Name        string
+	Description string
+	Quick       bool // included in -quick runs
+	Repeated    bool // runs three times in a full run and accumulates its samples
+	Optional    bool // runs only if selected with -only
+	Metrics     []Metric
+	run         func(ctx context.Context, s *runner) error
 }
 
-// All scenarios.
+// All returns every scenario that -only can select.
 func All() []Scenario {
 	return []Scenario{
-		limits(), serial(), openLoop(), closedLoop(), manyHot(), unaryCalls(), manySessions(), millionLocks(),
-		depthLevels(), failOver(), tableBenchmarks(), leaders(),
+		storageBaseline(), serial(), openLoop(), closedLoop(), manyHot(), unaryCalls(), manySessions(), millionLocks(),
+		depthLevels(), failover(), tableBenchmarks(), leaders(),
 	}
 }
 
-// Limits are the scenarios that measure the disk and the libraries, and nothing of Holdfast.
-func Limits() []Scenario { return []Scenario{limits(), emptyEcho()} }
+// Baselines returns the scenarios that measure only the disk and the libraries.
+func Baselines() []Scenario { return []Scenario{storageBaseline(), echoBaseline()} }
 
-// Order is that of a whole run, in which some have several places.
+// Order returns the schedule of a full run, with repeated scenarios spread evenly across it.
 func Order() []Scenario {
-	const places = 3
+	const repetitions = 3
 	all := All()
-	var again, others []Scenario
+	var repeated, others []Scenario
 	for _, sc := range all {
-		if sc.Again {
-			again = append(again, sc)
-		} else if !sc.Aside {
+		if sc.Repeated {
+			repeated = append(repeated, sc)
+		} else if !sc.Optional {
 			others = append(others, sc)
 		}
 	}
 	var order []Scenario
-	for i := range places {
-		order = append(order, again...)
-		order = append(order, others[i*len(others)/places:(i+1)*len(others)/places]...)
+	for i := range repetitions {
+		order = append(order, repeated...)
+		order = append(order, others[i*len(others)/repetitions:(i+1)*len(others)/repetitions]...)
 	}
 	return order
 }
 
-// Config of a run.
+// Config holds the settings shared by all scenarios of a run.
 type Config struct {
-	Root   string  // of the repository
+	Root   string  // repository root
 	Binary string  // bin/holdfast
-	Self   string  // our own executable
-	Dir    string  // for data, on the disk that is to be measured
-	Scale  float64 // of all durations; 1 is what the targets mean
+	Self   string  // path of the bench executable
+	Dir    string  // data directory, on the disk to be measured
+	Scale  float64 // multiplies durations; values below 1 also reduce counts
 	Quick  bool
 	Run    *results.Run
-	Say    func(format string, args ...any)
+	Logf   func(format string, args ...any)
 }
 
-// stage is where one scenario takes place. All that it starts ends with it.
-type stage struct {
+// runner executes one scenario and owns its processes and data directory.
+type runner struct {
 	Config
 	scenario Scenario
 	dir      string
 	group    *proc.Group
-	done     map[string]bool // targets that have a value
-	logs     []string        // the ends of those of its servers, whose directories are gone when it has failed
+	recorded map[string]bool // names of the metrics recorded so far
+	logs     []string        // server log tails, saved before the directories are removed
 }
 
-// Measure runs one scenario and adds its checks to the run, those that failed too.
+// Measure runs sc and adds its measurements, including failed ones, to config.Run.
 func Measure(ctx context.Context, config Config, sc Scenario) error {
-	began := time.Now()
-	s := &stage{Config: config, scenario: sc, group: &proc.Group{}, done: map[string]bool{}}
-	s.Say("== %s: %s", sc.Name, sc.About)
+	start := time.Now()
+	s := &runner{Config: config, scenario: sc, group: &proc.Group{}, recorded: map[string]bool{}}
+	s.Logf("== %s: %s", sc.Name, sc.Description)
 	err := s.measure(ctx)
-	part := results.Part{Name: sc.Name, Seconds: time.Since(began).Seconds()}
-	why := "the scenario did not get so far"
+	phase := results.Phase{Name: sc.Name, Seconds: time.Since(start).Seconds()}
+	reason := "not reached by the scenario"
 	if err != nil {
-		part.Error = err.Error()
-		why, _, _ = strings.Cut(part.Error, "\n")
-		s.Say("   failed: %v", err)
+		phase.Error = err.Error()
+		reason, _, _ = strings.Cut(phase.Error, "\n")
+		s.Logf("   failed: %v", err)
 		for _, log := range s.logs {
-			s.Say("   a server said last:\n%s", log)
+			s.Logf("   server log tail:\n%s", log)
 		}
 	}
-	for _, t := range sc.Targets {
-		if !s.done[t.What] && (!config.Quick || len(s.done) == 0) {
-			s.add(t.Unmeasured(why))
+	for _, t := range sc.Metrics {
+		if !s.recorded[t.Name] && (!config.Quick || len(s.recorded) == 0) {
+			s.add(t.Name, results.Measurement{Error: reason})
 		}
 	}
-	s.Run.Parts = append(s.Run.Parts, part)
+	s.Run.Phases = append(s.Run.Phases, phase)
 	return err
 }
 
-func (s *stage) measure(ctx context.Context) error {
+func (s *runner) measure(ctx context.Context) error {
 	dir, err := os.MkdirTemp(s.Dir, s.scenario.Name+"-")
 	if err != nil {
 		return err
@@ -164,86 +128,94 @@ func (s *stage) measure(ctx context.Context) error {
 	return s.scenario.run(ctx, s)
 }
 
-// failed notes why some targets have no value, so that the others can still be measured.
-func (s *stage) failed(err error, targets ...string) error {
+// recordError marks the named metrics as failed if err is non-nil, unless they already have a
+// value. It returns err.
+func (s *runner) recordError(err error, metrics ...string) error {
 	if err == nil {
 		return nil
 	}
-	for _, t := range s.scenario.Targets {
-		if slices.Contains(targets, t.What) && !s.done[t.What] {
-			s.done[t.What] = true
-			s.add(t.Unmeasured(err.Error()))
+	for _, t := range s.scenario.Metrics {
+		if slices.Contains(metrics, t.Name) && !s.recorded[t.Name] {
+			s.add(t.Name, results.Measurement{Error: err.Error()})
 		}
 	}
 	return err
 }
 
-// got notes the value of a target.
-func (s *stage) got(what string, value float64, note string, args ...any) {
-	s.done[what] = true
-	s.add(s.target(what).Check(value, fmt.Sprintf(note, args...)))
+// record stores a metric's value. note is a format string for args.
+func (s *runner) record(name string, value float64, note string, args ...any) {
+	s.add(name, results.Measurement{Value: value, Note: fmt.Sprintf(note, args...)})
 }
 
-// ratio notes the value of a target that is a ratio of two sides.
-func (s *stage) ratio(what string, c results.Compared, note string, args ...any) {
-	s.done[what] = true
-	s.add(s.target(what).Compare(c, fmt.Sprintf(note, args...)))
+// recordRatio stores a comparison's ratio and margin of error as a metric's value.
+func (s *runner) recordRatio(name string, c results.Comparison, note string, args ...any) {
+	s.add(name, results.Measurement{Value: c.Ratio, Margin: c.Margin, Note: fmt.Sprintf(note, args...)})
 }
 
-// limit notes, before the value of a target is known, what something gets that does less than a lock service must.
-func (s *stage) limit(what string, value float64, of string, args ...any) {
-	s.target(what).Bare = &results.Bare{Value: value, Of: fmt.Sprintf(of, args...)}
+// setBaseline attaches a baseline to a metric. It must be called before the metric is recorded.
+func (s *runner) setBaseline(name string, value float64, description string, args ...any) {
+	s.metric(name).Baseline = &results.Baseline{Value: value, Description: fmt.Sprintf(description, args...)}
 }
 
-// unlimited says why a limit is missing. Ours is measured all the same, and has no excuse then.
-func (s *stage) unlimited(err error) {
+// logBaselineError logs err if it is non-nil. A missing baseline does not fail the scenario.
+func (s *runner) logBaselineError(err error) {
 	if err != nil {
-		s.Say("   without a limit: %v", err)
+		s.Logf("   baseline unavailable: %v", err)
 	}
 }
 
-func (s *stage) target(what string) *Target {
-	for i := range s.scenario.Targets {
-		if s.scenario.Targets[i].What == what {
-			return &s.scenario.Targets[i]
+func (s *runner) metric(name string) *Metric {
+	for i := range s.scenario.Metrics {
+		if s.scenario.Metrics[i].Name == name {
+			return &s.scenario.Metrics[i]
 		}
 	}
-	panic("scenario " + s.scenario.Name + " has no target " + what)
+	panic("scenario " + s.scenario.Name + " has no metric " + name)
 }
 
-func (s *stage) add(c results.Check) {
-	s.Run.Add(c)
-	if c.Verdict == results.NotMeasured {
-		s.Say("   row %-2d %-42s %s: %s", c.Row, c.What, c.Verdict, c.Note)
+// add completes m from the named metric's declaration, stores it and prints it.
+func (s *runner) add(name string, m results.Measurement) {
+	metric := s.metric(name)
+	m.Benchmark, m.Name = s.scenario.Name, name
+	m.Unit, m.Command, m.Baseline = metric.Unit, metric.Command, metric.Baseline
+	s.recorded[name] = true
+	s.Run.Add(m)
+	if m.Error != "" {
+		s.Logf("   %s: not measured: %s", name, m.Error)
 		return
 	}
-	s.Say("   row %-2d %-42s %s %s (%s): %s", c.Row, c.What, results.Number(c.Value), c.Unit, c.Target, c.Verdict)
+	line := strings.TrimSpace(results.Number(m.Value) + " " + m.Unit)
+	if m.Note != "" {
+		line += " (" + m.Note + ")"
+	}
+	s.Logf("   %s: %s", name, line)
 }
 
-// figure notes something without a target.
-func (s *stage) figure(what string, value float64, unit string) {
-	s.Run.Bare = append(s.Run.Bare, results.Figure{What: what, Value: value, Unit: unit})
-	s.Say("   %s: %s %s", what, results.Number(value), unit)
+// recordFigure stores a supporting value that is not a declared metric.
+func (s *runner) recordFigure(name string, value float64, unit string) {
+	s.Run.Figures = append(s.Run.Figures, results.Figure{Name: name, Value: value, Unit: unit})
+	s.Logf("   %s: %s %s", name, results.Number(value), unit)
 }
 
-// time scales a duration; none gets so short that nothing could be measured.
-func (s *stage) time(d time.Duration) time.Duration {
+// duration applies Scale to d, but does not shorten it below one second.
+func (s *runner) duration(d time.Duration) time.Duration {
 	return max(time.Duration(float64(d)*s.Scale), min(d, time.Second)).Round(100 * time.Millisecond)
 }
 
-// count makes numbers of things smaller, too, where the times are shortened.
-func (s *stage) count(n int) int { return max(2, int(float64(n)*min(1, s.Scale))) }
+// count reduces n in a scaled-down run, to a minimum of 2.
+func (s *runner) count(n int) int { return max(2, int(float64(n)*min(1, s.Scale))) }
 
-// quickOr is a duration, or another in a quick run.
-func (s *stage) quickOr(quick, d time.Duration) time.Duration {
+// quickOr returns quick in a -quick run and d otherwise, scaled in both cases.
+func (s *runner) quickOr(quick, d time.Duration) time.Duration {
 	if s.Quick {
 		d = quick
 	}
-	return s.time(d)
+	return s.duration(d)
 }
 
-// cluster starts three servers, and load for them.
-func (s *stage) cluster(ctx context.Context) (*cluster.Cluster, *generator.Generator, func(), error) {
+// startCluster returns a new cluster, a load generator for it and a cleanup function. The cleanup
+// also stops the scenario's generators and baseline servers.
+func (s *runner) startCluster(ctx context.Context) (*cluster.Cluster, *generator.Generator, func(), error) {
 	dir, err := os.MkdirTemp(s.dir, "holdfast-")
 	if err != nil {
 		return nil, nil, nil, err
@@ -254,31 +226,31 @@ func (s *stage) cluster(ctx context.Context) (*cluster.Cluster, *generator.Gener
 	}
 	g := &generator.Generator{Binary: s.Binary, Endpoints: c.Endpoints(), Processes: s.group,
 		LogFile: filepath.Join(s.dir, "generator.log")}
-	lastWords := sync.OnceFunc(func() {
+	saveLogs := sync.OnceFunc(func() {
 		for _, p := range c.Processes() {
 			s.logs = append(s.logs, p.LogTail())
 		}
 	})
 	return c, g, func() {
-		lastWords()
+		saveLogs()
 		s.group.Stop(time.Second)
 		c.Stop()
 		_ = os.RemoveAll(dir)
 	}, nil
 }
 
-// bareRaft starts the bare cluster.
-func (s *stage) bareRaft(ctx context.Context, log bare.Log) (*bare.Raft, error) {
-	return bare.StartRaft(ctx, s.group, s.Self, filepath.Join(s.dir, fmt.Sprint("raft-", log)), log)
+// startBaseline starts a baseline Raft cluster.
+func (s *runner) startBaseline(ctx context.Context, log baseline.LogStore) (*baseline.Raft, error) {
+	return baseline.StartRaft(ctx, s.group, s.Self, filepath.Join(s.dir, fmt.Sprint("raft-", log)), log)
 }
 
-// besideRaft starts three servers, load for them, and the bare cluster beside them.
-func (s *stage) besideRaft(ctx context.Context, log bare.Log) (*generator.Generator, *bare.Raft, func(), error) {
-	_, g, stop, err := s.cluster(ctx)
+// startWithBaseline starts both a Holdfast cluster and a baseline Raft cluster.
+func (s *runner) startWithBaseline(ctx context.Context, log baseline.LogStore) (*generator.Generator, *baseline.Raft, func(), error) {
+	_, g, stop, err := s.startCluster(ctx)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	raft, err := s.bareRaft(ctx, log)
+	raft, err := s.startBaseline(ctx, log)
 	if err != nil {
 		stop()
 		return nil, nil, nil, err
@@ -286,30 +258,30 @@ func (s *stage) besideRaft(ctx context.Context, log bare.Log) (*generator.Genera
 	return g, raft, stop, nil
 }
 
-// limitOf is how long a generator may take that measures for a time: it connects, warms up, drains.
-func limitOf(d time.Duration) time.Duration { return 2*d + 150*time.Second }
+// generatorTimeout bounds a generator run of length d, allowing time to connect and drain.
+func generatorTimeout(d time.Duration) time.Duration { return 2*d + 150*time.Second }
 
-// load runs the generator for a time.
-func (s *stage) load(ctx context.Context, g *generator.Generator, warmUp, d time.Duration, args ...string,
+// runLoad runs the generator and validates its report.
+func (s *runner) runLoad(ctx context.Context, g *generator.Generator, warmUp, d time.Duration, args ...string,
 ) (*generator.Report, error) {
 	args = append(args, "--warm-up", warmUp.String(), "--duration", d.String())
-	return worked(g.Run(ctx, limitOf(warmUp+d), args...))
+	return validate(g.Run(ctx, generatorTimeout(warmUp+d), args...))
 }
 
-// worked passes on the report of a generator that has done something, and all of it well: what has failed is in no
-// percentile, and a lock that was lost is no violation to the generator.
-func worked(r *generator.Report, err error) (*generator.Report, error) {
+// validate rejects a report with no operations, failed operations, lost locks or unchecked FIFO
+// order. The generator does not treat these as violations, but they make its figures misleading.
+func validate(r *generator.Report, err error) (*generator.Report, error) {
 	if err != nil {
 		return nil, err
 	}
 	if r.Operations == 0 && r.Hot.HandoffsPerSecond == 0 {
-		return nil, errors.New("the generator did nothing: " + r.FirstError)
+		return nil, errors.New("no operation completed: " + r.FirstError)
 	}
 	if r.Failed()+r.Checks.Lost > 0 {
-		return nil, fmt.Errorf("%d operations failed and %d locks were lost; the first: %s", r.Failed(), r.Checks.Lost, r.FirstError)
+		return nil, fmt.Errorf("%d operations failed and %d locks were lost; first error: %s", r.Failed(), r.Checks.Lost, r.FirstError)
 	}
 	if r.Checks.FIFOGaps > 0 {
-		return nil, errors.New("the order of a queue was not checked throughout")
+		return nil, errors.New("the FIFO check missed events")
 	}
 	return r, nil
 }

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,30 +11,25 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-func TestTargetsJudge(t *testing.T) {
-	most, least := Target{What: "a", Most: 5}, Target{What: "b", Least: 0.8}
-	forbidden, possible, doubtful := most, most, least
-	forbidden.Bare, possible.Bare, doubtful.Bare = &results.Bare{Value: 6}, &results.Bare{Value: 4}, &results.Bare{Value: 0.72}
-	for _, c := range []struct {
-		check results.Check
-		want  results.Verdict
-	}{
-		{most.Check(5, ""), results.Met}, {most.Check(5.1, ""), results.NotMet},
-		{least.Check(0.8, ""), results.Met}, {least.Check(0.79, ""), results.NotMet},
-		{least.Unmeasured("why"), results.NotMeasured},
-		{forbidden.Check(7, ""), results.OutOfReach}, {forbidden.Check(5, ""), results.Met}, {possible.Check(7, ""), results.NotMet},
-		{doubtful.Check(0.4, ""), results.NotMet},
-	} {
-		if c.check.Verdict != c.want {
-			t.Errorf("%+v, want %s", c.check, c.want)
-		}
+func TestMeasureRecordsUnreachedMetricsAsMissing(t *testing.T) {
+	run := &results.Run{}
+	sc := Scenario{Name: "test", Metrics: []Metric{{Name: "rate"}, {Name: metricFIFO}},
+		run: func(_ context.Context, s *runner) error {
+			s.record("rate", 5, "")
+			return s.recordFIFO(0, "")
+		}}
+	if err := Measure(t.Context(), Config{Dir: t.TempDir(), Run: run, Logf: t.Logf}, sc); err == nil {
+		t.Error("want an error when no grants were checked for FIFO order")
+	}
+	if m := run.Measurements; len(m) != 2 || m[0].Benchmark != "test" || m[0].Value != 5 || m[0].Error != "" || m[1].Error == "" {
+		t.Errorf("got %+v, want one value and one error", m)
 	}
 }
 
-func TestWhatHasFailedGivesNoFigure(t *testing.T) {
+func TestValidateRejectsFailedRuns(t *testing.T) {
 	for _, c := range []struct {
 		report generator.Report
-		good   bool
+		valid  bool
 	}{
 		{generator.Report{Operations: 9}, true}, {generator.Report{}, false},
 		{generator.Report{Operations: 9, Errors: map[string]int64{"NOT_HOLDER": 1}}, false},
@@ -41,58 +37,50 @@ func TestWhatHasFailedGivesNoFigure(t *testing.T) {
 		{generator.Report{Operations: 9, Unfinished: 1}, false},
 		{generator.Report{Operations: 9, Checks: generator.Checks{FIFOGaps: 1}}, false},
 	} {
-		if _, err := worked(&c.report, nil); (err == nil) != c.good {
+		if _, err := validate(&c.report, nil); (err == nil) != c.valid {
 			t.Errorf("%+v: %v", c.report, err)
 		}
 	}
 }
 
-// Every target can be judged, has a command, and a name of its own; all rows but 3 are covered,
-// which is for the peers.
-func TestAllTargets(t *testing.T) {
-	covered := map[int]bool{3: true}
+func TestScenarioDeclarations(t *testing.T) {
 	names := map[string]bool{}
 	for _, sc := range All() {
-		if names[sc.Name] || sc.About == "" {
-			t.Errorf("scenario %q: two have the name, or it says nothing", sc.Name)
+		if names[sc.Name] || sc.Description == "" {
+			t.Errorf("scenario %q has a duplicate name or no description", sc.Name)
 		}
 		names[sc.Name] = true
-		whats := map[string]bool{}
-		for _, target := range sc.Targets {
-			covered[target.Row] = true
-			if (target.Most == 0) == (target.Least == 0) || target.Command == "" || target.Text == "" || whats[target.What] {
-				t.Errorf("%s: target %+v", sc.Name, target)
+		seen := map[string]bool{}
+		for _, metric := range sc.Metrics {
+			if metric.Command == "" || seen[metric.Name] {
+				t.Errorf("%s: metric %+v has a duplicate name or no command", sc.Name, metric)
 			}
-			whats[target.What] = true
-		}
-	}
-	for row := 1; row <= 13; row++ {
-		if !covered[row] {
-			t.Errorf("row %d has no target", row)
+			seen[metric.Name] = true
 		}
 	}
 }
 
-// A whole run has every scenario that is not set aside, and some again and again, far from each other.
+// A full run skips optional scenarios, spaces out repeated ones and runs the others once.
 func TestOrder(t *testing.T) {
-	places := map[string][]int{}
+	positions := map[string][]int{}
 	for i, sc := range Order() {
-		places[sc.Name] = append(places[sc.Name], i)
+		positions[sc.Name] = append(positions[sc.Name], i)
 	}
 	for _, sc := range All() {
-		at := places[sc.Name]
+		at := positions[sc.Name]
 		want := 1
-		if sc.Aside {
+		if sc.Optional {
 			want = 0
 		}
-		if sc.Again && (len(at) < 3 || at[1]-at[0] < 2) || !sc.Again && len(at) != want {
-			t.Errorf("%s has the places %v", sc.Name, at)
+		if sc.Repeated && (len(at) < 3 || at[1]-at[0] < 2) || !sc.Repeated && len(at) != want {
+			t.Errorf("%s is scheduled at unexpected positions %v", sc.Name, at)
 		}
 	}
 }
 
-// What only touches memory is a limit as it is; and what it takes longer with more locks is added to what we take with few.
-func TestLimitsOfApply(t *testing.T) {
+// The baseline slows down by 500 ns and Apply takes 1,000 ns in the small table, so the baseline
+// ratio is 1.5.
+func TestApplyBaselines(t *testing.T) {
 	root := t.TempDir()
 	binary := filepath.Join(root, "locktable.test")
 	if err := os.MkdirAll(filepath.Join(root, "server", "internal", "locktable"), 0o700); err != nil {
@@ -102,7 +90,7 @@ func TestLimitsOfApply(t *testing.T) {
 case "$2" in
 *Growth*)
 	echo "BenchmarkGrowth/held-2 40 90 ns/op 1000 less-ns 1600 more-ns 1.6 more/less 48 less-B 48 more-B";;
-*Least*)
+*Baseline*)
 	echo "BenchmarkBaseline/held=1000-2 1000 90 ns/op 100 cpu-ns/op"
 	echo "BenchmarkBaseline/held=1000000-2 1000 90 ns/op 600 cpu-ns/op";;
 esac
@@ -110,33 +98,32 @@ esac
 		t.Fatal(err)
 	}
 	run := &results.Run{}
-	s := &stage{Config: Config{Root: root, Run: run, Say: t.Logf, Scale: 1}, scenario: tableBenchmarks(), done: map[string]bool{}}
-	if err := (tableRun{stage: s, binary: binary}).apply(t.Context()); err != nil {
+	s := &runner{Config: Config{Root: root, Run: run, Logf: t.Logf, Scale: 1}, scenario: tableBenchmarks(), recorded: map[string]bool{}}
+	if err := (tableRun{runner: s, binary: binary}).apply(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []struct {
-		what    string
-		bare    float64
-		verdict results.Verdict
-	}{{whatHeld, 1.5, results.OutOfReach}, {whatApply, 600, results.NotMet}} {
-		if c := run.Checks[i]; c.What != want.what || c.Bare == nil || c.Bare.Value != want.bare || c.Verdict != want.verdict {
-			t.Errorf("%+v, limit %+v, want %+v", c, c.Bare, want)
+		name     string
+		baseline float64
+		value    float64
+	}{{metricHeld, 1.5, 1.6}, {metricApply, 600, 1600}} {
+		if c := run.Measurements[i]; c.Name != want.name || c.Baseline == nil || c.Baseline.Value != want.baseline || c.Value != want.value {
+			t.Errorf("got %+v with baseline %+v, want %+v", c, c.Baseline, want)
 		}
 	}
 }
 
-// Of each client the longest gap around a kill counts; one without a gap waited 50 ms at most.
-func TestResumes(t *testing.T) {
+func TestLongestGaps(t *testing.T) {
 	start := time.UnixMilli(1_000_000)
 	r := &generator.Report{StartedUnixMS: start.UnixMilli()}
 	r.Failover.ClientGaps = []generator.Gap{
-		{Client: 0, StartMS: 900, LengthMS: 80}, // before it
+		{Client: 0, StartMS: 900, LengthMS: 80}, // ends before the event
 		{Client: 0, StartMS: 1001, LengthMS: 300},
 		{Client: 0, StartMS: 1400, LengthMS: 100},
-		{Client: 1, StartMS: 9000, LengthMS: 700}, // long after
+		{Client: 1, StartMS: 9000, LengthMS: 700}, // starts after the window
 	}
-	all, without := resumes(r, 2, []time.Time{start.Add(time.Second)})
-	if len(all) != 2 || all[0] != 300 || all[1] != gapLeast || without != 1 {
-		t.Errorf("%v, %d without", all, without)
+	all, belowMin := longestGaps(r, 2, []time.Time{start.Add(time.Second)})
+	if len(all) != 2 || all[0] != 300 || all[1] != minGapMS || belowMin != 1 {
+		t.Errorf("got %v with %d below the minimum, want [300 50] with 1", all, belowMin)
 	}
 }

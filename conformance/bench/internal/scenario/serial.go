@@ -7,90 +7,89 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/bench/internal/bare"
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/baseline"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/generator"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
 const (
-	whatOne   = "acquire P50 / bare Raft entry P50"
-	whatOrder = "grants whose order was that of the queue"
+	metricSingleCaller = "Acquire P50 relative to a Raft commit, one caller"
+	metricFIFO         = "Grants verified to be in FIFO order"
 )
 
-// The speed of a shared machine changes within a second, so rounds are short and many. A crowd needs seconds to come
-// together, and has rounds of its own.
+// Rounds are short because the speed of a shared machine varies from second to second. The
+// 1,000-client case needs longer to fill its queue, so it is measured separately.
 const (
-	crowd      = 1000
-	shortRound = 300 * time.Millisecond
-	crowdRound = time.Second
+	manyClients = 1000
+	shortRound  = 300 * time.Millisecond
+	longRound   = time.Second
 )
 
 var fewClients = []int{2, 16, 64}
 
-func roundOf(clients int) time.Duration {
-	if clients == crowd {
-		return crowdRound
+func roundDuration(clients int) time.Duration {
+	if clients == manyClients {
+		return longRound
 	}
 	return shortRound
 }
 
-func whatHot(clients int) string {
-	return fmt.Sprintf("hand-offs / bare serial commits, %d clients", clients)
+func metricHot(clients int) string {
+	return fmt.Sprintf("Hand-off rate relative to serial Raft commits, %d clients", clients)
 }
 
 func hotLoad(clients int) []string {
 	return []string{"hot", "--locks", "1", "--clients", strconv.Itoa(clients), "--outstanding", "1"}
 }
 
-// serial is rows 4 and 5: one commit after the other, taken in turns with the bare Raft library. How long the disk takes
-// for one changes with whatever else it has to do, by the minute, so this scenario has several places in a run, and each
-// time adds rounds to those before.
+// serial compares workloads that commit one entry at a time (a single caller, and a single
+// contended lock) with serial commits of the Raft baseline. Disk latency drifts over minutes, so
+// the scenario is repeated during a run and accumulates rounds.
 func serial() Scenario {
-	targets := []Target{{Row: 4, What: whatOne, Text: "<= 1.25", Unit: "x", Most: 1.25,
+	metrics := []Metric{{Name: metricSingleCaller, Unit: "x",
 		Command: generator.Command("one", "--duration", shortRound.String())}}
-	for _, n := range append(slices.Clone(fewClients), crowd) {
-		targets = append(targets, Target{Row: 5, What: whatHot(n), Text: ">= 0.8", Unit: "x", Least: 0.8,
-			Command: generator.Command(append(hotLoad(n), "--duration", roundOf(n).String())...)})
+	for _, n := range append(slices.Clone(fewClients), manyClients) {
+		metrics = append(metrics, Metric{Name: metricHot(n), Unit: "x",
+			Command: generator.Command(append(hotLoad(n), "--duration", roundDuration(n).String())...)})
 	}
-	targets = append(targets, Target{Row: 5, What: whatOrder, Text: "all: exactly FIFO", Unit: "", Least: 1,
-		Command: "the same; the generator compares each grant with the queue"})
-	var taken serialTurns
-	var broken error // once, and there is no figure: it may be that an order was wrong
-	return Scenario{Name: "serial", About: "one client, and clients that queue for one lock, and one bare Raft entry, in turns",
-		Quick: true, Again: true, Targets: targets,
-		run: func(ctx context.Context, s *stage) (err error) {
-			if broken != nil {
-				return broken
+	metrics = append(metrics, Metric{Name: metricFIFO,
+		Command: "holdfast bench hot --locks 1"})
+	var samples serialSamples
+	var firstErr error // sticky, so that a later repetition cannot hide a FIFO violation
+	return Scenario{Name: "serial", Description: "one caller and one contended lock, compared with serial Raft commits",
+		Quick: true, Repeated: true, Metrics: metrics,
+		run: func(ctx context.Context, s *runner) (err error) {
+			if firstErr != nil {
+				return firstErr
 			}
-			defer func() { broken = err }()
-			g, raft, stop, err := s.besideRaft(ctx, bare.Database)
+			defer func() { firstErr = err }()
+			g, raft, stop, err := s.startWithBaseline(ctx, baseline.BoltDB)
 			if err != nil {
 				return err
 			}
 			defer stop()
-			journal, err := s.bareRaft(ctx, bare.Journal)
+			wal, err := s.startBaseline(ctx, baseline.WAL)
 			if err != nil {
 				return err
 			}
-			if err := taken.more(ctx, s, g, raft, journal); err != nil {
+			if err := samples.measure(ctx, s, g, raft, wal); err != nil {
 				return err
 			}
-			taken.judge(s)
-			return nil
+			return samples.record(s)
 		}}
 }
 
-// serialTurns is the rounds of rows 4 and 5 so far.
-type serialTurns struct {
-	few     results.Turns // one client alone, fewClients, and the bare library with a journal like ours
-	crowd   results.Turns
-	inOrder int64 // grants; one that is not is an error of load
+// serialSamples accumulates rounds across repetitions. The reference is Raft on raft-boltdb.
+type serialSamples struct {
+	few        results.Interleaved // subjects: one caller, each of fewClients, and Raft on a WAL
+	many       results.Interleaved
+	fifoGrants int64 // grants verified to be in FIFO order
 }
 
-func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator, raft, journal *bare.Raft) error {
+func (t *serialSamples) measure(ctx context.Context, s *runner, g *generator.Generator, raft, wal *baseline.Raft) error {
 	const warmUp = 100 * time.Millisecond
 	type measure = func() (results.Sample, error)
-	commits := func(raft *bare.Raft, d time.Duration) measure {
+	commits := func(raft *baseline.Raft, d time.Duration) measure {
 		return func() (results.Sample, error) {
 			r, err := raft.Measure(ctx, entryBytes, d)
 			return results.Sample{PerSecond: r.PerSecond, P50: r.P50MS}, err
@@ -98,17 +97,17 @@ func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator
 	}
 	handOffs := func(clients int) measure {
 		return func() (results.Sample, error) {
-			queueing := time.Duration(clients) * time.Millisecond // until all stand in the queue
-			r, err := s.load(ctx, g, warmUp+queueing, roundOf(clients), hotLoad(clients)...)
+			queueing := time.Duration(clients) * time.Millisecond // time for all clients to join the queue
+			r, err := s.runLoad(ctx, g, warmUp+queueing, roundDuration(clients), hotLoad(clients)...)
 			if err != nil {
 				return results.Sample{}, err
 			}
-			t.inOrder += r.Checks.FIFOGrants
+			t.fifoGrants += r.Checks.FIFOGrants
 			return results.Sample{PerSecond: r.Hot.HandoffsPerSecond, P50: r.Acquire.P50 / 1000}, nil
 		}
 	}
 	few := []measure{func() (results.Sample, error) {
-		r, err := s.load(ctx, g, warmUp, shortRound, "one")
+		r, err := s.runLoad(ctx, g, warmUp, shortRound, "one")
 		if err != nil {
 			return results.Sample{}, err
 		}
@@ -117,35 +116,35 @@ func (t *serialTurns) more(ctx context.Context, s *stage, g *generator.Generator
 	for _, n := range fewClients {
 		few = append(few, handOffs(n))
 	}
-	few = append(few, commits(journal, shortRound))
-	if err := t.few.Take(s.count(8), commits(raft, shortRound), few...); err != nil || s.Quick {
+	few = append(few, commits(wal, shortRound))
+	if err := t.few.Measure(s.count(8), commits(raft, shortRound), few...); err != nil || s.Quick {
 		return err
 	}
-	return t.crowd.Take(s.count(5), commits(raft, crowdRound), handOffs(crowd))
+	return t.many.Measure(s.count(5), commits(raft, longRound), handOffs(manyClients))
 }
 
-func (t *serialTurns) judge(s *stage) {
-	few := t.few.Quiet()
-	one, journal := few.Times(0), len(fewClients)+1
-	const likeOurs = "; %s against a bare entry with a journal like ours"
-	s.ratio(whatOne, one, "%s ms / %s ms"+likeOurs, results.Number(one.Ours), results.Number(one.Theirs),
-		results.Number(one.Ratio/few.Times(journal).Ratio))
-	bar, limit := results.Line{Name: "Holdfast"}, results.Line{Name: "bare Raft, serial"}
-	hot := func(n int, turns *results.Turns, i int) {
-		c, waited := turns.Rates(i), turns.Times(i)
-		s.ratio(whatHot(n), c, "%s/s / %s/s; acquire P50 %s ms"+likeOurs, results.Number(c.Ours), results.Number(c.Theirs),
-			results.Number(waited.Ours), results.Number(c.Ratio/few.Rates(journal).Ratio))
+func (t *serialSamples) record(s *runner) error {
+	few := t.few.WithoutSlowRounds()
+	one, wal := few.Latency(0), len(fewClients)+1
+	const walNote = "; %s× relative to Raft with a WAL"
+	s.recordRatio(metricSingleCaller, one, "%s ms vs. %s ms"+walNote, results.Number(one.Subject), results.Number(one.Reference),
+		results.Number(one.Ratio/few.Latency(wal).Ratio))
+	bar, reference := results.Series{Name: "Holdfast"}, results.Series{Name: "Serial Raft commits"}
+	hot := func(n int, samples *results.Interleaved, i int) {
+		c, waited := samples.Throughput(i), samples.Latency(i)
+		s.recordRatio(metricHot(n), c, "%s/s vs. %s/s; acquire P50 %s ms"+walNote, results.Number(c.Subject), results.Number(c.Reference),
+			results.Number(waited.Subject), results.Number(c.Ratio/few.Throughput(wal).Ratio))
 		label := fmt.Sprintf("%d clients", n)
-		bar.Labels, bar.Y = append(bar.Labels, label), append(bar.Y, c.Ours)
-		limit.Labels, limit.Y = append(limit.Labels, label), append(limit.Y, c.Theirs)
+		bar.Labels, bar.Y = append(bar.Labels, label), append(bar.Y, c.Subject)
+		reference.Labels, reference.Y = append(reference.Labels, label), append(reference.Y, c.Reference)
 	}
 	for i, n := range fewClients {
 		hot(n, few, i+1)
 	}
 	if !s.Quick {
-		hot(crowd, t.crowd.Quiet(), 0)
+		hot(manyClients, t.many.WithoutSlowRounds(), 0)
 	}
-	s.got(whatOrder, float64(t.inOrder), "")
-	s.Run.Draw(results.Plot{Name: "hot-lock", Title: "One lock for all: hand-offs per second", Y: "/s", Bars: true,
-		Lines: []results.Line{bar, limit}})
+	s.Run.AddPlots(results.Plot{Name: "hot-lock", Title: "Hand-offs per second on one contended lock", Y: "/s", Bars: true,
+		Series: []results.Series{bar, reference}})
+	return s.recordFIFO(t.fifoGrants, "")
 }

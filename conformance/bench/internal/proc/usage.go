@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// clockTick is the unit of times in /proc; Linux has had 100 a second on every platform for long.
+// clockTick is the unit of CPU times in /proc (USER_HZ is 100).
 const clockTick = 10 * time.Millisecond
 
-// CPU is the time that the process has spent so far, in user and system mode.
+// CPU returns the user and system CPU time that the process has used.
 func (p *Process) CPU() (time.Duration, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {
@@ -21,40 +21,41 @@ func (p *Process) CPU() (time.Duration, error) {
 	return parseStat(stat)
 }
 
-// parseStat reads utime and stime, the 14th and 15th field; the second, the name, may hold anything.
+// parseStat sums utime and stime, fields 14 and 15 of /proc/PID/stat. Field 2 is the process name,
+// which may contain spaces and parentheses.
 func parseStat(stat []byte) (time.Duration, error) {
 	end := bytes.LastIndexByte(stat, ')')
 	if end < 0 {
-		return 0, fmt.Errorf("no name in %q", stat)
+		return 0, fmt.Errorf("no process name in %q", stat)
 	}
 	fields := strings.Fields(string(stat[end+1:]))
 	if len(fields) < 13 {
-		return 0, fmt.Errorf("%d fields after the name, 13 are needed", len(fields))
+		return 0, fmt.Errorf("got %d fields after the process name, want at least 13", len(fields))
 	}
 	user, err1 := strconv.ParseInt(fields[11], 10, 64)
 	system, err2 := strconv.ParseInt(fields[12], 10, 64)
 	if err1 != nil || err2 != nil {
-		return 0, fmt.Errorf("times %q and %q are no numbers", fields[11], fields[12])
+		return 0, fmt.Errorf("invalid CPU times %q and %q", fields[11], fields[12])
 	}
 	return time.Duration(user+system) * clockTick, nil
 }
 
-// Memory is what the process has in memory, and the most it ever had, in bytes.
-func (p *Process) Memory() (now, most int64, err error) {
+// Memory returns the current and peak resident set size in bytes.
+func (p *Process) Memory() (rss, peak int64, err error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
 		return 0, 0, err
 	}
-	now, err = kilobytes(status, "VmRSS:")
+	rss, err = statusBytes(status, "VmRSS:")
 	if err != nil {
 		return 0, 0, err
 	}
-	most, err = kilobytes(status, "VmHWM:")
-	return now, most, err
+	peak, err = statusBytes(status, "VmHWM:")
+	return rss, peak, err
 }
 
-// kilobytes finds a line such as "VmRSS:     1234 kB".
-func kilobytes(status []byte, key string) (int64, error) {
+// statusBytes parses a line such as "VmRSS: 1234 kB" and returns the value in bytes.
+func statusBytes(status []byte, key string) (int64, error) {
 	for line := range strings.Lines(string(status)) {
 		fields := strings.Fields(line)
 		if len(fields) == 3 && fields[0] == key && fields[2] == "kB" {
@@ -62,13 +63,13 @@ func kilobytes(status []byte, key string) (int64, error) {
 			return n << 10, err
 		}
 	}
-	return 0, fmt.Errorf("no line %s", key)
+	return 0, fmt.Errorf("%s not found in process status", key)
 }
 
-// CPUOf adds up the processes' times.
-func CPUOf(all ...*Process) (time.Duration, error) {
+// TotalCPU returns the combined CPU time of the processes.
+func TotalCPU(processes ...*Process) (time.Duration, error) {
 	var sum time.Duration
-	for _, p := range all {
+	for _, p := range processes {
 		cpu, err := p.CPU()
 		if err != nil {
 			return 0, err

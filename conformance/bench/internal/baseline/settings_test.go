@@ -1,4 +1,4 @@
-package bare
+package baseline
 
 import (
 	"os"
@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// The settings are those of the product, as its source says them now.
-func TestSettingsAreThoseOfTheProduct(t *testing.T) {
+// The server's settings are in an internal package, so this test searches its source.
+func TestSettingsMatchServer(t *testing.T) {
 	space := regexp.MustCompile(`\s+`)
 	var source strings.Builder
 	for _, name := range []string{"timing.go", "logstore/database.go", "transport/transport.go"} {
@@ -26,7 +26,7 @@ func TestSettingsAreThoseOfTheProduct(t *testing.T) {
 		"NoFreelistSync: true,",
 	} {
 		if !strings.Contains(source.String(), line) {
-			t.Errorf("raftnode has no %q any more: compare its settings with settings.go", line)
+			t.Errorf("raftnode no longer contains %q: update settings.go to match", line)
 		}
 	}
 }

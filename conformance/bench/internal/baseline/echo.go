@@ -1,4 +1,4 @@
-package bare
+package baseline
 
 import (
 	"context"
@@ -24,13 +24,13 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// echo answers an acquire, in the messages of the product, and does nothing else.
-type echo struct {
+// echoService grants every Acquire immediately, without Raft or a lock table.
+type echoService struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	grants atomic.Int64
 }
 
-func (e *echo) Acquire(_ context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
+func (e *echoService) Acquire(_ context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
 	return &v1.AcquireResponse{
 		Outcome: v1.Outcome_OUTCOME_GRANTED,
 		Grant: &v1.Grant{Id: e.grants.Add(1), Token: 1, Depth: 1, Claims: []*v1.Claim{{Name: r.GetName(),
@@ -46,15 +46,15 @@ func protocols() *http.Protocols {
 	return p
 }
 
-// EchoChild serves the echo until its stdin ends. Compression is off, as in the product.
-func EchoChild(args []string, in io.Reader) error {
+// ServeEcho runs the echo server until in reaches EOF. Compression is disabled, as in Holdfast.
+func ServeEcho(args []string, in io.Reader) error {
 	flags := flag.NewFlagSet("echo", flag.ContinueOnError)
-	address := flags.String("listen", "", "address")
+	address := flags.String("listen", "", "listen address")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle(holdfastv1connect.NewLockServiceHandler(&echo{}, connect.WithCompression("gzip", nil, nil)))
+	mux.Handle(holdfastv1connect.NewLockServiceHandler(&echoService{}, connect.WithCompression("gzip", nil, nil)))
 	server := &http.Server{Addr: *address, Handler: mux, Protocols: protocols(), ReadHeaderTimeout: 10 * time.Second}
 	go func() {
 		_, _ = io.Copy(io.Discard, in)
@@ -66,19 +66,19 @@ func EchoChild(args []string, in io.Reader) error {
 	return nil
 }
 
-// Echo is the echo server in a process of its own.
+// Echo is an echo server running in a child process. It measures the cost of an RPC alone.
 type Echo struct {
 	process *proc.Process
 	url     string
 }
 
-// StartEcho starts it; self is our own executable.
+// StartEcho starts an echo server and waits for it to listen. self is the bench executable.
 func StartEcho(ctx context.Context, g *proc.Group, self, dir string) (*Echo, error) {
 	port, err := proc.FreePorts(1)
 	if err != nil {
 		return nil, err
 	}
-	p, err := g.Start(proc.Command{Name: "echo", Path: self, Talk: true, LogFile: filepath.Join(dir, "echo.log"),
+	p, err := g.Start(proc.Command{Name: "echo", Path: self, Pipes: true, LogFile: filepath.Join(dir, "echo.log"),
 		Args: []string{"child", "echo", "--listen", proc.Address(port)}})
 	if err != nil {
 		return nil, err
@@ -93,36 +93,36 @@ func StartEcho(ctx context.Context, g *proc.Group, self, dir string) (*Echo, err
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-p.Exited():
-			return nil, errors.New(p.How())
+			return nil, errors.New(p.ExitSummary())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-	return nil, errors.New("the echo does not answer")
+	return nil, errors.New("timed out waiting for the echo server")
 }
 
-// Stop ends the process.
+// Stop terminates the server.
 func (e *Echo) Stop() { e.process.Stop(time.Second) }
 
-// Protocol is a way to make unary calls.
+// Protocol selects the RPC protocol, encoding and HTTP version.
 type Protocol string
 
-// Protocols, by the names that the load generator has for them.
+// JSON, Connect and GRPC are also values of the load generator's --protocol flag.
 const (
 	JSON    Protocol = "json"    // Connect, HTTP/1.1
 	Connect Protocol = "connect" // Connect binary, HTTP/1.1
 	GRPC    Protocol = "grpc"    // gRPC, HTTP/2 without TLS
-	// Connect2 is Connect binary over HTTP/2 without TLS.
-	Connect2 Protocol = "connect2"
+	// ConnectHTTP2 is Connect binary over HTTP/2 without TLS.
+	ConnectHTTP2 Protocol = "connect2"
 )
 
-// About is how the protocol is named to people.
-func (p Protocol) About() string {
+// Description returns the label used in reports.
+func (p Protocol) Description() string {
 	switch p {
 	case JSON:
 		return "Connect JSON, HTTP/1.1"
 	case GRPC:
 		return "gRPC, HTTP/2"
-	case Connect2:
+	case ConnectHTTP2:
 		return "Connect binary, HTTP/2"
 	case Connect:
 	}
@@ -136,99 +136,101 @@ func (p Protocol) client(http *http.Client, url string) holdfastv1connect.LockSe
 		options = append(options, connect.WithProtoJSON())
 	case GRPC:
 		options = append(options, connect.WithGRPC())
-	case Connect, Connect2:
+	case Connect, ConnectHTTP2:
 	}
 	return holdfastv1connect.NewLockServiceClient(http, url, options...)
 }
 
 func (p Protocol) transport(callers int) *http.Transport {
-	speaks := new(http.Protocols)
-	speaks.SetHTTP1(p == JSON || p == Connect)
-	speaks.SetUnencryptedHTTP2(p == GRPC || p == Connect2)
-	return &http.Transport{Protocols: speaks, MaxIdleConns: callers, MaxIdleConnsPerHost: callers,
+	enabled := new(http.Protocols)
+	enabled.SetHTTP1(p == JSON || p == Connect)
+	enabled.SetUnencryptedHTTP2(p == GRPC || p == ConnectHTTP2)
+	return &http.Transport{Protocols: enabled, MaxIdleConns: callers, MaxIdleConnsPerHost: callers,
 		DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext}
 }
 
-// callersPerTransport share connections: with HTTP/2 that is one connection, with HTTP/1.1 each
-// caller has one anyway.
+// callersPerTransport is the number of callers that share an http.Transport. They use a single
+// connection with HTTP/2 and one each with HTTP/1.1.
 const callersPerTransport = 16
 
-// Measure makes calls from so many callers; each with a connection of its own, if apart.
-func (e *Echo) Measure(ctx context.Context, p Protocol, callers int, apart bool, warmUp, duration time.Duration,
+// Measure runs a closed loop of unary calls. If dedicated is set, callers do not share transports.
+func (e *Echo) Measure(ctx context.Context, p Protocol, callers int, dedicated bool, warmUp, duration time.Duration,
 ) (load.Result, error) {
-	per := callersPerTransport
-	if apart {
-		per = 1
+	perTransport := callersPerTransport
+	if dedicated {
+		perTransport = 1
 	}
-	call, done, err := e.callers(ctx, p, callers, per)
+	call, cleanup, err := e.newCallers(ctx, p, callers, perTransport)
 	if err != nil {
 		return load.Result{}, err
 	}
-	defer done()
+	defer cleanup()
 	r := load.Run(ctx, callers, warmUp, duration, func(ctx context.Context, worker int) (time.Duration, error) {
-		began := time.Now()
+		start := time.Now()
 		err := call(ctx, worker)
-		return time.Since(began), err
+		return time.Since(start), err
 	})
-	if r.Rounds == 0 {
-		return r, errors.Join(errors.New("no call to the echo came back"), r.Err)
+	if r.Completed == 0 {
+		return r, errors.Join(errors.New("no echo call completed"), r.Err)
 	}
 	return r, nil
 }
 
-// Rarely has each of so many callers call once in a while over so many connections, and tells which part of one core the
-// echo needs for it.
-func (e *Echo) Rarely(ctx context.Context, p Protocol, callers, connections int, every, duration time.Duration) (float64, error) {
-	call, done, err := e.callers(ctx, p, callers, max(1, callers/connections))
+// PeriodicCallCPU returns the server's CPU usage, in cores, when each caller makes one call per
+// interval. It is the baseline for session keepalives.
+func (e *Echo) PeriodicCallCPU(ctx context.Context, p Protocol, callers, connections int, interval,
+	duration time.Duration) (float64, error) {
+	call, cleanup, err := e.newCallers(ctx, p, callers, max(1, callers/connections))
 	if err != nil {
 		return 0, err
 	}
-	defer done()
+	defer cleanup()
 	before, err := e.process.CPU()
 	if err != nil {
 		return 0, err
 	}
-	calling, stop := context.WithTimeout(ctx, duration)
+	runCtx, stop := context.WithTimeout(ctx, duration)
 	defer stop()
-	var all sync.WaitGroup
-	failed := make(chan error, callers)
+	var wg sync.WaitGroup
+	errs := make(chan error, callers)
 	for worker := range callers {
-		all.Go(func() {
-			for wait := rand.N(every); ; wait = every {
+		wg.Go(func() {
+			for wait := rand.N(interval); ; wait = interval {
 				select {
-				case <-calling.Done():
+				case <-runCtx.Done():
 					return
 				case <-time.After(wait):
 				}
 				if err := call(ctx, worker); err != nil {
-					failed <- err
+					errs <- err
 					return
 				}
 			}
 		})
 	}
-	all.Wait()
-	close(failed)
+	wg.Wait()
+	close(errs)
 	after, err := e.process.CPU()
-	return (after - before).Seconds() / duration.Seconds(), errors.Join(err, <-failed)
+	return (after - before).Seconds() / duration.Seconds(), errors.Join(err, <-errs)
 }
 
-// callers connects n, per of them over each transport, and gives what each of them does, and how they are done.
-func (e *Echo) callers(ctx context.Context, p Protocol, n, per int,
-) (call func(ctx context.Context, caller int) error, done func(), err error) {
-	clients := make([]holdfastv1connect.LockServiceClient, (n+per-1)/per)
+// newCallers connects n callers. It returns a function that makes one call and a function that
+// closes the connections.
+func (e *Echo) newCallers(ctx context.Context, p Protocol, n, perTransport int,
+) (call func(ctx context.Context, caller int) error, cleanup func(), err error) {
+	clients := make([]holdfastv1connect.LockServiceClient, (n+perTransport-1)/perTransport)
 	transports := make([]*http.Transport, len(clients))
 	for i := range clients {
-		transports[i] = p.transport(per)
+		transports[i] = p.transport(perTransport)
 		clients[i] = p.client(&http.Client{Transport: transports[i]}, e.url)
 	}
-	done = func() {
+	cleanup = func() {
 		for _, t := range transports {
 			t.CloseIdleConnections()
 		}
 	}
 	if err := e.connect(ctx, clients); err != nil {
-		done()
+		cleanup()
 		return nil, nil, err
 	}
 	names := make([]string, n)
@@ -236,34 +238,34 @@ func (e *Echo) callers(ctx context.Context, p Protocol, n, per int,
 		names[i] = fmt.Sprintf("bench/%d/lock", i)
 	}
 	return func(ctx context.Context, caller int) error {
-		_, err := clients[caller/per].Acquire(ctx, request(names[caller]))
+		_, err := clients[caller/perTransport].Acquire(ctx, acquireRequest(names[caller]))
 		return err
-	}, done, nil
+	}, cleanup, nil
 }
 
-func request(name string) *v1.AcquireRequest {
+func acquireRequest(name string) *v1.AcquireRequest {
 	return &v1.AcquireRequest{Name: name, SessionId: 1, RequestId: 1, Wait: durationpb.New(time.Second)}
 }
 
-// connect makes one call on each connection, a few at a time.
+// connect establishes each client's connection by making one call, 64 clients at a time.
 func (e *Echo) connect(ctx context.Context, clients []holdfastv1connect.LockServiceClient) error {
-	const together = 64
-	var all sync.WaitGroup
-	failed := make(chan error, len(clients))
-	for i := range together {
-		all.Go(func() {
-			for c := i; c < len(clients); c += together {
-				if _, err := clients[c].Acquire(ctx, request("bench/connect")); err != nil {
-					failed <- err
+	const concurrency = 64
+	var wg sync.WaitGroup
+	errs := make(chan error, len(clients))
+	for i := range concurrency {
+		wg.Go(func() {
+			for c := i; c < len(clients); c += concurrency {
+				if _, err := clients[c].Acquire(ctx, acquireRequest("bench/connect")); err != nil {
+					errs <- err
 					return
 				}
 			}
 		})
 	}
-	all.Wait()
-	close(failed)
-	if err := <-failed; err != nil {
-		return fmt.Errorf("connect to the echo: %w (%s)", err, strings.TrimSpace(e.process.LogTail()))
+	wg.Wait()
+	close(errs)
+	if err := <-errs; err != nil {
+		return fmt.Errorf("connect to echo server: %w (%s)", err, strings.TrimSpace(e.process.LogTail()))
 	}
 	return nil
 }

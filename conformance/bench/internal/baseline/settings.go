@@ -1,4 +1,4 @@
-package bare
+package baseline
 
 import (
 	"time"
@@ -12,17 +12,17 @@ import (
 // compares them with its source. The log cache, the map freelist and the initial mmap size are
 // exceptions: the server's WAL makes them unnecessary, but the baseline can run without a WAL.
 const (
-	heartbeat        = 600 * time.Millisecond
-	election         = 600 * time.Millisecond
-	lease            = 600 * time.Millisecond
-	commit           = 15 * time.Millisecond
-	appendMax        = 64
-	logCacheEntries  = 128
-	transportTimeout = 2 * time.Second
-	transportPool    = 3
-	maxRPCsInFlight  = 1
-	boltLockTimeout  = time.Second
-	boltInitialMmap  = 256 << 20
+	heartbeatTimeout   = 600 * time.Millisecond
+	electionTimeout    = 600 * time.Millisecond
+	leaderLeaseTimeout = 600 * time.Millisecond
+	commitTimeout      = 15 * time.Millisecond
+	maxAppendEntries   = 64
+	logCacheEntries    = 128
+	transportTimeout   = 2 * time.Second
+	transportPool      = 3
+	maxRPCsInFlight    = 1
+	boltLockTimeout    = time.Second
+	boltInitialMmap    = 256 << 20
 )
 
 func boltOptions() *bbolt.Options {
@@ -37,11 +37,11 @@ func boltOptions() *bbolt.Options {
 func raftConfig(id string) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(id)
-	c.HeartbeatTimeout = heartbeat
-	c.ElectionTimeout = election
-	c.LeaderLeaseTimeout = lease
-	c.CommitTimeout = commit
-	c.MaxAppendEntries = appendMax
+	c.HeartbeatTimeout = heartbeatTimeout
+	c.ElectionTimeout = electionTimeout
+	c.LeaderLeaseTimeout = leaderLeaseTimeout
+	c.CommitTimeout = commitTimeout
+	c.MaxAppendEntries = maxAppendEntries
 	c.BatchApplyCh = false
 	c.SnapshotInterval = 24 * time.Hour
 	c.SnapshotThreshold = 1 << 40
