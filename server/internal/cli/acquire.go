@@ -15,12 +15,10 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// withdrawLimit bounds how long Ctrl-C takes while a lock is being acquired.
-const withdrawLimit = 2 * time.Second
+// withdrawTimeout bounds each cleanup call after Ctrl-C interrupts an acquire.
+const withdrawTimeout = 2 * time.Second
 
-func itoa(i int) string { return strconv.Itoa(i) }
-
-// acquireFlags are the flags that say how a lock is acquired; `acquire` and `lock` share them.
+// acquireFlags holds the flags shared by `acquire` and `lock`.
 type acquireFlags struct {
 	wait      time.Duration
 	ttl       time.Duration
@@ -32,21 +30,21 @@ type acquireFlags struct {
 	priority  int32
 	metadata  string
 	noReentry bool
-	parents   []holdfast.GrantRef // from the environment
+	parents   []holdfast.GrantRef // read from HOLDFAST_PARENTS
 }
 
-func (f *acquireFlags) register(cmd *cobra.Command, wait string) {
+func (f *acquireFlags) register(cmd *cobra.Command, waitUsage string) {
 	flags := cmd.Flags()
-	flags.DurationVarP(&f.wait, "wait", "w", f.wait, wait)
-	flags.DurationVar(&f.ttl, "ttl", f.ttl, "how long the lock outlives its client, 1s to 24h")
-	flags.BoolVarP(&f.shared, "shared", "s", false, "hold it together with other shared holders")
-	flags.StringVar(&f.mode, "mode", "X", "mode: X, S, IS, IX or SIX (--shared is --mode S)")
-	flags.DurationVar(&f.lease, "lease", 0, "a lease of its own, 100ms to 30d, besides the ttl")
-	flags.DurationVar(&f.maxHold, "max-hold", 0, "longest hold whatever is renewed, 100ms to 30d")
+	flags.DurationVarP(&f.wait, "wait", "w", f.wait, waitUsage)
+	flags.DurationVar(&f.ttl, "ttl", f.ttl, "session TTL: how long the lock survives without renewal (1s to 24h)")
+	flags.BoolVarP(&f.shared, "shared", "s", false, "acquire a shared lock (same as --mode S)")
+	flags.StringVar(&f.mode, "mode", "X", "lock mode: X, S, IS, IX or SIX")
+	flags.DurationVar(&f.lease, "lease", 0, "per-lock lease, in addition to the session TTL (100ms to 30d)")
+	flags.DurationVar(&f.maxHold, "max-hold", 0, "maximum hold time, regardless of renewals (100ms to 30d)")
 	flags.DurationVar(&f.lockDelay, "lock-delay", 0,
-		"how long the name stays shut if the holder dies, up to 60s")
-	flags.Int32Var(&f.priority, "priority", 0, "-100 to 100; higher goes first")
-	flags.StringVar(&f.metadata, "metadata", "", "text shown to those who look (default who and where)")
+		"how long the lock stays unavailable if the holder fails (up to 60s)")
+	flags.Int32Var(&f.priority, "priority", 0, "queue priority from -100 to 100; higher values are granted first")
+	flags.StringVar(&f.metadata, "metadata", "", "description shown by 'ls' and 'get' (default: command, host and PID)")
 	flags.BoolVar(&f.noReentry, "no-reentry", false, "wait for enclosing 'holdfast lock' commands like an unrelated caller")
 	cmd.MarkFlagsMutuallyExclusive("shared", "mode")
 	cmd.PreRunE = func(*cobra.Command, []string) error { return f.readParents() }
@@ -61,7 +59,7 @@ func (f *acquireFlags) parsedMode() (holdfastv1.Mode, error) {
 			return mode, nil
 		}
 	}
-	return 0, usageError("modes are X (exclusive), S (shared), IS, IX and SIX", "mode %q is not one", f.mode)
+	return 0, usageError("valid modes are X (exclusive), S (shared), IS, IX and SIX", "invalid mode %q", f.mode)
 }
 
 func newAcquireCommand(a *app) *cobra.Command {
@@ -69,13 +67,13 @@ func newAcquireCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acquire NAME...",
 		Short: "Acquire a lock and leave it held",
-		Long: `Acquire a lock and leave it held, without a session: it ends with 'release', or
-when the ttl has passed without a 'renew'. Several names are acquired all at once
-or not at all. For a command that runs under a lock use 'lock', which renews by
-itself and stops the command when the lock is lost.
+		Long: `Acquire a lock and exit, leaving it held until 'holdfast release' is called or the
+TTL passes without 'holdfast renew'. Multiple names are acquired atomically.
 
-Prints the grant reference (for 'release' and 'renew') and the fencing token (for
-the resource). Exit code 75 if the lock was not got in time.`,
+Prints the grant reference, which 'release' and 'renew' take as their argument, and
+the fencing token. Exits with 75 if the lock is held or the wait times out.
+
+To run a command under a lock that is renewed automatically, use 'holdfast lock'.`,
 		Example: `  holdfast acquire orders/42                       # try once
   holdfast acquire orders/42 --wait 5s --ttl 1m
   holdfast acquire orders/42 stock/7 --wait 5s     # both or neither
@@ -87,12 +85,12 @@ the resource). Exit code 75 if the lock was not got in time.`,
 				return err
 			}
 			request := f.request(a, names, mode)
-			ctx, stop := untilInterrupted(cmd.Context())
+			ctx, stop := cancelOnInterrupt(cmd.Context())
 			defer stop()
 			return a.acquire(ctx, request)
 		},
 	}
-	f.register(cmd, "how long to wait for it, up to 24h (default: try once)")
+	f.register(cmd, "maximum time to wait for the lock, up to 24h (default: try once)")
 	return cmd
 }
 
@@ -121,26 +119,26 @@ func optionalDuration(d time.Duration) *durationpb.Duration {
 	return durationpb.New(d)
 }
 
-// acquire asks for the lock and prints what came of it.
+// acquire sends the request and prints the result.
 func (a *app) acquire(ctx context.Context, request *holdfastv1.AcquireRequest) error {
-	s, err := a.connectTo()
+	c, err := a.client()
 	if err != nil {
 		return err
 	}
-	defer s.close()
+	defer c.close()
 	if err := a.checkOneCluster(ctx, clusterCheckGrace); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil { // interrupted during the check: there is nothing to withdraw
 		return err
 	}
-	res, err := a.acquireOnce(ctx, s, request)
+	res, err := a.acquireWithRetry(ctx, c, request)
 	if err != nil {
 		return err
 	}
 	names := claimNames(request.GetClaims())
 	if res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
-		return a.notGot(names, res)
+		return a.reportNotAcquired(names, res)
 	}
 	g := res.GetGrant()
 	ref := grantRef(g.GetId(), res.GetSessionId())
@@ -149,86 +147,87 @@ func (a *app) acquire(ctx context.Context, request *holdfastv1.AcquireRequest) e
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.stdout, "%s,\"ref\":%q}\n", object[:len(object)-1], ref) // the response plus one field
+		_, err = fmt.Fprintf(a.stdout, "%s,\"ref\":%q}\n", object[:len(object)-1], ref) // append "ref" to the object
 		return err
 	}
 	fmt.Fprintf(a.stdout, "granted %s grant=%s token=%d expires_in=%s\n",
-		claimsWords(g.GetClaims()), ref, g.GetToken(), durationText(g.GetExpiresIn()))
+		formatClaimsShort(g.GetClaims()), ref, g.GetToken(), formatDuration(g.GetExpiresIn()))
 	return nil
 }
 
-// acquireOnce repeats one acquire, under one nonce, until it has its outcome. A node that loses
-// the call's connection cancels the wait (HF-4.12); that is not what the user asked for, so the
-// request is made anew.
-func (a *app) acquireOnce(ctx context.Context, s *service, request *holdfastv1.AcquireRequest,
+// acquireWithRetry sends an acquire until it has a final outcome. Transport retries reuse the
+// nonce, so the server deduplicates them. If the server cancelled the wait because the connection
+// broke (HF-4.12), a new request is sent for the remaining wait time.
+func (a *app) acquireWithRetry(ctx context.Context, c *rpcClient, request *holdfastv1.AcquireRequest,
 ) (*holdfastv1.AcquireResponse, error) {
 	wait := request.GetWait().AsDuration()
-	until := time.Now().Add(wait)
+	deadline := time.Now().Add(wait)
 	for {
-		request.Nonce = nonce()
-		res, err := call(ctx, s, a.timeout+wait, true,
-			func(ctx context.Context, n *node) (*holdfastv1.AcquireResponse, error) {
+		request.Nonce = newNonce()
+		res, err := callWithRetry(ctx, c, a.timeout+wait, true,
+			func(ctx context.Context, n *nodeClient) (*holdfastv1.AcquireResponse, error) {
 				return n.locks.Acquire(ctx, request)
 			})
 		if ctx.Err() != nil {
-			s.withdraw(request)
+			c.withdraw(request)
 		}
-		left := time.Until(until)
-		if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_CANCELLED || left <= 0 {
+		remaining := time.Until(deadline)
+		if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_CANCELLED || remaining <= 0 {
 			return res, err
 		}
 		request = proto.CloneOf(request)
-		request.Wait = durationpb.New(left)
+		request.Wait = durationpb.New(remaining)
 	}
 }
 
-// withdraw gives back what an acquire may have got whose answer nobody waits for any more. The node cancels the
-// wait of a call that breaks off, but keeps a grant that came first for the retry: this is one.
-func (s *service) withdraw(request *holdfastv1.AcquireRequest) {
-	res, err := call(context.Background(), s, withdrawLimit, true,
-		func(ctx context.Context, n *node) (*holdfastv1.AcquireResponse, error) {
+// withdraw releases the lock if an interrupted acquire was granted. The server cancels the wait
+// when a call is aborted, but it keeps a grant made before the abort. Resending the request with
+// the same nonce reveals that grant.
+func (c *rpcClient) withdraw(request *holdfastv1.AcquireRequest) {
+	res, err := callWithRetry(context.Background(), c, withdrawTimeout, true,
+		func(ctx context.Context, n *nodeClient) (*holdfastv1.AcquireResponse, error) {
 			return n.locks.Acquire(ctx, request)
 		})
 	if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
 		return
 	}
-	release := &holdfastv1.ReleaseRequest{GrantId: res.GetGrant().GetId(), SessionId: res.GetSessionId(), RequestId: requestID()}
-	_, _ = call(context.Background(), s, withdrawLimit, true, // if it fails too, the ttl ends it
-		func(ctx context.Context, n *node) (*holdfastv1.ReleaseResponse, error) {
+	release := &holdfastv1.ReleaseRequest{GrantId: res.GetGrant().GetId(), SessionId: res.GetSessionId(), RequestId: newRequestID()}
+	_, _ = callWithRetry(context.Background(), c, withdrawTimeout, true, // on failure, the grant expires with its TTL
+		func(ctx context.Context, n *nodeClient) (*holdfastv1.ReleaseResponse, error) {
 			return n.locks.Release(ctx, release)
 		})
 }
 
-// notGot prints who is in the way and returns the error that leaves with 75.
-func (a *app) notGot(names string, res *holdfastv1.AcquireResponse) error {
+// reportNotAcquired prints the blockers and returns an error with exit code 75.
+func (a *app) reportNotAcquired(names string, res *holdfastv1.AcquireResponse) error {
 	if a.format == outputJSON {
 		if err := printJSON(a.stdout, res); err != nil {
 			return err
 		}
-		return exitWith(exitNotGot)
+		return exitWith(exitNotAcquired)
 	}
-	message := fmt.Sprintf("%s: %s", names, outcomeWords(res.GetOutcome()))
+	message := fmt.Sprintf("%s: %s", names, formatOutcome(res.GetOutcome()))
 	if d := res.GetDetail(); d != "" {
 		message += " (" + d + ")"
 	}
 	for _, b := range res.GetBlockers() {
-		fmt.Fprintf(a.stderr, "  %s\n", blockerText(b))
+		fmt.Fprintf(a.stderr, "  %s\n", formatBlocker(b))
 	}
 	if more := int(res.GetBlockersTotal()) - len(res.GetBlockers()); more > 0 {
 		fmt.Fprintf(a.stderr, "  and %d more\n", more)
 	}
 	if c := res.GetCycle(); c != nil {
-		fmt.Fprintf(a.stderr, "  %s\n", cycleText(c))
+		fmt.Fprintf(a.stderr, "  %s\n", formatCycle(c))
 	}
-	held := names // `get` takes one name, and of several not all are held
+	blockedName := names // `get` takes a single name, so prefer one that is actually held
 	if blockers := res.GetBlockers(); len(blockers) > 0 {
-		held = blockers[0].GetName()
+		blockedName = blockers[0].GetName()
 	}
-	hint := "raise --wait, or see who holds it: holdfast get " + held
+	hint := "increase --wait, or inspect the lock with: holdfast get " + blockedName
 	if res.GetOutcome() == holdfastv1.Outcome_OUTCOME_DEADLOCK_VICTIM {
-		hint = "release what you hold, and try again"
+		hint = "release your other locks and retry"
 	}
-	return failure(exitNotGot, hint, "%s", message)
+	return exitErrorf(exitNotAcquired, hint, "%s", message)
 }
 
 func claimNames(claims []*holdfastv1.Claim) string {
@@ -239,8 +238,8 @@ func claimNames(claims []*holdfastv1.Claim) string {
 	return strings.Join(names, " ")
 }
 
-// claimsWords lists names, each with its mode where that is not the usual one.
-func claimsWords(claims []*holdfastv1.Claim) string {
+// formatClaimsShort formats claims as "a b(S)", omitting the default mode X.
+func formatClaimsShort(claims []*holdfastv1.Claim) string {
 	parts := make([]string, len(claims))
 	for i, c := range claims {
 		parts[i] = printable(c.GetName())
@@ -254,9 +253,9 @@ func claimsWords(claims []*holdfastv1.Claim) string {
 func newRenewCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew GRANT",
-		Short: "Renew a grant, so that it lives for another ttl",
-		Long: `Renew a grant by the reference that 'acquire' printed: its ttl begins anew,
-and so does its lease if it has one. Prints how long it may be relied on.`,
+		Short: "Renew a grant for another TTL",
+		Long: `Renew a grant, identified by the reference that 'acquire' printed. This resets its
+TTL and its lease, if it has one. Prints the time remaining until it expires.`,
 		Example: `  holdfast renew 35-7301948265530412877`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -265,10 +264,10 @@ and so does its lease if it has one. Prints how long it may be relied on.`,
 				return err
 			}
 			request := &holdfastv1.RenewRequest{
-				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, RequestId: requestID(),
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, RequestId: newRequestID(),
 			}
-			res, err := callService(cmd.Context(), a, true,
-				func(ctx context.Context, n *node) (*holdfastv1.RenewResponse, error) {
+			res, err := invoke(cmd.Context(), a, true,
+				func(ctx context.Context, n *nodeClient) (*holdfastv1.RenewResponse, error) {
 					return n.locks.Renew(ctx, request)
 				})
 			if err != nil {
@@ -278,7 +277,7 @@ and so does its lease if it has one. Prints how long it may be relied on.`,
 				return printJSON(a.stdout, res)
 			}
 			fmt.Fprintf(a.stdout, "renewed grant=%s token=%d expires_in=%s\n", grant,
-				res.GetGrant().GetToken(), durationText(res.GetGrant().GetExpiresIn()))
+				res.GetGrant().GetToken(), formatDuration(res.GetGrant().GetExpiresIn()))
 			return nil
 		},
 	}
@@ -290,7 +289,7 @@ func newReleaseCommand(a *app) *cobra.Command {
 		Short: "Release a grant",
 		Long: `Release a grant by the reference that 'acquire' printed. The command fails and changes
 nothing if the reference is mistyped, the grant has ended, or --namespace names another
-namespace. To end what somebody else holds, use 'revoke'.`,
+namespace. To take a lock away from another client, use 'revoke'.`,
 		Example: `  holdfast release 35-7301948265530412877`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -299,10 +298,10 @@ namespace. To end what somebody else holds, use 'revoke'.`,
 				return err
 			}
 			request := &holdfastv1.ReleaseRequest{
-				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, RequestId: requestID(),
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, RequestId: newRequestID(),
 			}
-			res, err := callService(cmd.Context(), a, true,
-				ending(func(ctx context.Context, n *node) (*holdfastv1.ReleaseResponse, error) {
+			res, err := invoke(cmd.Context(), a, true,
+				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.ReleaseResponse, error) {
 					return n.locks.Release(ctx, request)
 				}))
 			if err != nil {
@@ -312,7 +311,7 @@ namespace. To end what somebody else holds, use 'revoke'.`,
 				return printJSON(a.stdout, res)
 			}
 			if res.GetDepth() > 0 {
-				fmt.Fprintf(a.stdout, "released grant=%s, held %d times more\n", grant, res.GetDepth())
+				fmt.Fprintf(a.stdout, "released grant=%s, remaining depth %d\n", grant, res.GetDepth())
 				return nil
 			}
 			fmt.Fprintf(a.stdout, "released grant=%s\n", grant)
@@ -321,19 +320,19 @@ namespace. To end what somebody else holds, use 'revoke'.`,
 	}
 }
 
-// callService makes one call within the --timeout.
-func callService[Res any](ctx context.Context, a *app, repeatable bool,
-	do func(context.Context, *node) (Res, error),
+// invoke makes one RPC, retrying until --timeout elapses or the user interrupts it.
+func invoke[Res any](ctx context.Context, a *app, idempotent bool,
+	do func(context.Context, *nodeClient) (Res, error),
 ) (Res, error) {
 	var zero Res
-	s, err := a.connectTo()
+	c, err := a.client()
 	if err != nil {
 		return zero, err
 	}
-	defer s.close()
-	ctx, stop := untilInterrupted(ctx)
+	defer c.close()
+	ctx, stop := cancelOnInterrupt(ctx)
 	defer stop()
-	return call(ctx, s, a.timeout, repeatable, do)
+	return callWithRetry(ctx, c, a.timeout, idempotent, do)
 }
 
 func parseGrant(s string) (holdfast.GrantRef, error) {
@@ -353,7 +352,7 @@ func grantRef(grant int64, session uint64) string {
 func parseSession(s string) (uint64, error) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(s, "s"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, usageError("session ids are numbers; 'holdfast sessions' shows them", "session %q is not a number", s)
+		return 0, usageError("list session IDs with: holdfast sessions", "invalid session ID %q", s)
 	}
 	return id, nil
 }

@@ -17,133 +17,132 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
 )
 
-// benchScenario is a subcommand of bench. It has the flags that its load has a use for.
+// benchScenario describes a subcommand of `bench`.
 type benchScenario struct {
 	scenario loadgen.Scenario
 	aliases  []string
 	short    string
 	long     string
 	example  string
-	flags    []string
+	flags    []string // keys of benchFlags
 }
 
 var benchScenarios = []benchScenario{
 	{
-		scenario: loadgen.Uncontended, short: "Every worker has a lock of its own",
-		long: `Every worker acquires a lock of its own and releases it, again and again. This is
-what bench does if it is told no scenario.`,
+		scenario: loadgen.Uncontended, short: "Give each worker its own lock",
+		long: `Each worker repeatedly acquires and releases its own lock. This is the default scenario.`,
 		example: `  holdfast bench uncontended --clients 50 --outstanding 128 --duration 60s
   holdfast bench uncontended --clients 50 --rate 100000 --duration 60s`,
 		flags: []string{"rate", "depth"},
 	},
 	{
-		scenario: loadgen.Hot, aliases: []string{"contended"}, short: "All workers queue for one lock, or a few",
-		long: `All workers queue for --locks names; each grant is a hand-off from one to the next.
-On --watch of the names the order is checked exactly: the service tells every arrival
-and every grant as it happened, and the grants must come in the order of arrival.`,
+		scenario: loadgen.Hot, aliases: []string{"contended"}, short: "Make all workers contend for one or a few locks",
+		long: `All workers contend for --locks locks, so each grant is a handoff between workers.
+For --watch of these locks, the server's event stream is used to verify that waiters
+are granted in FIFO order.`,
 		example: `  holdfast bench hot --clients 64
-  holdfast bench hot --clients 50 --outstanding 200 --duration 30s   # 10,000 wait for one name`,
+  holdfast bench hot --clients 50 --outstanding 200 --duration 30s   # 10,000 waiters on one lock`,
 		flags: []string{"rate", "locks", "watch"},
 	},
 	{
-		scenario: loadgen.ManyHot, short: "Ten waiters for each of a thousand locks",
-		long:  "The same as hot, with many names, and some workers waiting for each.",
+		scenario: loadgen.ManyHot, short: "Queue 10 workers on each of 1,000 locks",
+		long:  "Like 'hot', but with many locks and a short queue on each.",
 		flags: []string{"rate", "locks", "watch"}, example: `  holdfast bench many-hot --duration 30s`,
 	},
 	{
-		scenario: loadgen.One, short: "One client with one operation at a time",
-		long:  "One worker alone: what an acquire costs when nobody else is there to share with.",
+		scenario: loadgen.One, short: "Measure the latency of a single worker",
+		long:  "Run one client with one operation in flight, to measure latency without batching.",
 		flags: []string{"rate", "depth"}, example: `  holdfast bench one --output json`,
 	},
 	{
-		scenario: loadgen.Unary, short: "One call per operation, without the SDK",
-		long: `Every operation is a call of its own, as a program without the SDK makes them, each
-worker in a session of its own. The SDK is not used, since it puts operations that
-come together into one call: these are the generated clients of the contract.`,
+		scenario: loadgen.Unary, short: "Send one RPC per operation, without the SDK",
+		long: `Send each operation as a separate RPC through the generated API clients, bypassing
+the SDK's batching. Each worker has its own session.`,
 		example: `  holdfast bench unary --protocol json       # Connect with JSON over HTTP/1.1
   holdfast bench unary --protocol connect    # Connect with protobuf over HTTP/1.1
   holdfast bench unary --protocol grpc       # gRPC over HTTP/2`,
 		flags: []string{"rate", "depth", "protocol", "http"},
 	},
 	{
-		scenario: loadgen.Sessions, short: "Ten thousand sessions with one operation each",
-		long: `Many clients, each with a session, connections and one worker of its own; or, with
---idle, sessions that are only kept alive. A client by itself has up to four
-connections: for renewals, for streams, for batches. With --connections they share so
-many sets of them, as clients do behind a proxy; for its batches each still has a
-connection of its own. ulimit -n must allow them all.`,
+		scenario: loadgen.Sessions, short: "Run 10,000 sessions with one worker each",
+		long: `Run many clients, each with its own session and one worker. With --idle, the sessions
+are only kept alive.
+
+Each client opens up to four connections, for renewals, streams and batches. With
+--connections, clients share that many connection pools, as they would behind a proxy,
+but each batch in flight still needs its own connection. Set ulimit -n accordingly.`,
 		example: `  holdfast bench sessions --clients 1000
   holdfast bench sessions --clients 10000 --connections 100 --duration 30s
   holdfast bench sessions --clients 10000 --connections 100 --idle --duration 60s`,
 		flags: []string{"rate", "idle"},
 	},
 	{
-		scenario: loadgen.Hold, short: "Hold a million locks, and nothing else",
-		long: `Acquire --locks locks in --clients sessions and keep them for --duration, or until
-INT or TERM, so that something else can be measured meanwhile. A line tells when all
-are held. In the end they are given back, or with --at-end abandon left behind: their
-sessions then expire together, a --ttl later.`,
+		scenario: loadgen.Hold, short: "Acquire many locks and keep them held",
+		long: `Acquire --locks locks across --clients sessions and hold them for --duration or until
+interrupted. Prints a line once all locks are held, so that a script can start another
+measurement. The locks are released on exit. With --at-end abandon, they expire together
+after --ttl instead.`,
 		example: `  holdfast bench hold --locks 1000000 --clients 10000 --connections 100
   holdfast bench hold --locks 1000000 --clients 10000 --at-end abandon --ttl 30s --duration 1m`,
 		flags: []string{"locks", "depth", "at-end"},
 	},
 	{
-		scenario: loadgen.Turnover, short: "Many locks are held, and give way to others",
-		long: `Acquire --locks locks with random names first. Then every worker acquires another one
-and releases any of those that its client holds, again and again. So all of them come
-and go, as where each job or order has a lock for minutes.`,
+		scenario: loadgen.Turnover, short: "Hold many locks and continuously replace them",
+		long: `Acquire --locks locks with random names. Each worker then repeatedly acquires a new
+lock and releases a random one held by its client. This models applications that lock
+each job or order for minutes.`,
 		example: `  holdfast bench turnover --locks 1000000 --duration 30s`,
 		flags:   []string{"rate", "locks"},
 	},
 	{
-		scenario: loadgen.Deadlock, short: "Cycles of waiting owners",
-		long: `Owners close cycles of --shortest to --longest again and again, each holding a lock
-and waiting for the next one's. Of every cycle exactly one owner must be told that it
-is the victim, and all others must get what they wait for.`,
+		scenario: loadgen.Deadlock, short: "Create deadlock cycles and time their resolution",
+		long: `Repeatedly create cycles of --shortest to --longest owners, in which each owner holds
+one lock and waits for the next owner's. Verifies that each cycle has exactly one victim
+and that all other waits are granted.`,
 		example: `  holdfast bench deadlock --owners 1000 --shortest 2 --longest 32`,
 		flags:   []string{"owners"},
 	},
 	{
-		scenario: loadgen.Transactions, short: "Owners take rows of a table in turn, or all of it",
-		long: `Every worker takes three of --locks rows in turn, each to read or to write, and gives
-them back; the share --whole of them keep the table for 5 ms instead. Deadlocks
-come by themselves, and a victim begins again. Nobody may hold what another writes.`,
-		example: `  holdfast bench transactions --clients 10 --outstanding 1000 --locks 30000 --whole 0.001`,
-		flags:   []string{"locks", "whole"},
+		scenario: loadgen.Transactions, short: "Simulate transactions with row and table locks",
+		long: `Each transaction locks three of --locks rows one at a time, in shared or exclusive mode,
+and then releases them. A fraction (--table-ratio) locks the whole table for 5 ms instead.
+Deadlock victims start a new transaction. Verifies that conflicting locks never overlap.`,
+		example: `  holdfast bench transactions --clients 10 --outstanding 1000 --locks 30000 --table-ratio 0.001`,
+		flags:   []string{"locks", "table-ratio"},
 	},
 	{
-		scenario: loadgen.Depth, short: "Names of one to eight levels",
-		long:  "The same as uncontended, an eighth of the time for names of each depth.",
+		scenario: loadgen.Depth, short: "Compare lock names of one to eight segments",
+		long:  "Run 'uncontended' once for each name depth from 1 to 8, splitting --duration evenly.",
 		flags: []string{"rate"}, example: `  holdfast bench depth --duration 40s --output json`,
 	},
 	{
-		scenario: loadgen.Failover, short: "Every gap in service is noted",
-		long: `The same as uncontended, with a count of completed operations for every 10 ms, and
-every gap of 50 ms and more in which none completed. Kill nodes meanwhile: the gaps
-are what clients see of it.`,
+		scenario: loadgen.Failover, short: "Record gaps in availability",
+		long: `Like 'uncontended', but also count completed operations per 10 ms and record every gap
+of at least 50 ms with no completions. Kill nodes during the run to measure failover
+time as clients see it.`,
 		example: `  holdfast bench failover --clients 50 --rate 100000 --duration 60s --output json`,
 		flags:   []string{"rate", "depth"},
 	},
 }
 
-const benchLong = `Make load and measure how it is borne, through the Go SDK, as programs do. Each client
-has a session of its own and so many workers, each of which acquires a lock, releases
-it, and begins again.
+const benchLong = `Generate load through the Go SDK and report throughput and latency. Each client has one
+session and --outstanding workers, which acquire and release locks in a loop. An acquire
+and its release count as two operations.
 
-Without --rate the loop is closed: the next operation begins when the one before has
-ended, so that a slow answer delays the questions after it. This finds out how much
-the service can do. With --rate the loop is open: arrivals are planned beforehand, and
-latencies count from the planned start, whether or not a worker was free by then. This
-finds out how long operations take at that rate; if it cannot be kept, the result says
-that it is saturated. A rate counts acquires and releases.
+By default the load is closed-loop: a worker starts an operation when its previous one
+completes. Use this to find the maximum throughput.
 
-Everything is checked meanwhile: the tokens of a name must rise, no name may have two
-holders, and nothing may be held in the end. The exit code is 1 if that does not hold.
-Ctrl-C ends the measurement, and what was measured until then is shown.`
+With --rate the load is open-loop: operations follow a fixed schedule, and latency is
+measured from the scheduled start. Use this to find the latency at a given rate. If the
+rate cannot be sustained, the result is marked as saturated.
+
+The run also verifies that fencing tokens increase, that conflicting locks never overlap
+and that no locks are leaked. Exits with 1 if a check fails. Ctrl-C stops the run early
+and prints partial results.`
 
 func newBenchCommand(a *app) *cobra.Command {
 	cmd := a.benchCommand(benchScenarios[0])
-	cmd.Use, cmd.Short, cmd.Long = "bench", "Make load and measure it", benchLong
+	cmd.Use, cmd.Short, cmd.Long = "bench", "Benchmark a cluster", benchLong
 	cmd.Example = `  holdfast bench --clients 10 --outstanding 100 --duration 10s
   holdfast bench --clients 50 --rate 100000 --output json
   holdfast bench hot --clients 64`
@@ -158,101 +157,102 @@ func (a *app) benchCommand(s benchScenario) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: string(s.scenario), Aliases: s.aliases, Short: s.short, Long: s.long, Example: s.example, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := c.Check(); err != nil {
+			if err := c.Validate(); err != nil {
 				return usageError(cmd.CommandPath()+" --help", "%v", err)
 			}
 			setGCPercent()
-			runtime.MemProfileRate = 0 // nobody asks for a profile of it, and samples cost time
-			ctx, stop := untilInterrupted(cmd.Context())
+			runtime.MemProfileRate = 0 // avoid the overhead of heap sampling
+			ctx, stop := cancelOnInterrupt(cmd.Context())
 			defer stop()
 			return a.bench(ctx, c)
 		},
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&c.Clients, "clients", c.Clients, "number of clients, each with a session of its own")
+	flags.IntVar(&c.Clients, "clients", c.Clients, "number of clients, each with its own session")
 	if s.scenario != loadgen.Deadlock {
-		flags.IntVar(&c.Outstanding, "outstanding", c.Outstanding, "workers of each client; with --rate, at most so many")
+		flags.IntVar(&c.Outstanding, "outstanding", c.Outstanding, "workers per client (an upper limit with --rate)")
 	}
-	flags.DurationVar(&c.Duration, "duration", c.Duration, "how long to measure")
+	flags.DurationVar(&c.Duration, "duration", c.Duration, "length of the measurement")
 	if s.scenario != loadgen.Hold {
 		flags.DurationVar(&c.WarmUp, "warm-up", c.WarmUp, "how long to run before measuring")
 	}
-	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "what the names of the locks begin with; the rest is new each time")
-	flags.DurationVar(&c.TTL, "ttl", c.TTL, "ttl of the sessions")
+	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "lock name prefix; a random run ID is appended")
+	flags.DurationVar(&c.TTL, "ttl", c.TTL, "session TTL")
 	if s.scenario != loadgen.Unary {
-		flags.IntVar(&c.Connections, "connections", 0, "sets of connections that the clients share (0: each has its own)")
+		flags.IntVar(&c.Connections, "connections", 0, "number of connection pools shared by the clients (default: no sharing)")
 	}
-	flags.BoolVar(&c.Stay, "stay", false, "call only --endpoints and not the leader itself, as behind a load balancer; always with https")
+	flags.BoolVar(&c.NoFollowLeader, "no-follow-leader", false,
+		"send all requests to --endpoints, as behind a load balancer (implied by https)")
 	for _, name := range s.flags {
 		benchFlags[name](cmd, &c)
 	}
 	return cmd
 }
 
-// benchFlags are those that only some scenarios have.
+// benchFlags registers the scenario-specific flags.
 var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
 	"rate": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().Float64Var(&c.Rate, "rate", 0, "operations per second to begin, in an open loop (0: a closed loop)")
+		cmd.Flags().Float64Var(&c.Rate, "rate", 0, "target operations per second for an open-loop run (default: closed loop)")
 		outstanding := cmd.Flags().Lookup("outstanding")
-		before := cmd.PreRunE
+		previous := cmd.PreRunE
 		cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
 			if c.Rate > 0 && !outstanding.Changed {
-				c.Outstanding = max(c.Outstanding, loadgen.OpenOutstanding)
+				c.Outstanding = max(c.Outstanding, loadgen.OpenLoopOutstanding)
 			}
-			if before == nil {
+			if previous == nil {
 				return nil
 			}
-			return before(cmd, args)
+			return previous(cmd, args)
 		}
 	},
 	"depth": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Depth, "depth", c.Depth, "levels of the names, 1 to 8")
+		cmd.Flags().IntVar(&c.Depth, "depth", c.Depth, "number of segments in lock names (1 to 8)")
 	},
 	"locks": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().IntVar(&c.Locks, "locks", c.Locks, "number of locks")
 	},
 	"watch": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Watch, "watch", c.Watch, "on how many of them the order of grants is checked")
+		cmd.Flags().IntVar(&c.Watch, "watch", c.Watch, "number of locks checked for FIFO order")
 	},
-	"whole": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().Float64Var(&c.Whole, "whole", c.Whole, "share of the transactions that take the whole table, 0 to 1")
+	"table-ratio": func(cmd *cobra.Command, c *loadgen.Config) {
+		cmd.Flags().Float64Var(&c.TableRatio, "table-ratio", c.TableRatio, "fraction of transactions that lock the whole table (0 to 1)")
 	},
 	"protocol": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().StringVar(&c.Protocol, "protocol", c.Protocol, "json, connect or grpc")
+		cmd.Flags().StringVar(&c.Protocol, "protocol", c.Protocol, "RPC protocol: json, connect or grpc")
 	},
 	"http": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.HTTP, "http", 0, "version of HTTP: 1 or 2 (default 1, with gRPC 2)")
+		cmd.Flags().IntVar(&c.HTTP, "http", 0, "HTTP version: 1 or 2 (default: 2 for gRPC, otherwise 1)")
 		cmd.Flags().Lookup("http").DefValue = ""
 	},
 	"idle": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().BoolVar(&c.Idle, "idle", false, "only keep the sessions alive")
 	},
 	"at-end": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().StringVar(&c.AtEnd, "at-end", c.AtEnd, "what becomes of the locks: release or abandon")
-		cmd.Flags().Lookup("duration").Usage = "how long to hold them (0: until INT or TERM)"
+		cmd.Flags().StringVar(&c.AtEnd, "at-end", c.AtEnd, "what to do with the locks on exit: release or abandon")
+		cmd.Flags().Lookup("duration").Usage = "how long to hold the locks (default: until interrupted)"
 	},
 	"owners": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Owners, "owners", c.Owners, "number of owners in all cycles")
-		cmd.Flags().IntVar(&c.Shortest, "shortest", c.Shortest, "owners of the shortest cycle")
-		cmd.Flags().IntVar(&c.Longest, "longest", c.Longest, "owners of the longest cycle")
+		cmd.Flags().IntVar(&c.Owners, "owners", c.Owners, "total number of owners across all cycles")
+		cmd.Flags().IntVar(&c.Shortest, "shortest", c.Shortest, "minimum cycle length")
+		cmd.Flags().IntVar(&c.Longest, "longest", c.Longest, "maximum cycle length")
 	},
 }
 
 func (a *app) bench(ctx context.Context, c loadgen.Config) error {
-	to, err := a.destination()
+	conn, err := a.connConfig()
 	if err != nil {
 		return err
 	}
-	c.Endpoints, c.TLS, c.Namespace, c.Timeout = to.endpoints, to.tls, a.namespace, a.timeout
+	c.Endpoints, c.TLS, c.Namespace, c.Timeout = conn.endpoints, conn.tls, a.namespace, a.timeout
 	c.Proxy = dial.Proxy
-	c.Stay = c.Stay || slices.ContainsFunc(to.endpoints, hasTLS) // the leader itself has none
+	c.NoFollowLeader = c.NoFollowLeader || slices.ContainsFunc(conn.endpoints, hasTLS) // following the leader would bypass the TLS proxy
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return a.connectSDK(ctx, to, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)
+		return a.connectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)
 	}
-	c.Ready = func(r loadgen.Ready) { a.benchReady(c, r) }
+	c.Ready = func(r loadgen.Ready) { a.printBenchReady(c, r) }
 	tty := isTerminal(a.stderr)
 	if tty {
-		c.Progress = func(s loadgen.Second) { fmt.Fprintf(a.stderr, "\r\x1b[K%s", benchProgress(c, s)) }
+		c.Progress = func(s loadgen.Second) { fmt.Fprintf(a.stderr, "\r\x1b[K%s", formatBenchProgress(c, s)) }
 	}
 	r, err := loadgen.Run(ctx, c)
 	if tty {
@@ -266,7 +266,7 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 	}
 	switch {
 	case r.Checks.Violations > 0:
-		return failure(exitFailed, "this must not happen: please report it, with what the nodes logged",
+		return exitErrorf(exitFailed, "this is a bug in Holdfast; please report it and attach the server logs",
 			"%d checks failed: %s", r.Checks.Violations, r.Checks.Examples[0])
 	case r.Operations == 0 && r.FirstErr() != nil:
 		return r.FirstErr()
@@ -274,45 +274,46 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 	return nil
 }
 
-// benchReady says that the load begins. Where something is to be done meanwhile, machines are told.
-func (a *app) benchReady(c loadgen.Config, ready loadgen.Ready) {
+// printBenchReady announces that setup is complete. In JSON mode it does so only for the scenarios
+// that scripts run in the background.
+func (a *app) printBenchReady(c loadgen.Config, ready loadgen.Ready) {
 	if a.format == outputJSON {
 		if c.Scenario == loadgen.Hold || c.Scenario == loadgen.Sessions {
-			_ = json.NewEncoder(a.stdout).Encode(ready) // the report fails the same way
+			_ = json.NewEncoder(a.stdout).Encode(ready) // run reports write errors
 		}
 		return
 	}
 	if ready.Event == "held" {
-		fmt.Fprintf(a.stderr, "%d locks are held in %s, after %.1f s\n", ready.Locks, count(ready.Sessions, "session"), ready.FillSeconds)
+		fmt.Fprintf(a.stderr, "%d locks are held in %s, after %.1f s\n", ready.Locks, pluralize(ready.Sessions, "holding %d locks in %s (acquired in %.1f s)\n"), ready.FillSeconds)
 		return
 	}
-	load := fmt.Sprintf("%s with %s each", count(c.Clients, "client"), count(c.Outstanding, "worker"))
+	load := fmt.Sprintf("%s with %s each", pluralize(c.Clients, "client"), pluralize(c.Outstanding, "worker"))
 	switch {
 	case c.Idle:
-		load = count(c.Clients, "session")
+		load = pluralize(c.Clients, "session")
 	case c.Scenario == loadgen.Deadlock:
-		load = fmt.Sprintf("%d owners in %s", c.Owners, count(c.Clients, "client"))
+		load = fmt.Sprintf("%d owners in %s", c.Owners, pluralize(c.Clients, "client"))
 	case c.Rate > 0:
-		load = fmt.Sprintf("%.0f operations/s from %s", c.Rate, count(c.Clients, "client"))
+		load = fmt.Sprintf("%.0f operations/s from %s", c.Rate, pluralize(c.Clients, "client"))
 	}
 	fmt.Fprintf(a.stderr, "%s: %s, for %s\n", c.Scenario, load, c.Duration)
 }
 
-func benchProgress(c loadgen.Config, s loadgen.Second) string {
+func formatBenchProgress(c loadgen.Config, s loadgen.Second) string {
 	line := fmt.Sprintf("%d of %.0f s  %d operations/s  acquire p50 %s  p99 %s", s.Second, c.Duration.Seconds(),
-		s.Acquires+s.Releases, micros(s.AcquireP50), micros(s.AcquireP99))
+		s.Acquires+s.Releases, formatMicros(s.AcquireP50), formatMicros(s.AcquireP99))
 	if s.Errors > 0 {
 		line += fmt.Sprintf("  %d failed", s.Errors)
 	}
 	return line
 }
 
-// count is a number of things, in words: 1 client, 2 clients.
-func count(n int, thing string) string {
+// pluralize formats a count with its noun: "1 client", "2 clients".
+func pluralize(n int, noun string) string {
 	if n == 1 {
-		return "1 " + thing
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, thing)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 func isTerminal(w any) bool {
@@ -324,4 +325,4 @@ func isTerminal(w any) bool {
 	return err == nil
 }
 
-func micros(us int64) string { return roundDuration(time.Duration(us) * time.Microsecond) }
+func formatMicros(us int64) string { return roundDuration(time.Duration(us) * time.Microsecond) }

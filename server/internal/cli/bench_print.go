@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
 )
 
-// printBench shows a report, in words or as it is.
+// printBench prints a report as text or JSON.
 func (a *app) printBench(r *loadgen.Report) error {
 	w := a.stdout
 	if a.format == outputJSON {
@@ -24,28 +24,28 @@ func (a *app) printBench(r *loadgen.Report) error {
 		return err
 	}
 	printBenchScenario(w, r)
-	for _, why := range r.SaturatedWhy {
-		fmt.Fprintf(w, "saturated: %s\n", why)
+	for _, reason := range r.SaturationReasons {
+		fmt.Fprintf(w, "saturated: %s\n", reason)
 	}
-	for _, reason := range benchReasons(r) {
+	for _, reason := range formatBenchErrors(r) {
 		fmt.Fprintf(w, "failed: %s\n", reason)
 	}
 	if r.Checks.Grants > 0 {
-		fmt.Fprintf(w, "checked: %s\n", benchChecks(r.Checks))
+		fmt.Fprintf(w, "checked: %s\n", formatBenchChecks(r.Checks))
 	}
 	if r.Operations > 0 {
-		fmt.Fprintf(w, "the generator itself took %.1f us of CPU per operation\n", r.Generator.CPUPerOperation)
+		fmt.Fprintf(w, "load generator CPU: %.1f us per operation\n", r.Generator.CPUPerOperation)
 	}
 	return nil
 }
 
-// printBenchLoad shows rates and latencies.
+// printBenchLoad prints the throughput and the latency table.
 func printBenchLoad(w io.Writer, r *loadgen.Report) error {
 	if r.Operations == 0 {
 		return nil
 	}
 	switch {
-	case r.Acquire == nil: // in parts
+	case r.Acquire == nil: // the depth scenario reports latency per level
 		fmt.Fprintf(w, "%.0f operations/s\n", r.PerSecond)
 	case r.Hold == nil:
 		fmt.Fprintf(w, "%.0f operations/s (%d acquires and %d releases in %.1f s)\n", r.PerSecond,
@@ -56,12 +56,12 @@ func printBenchLoad(w io.Writer, r *loadgen.Report) error {
 		if l == nil || l.Count == 0 {
 			return
 		}
-		t.row(name, fmt.Sprint(l.Count), micros(int64(l.Mean)), micros(l.P50), micros(l.P90), micros(l.P95), micros(l.P99),
-			micros(l.P999), micros(l.Max))
+		t.row(name, fmt.Sprint(l.Count), formatMicros(int64(l.Mean)), formatMicros(l.P50), formatMicros(l.P90), formatMicros(l.P95), formatMicros(l.P99),
+			formatMicros(l.P999), formatMicros(l.Max))
 	}
 	row("acquire", r.Acquire)
 	row("release", r.Release)
-	row("(began late)", r.StartDelay)
+	row("(start delay)", r.StartDelay)
 	if r.Deadlock != nil {
 		row("resolve", r.Deadlock.Resolve)
 	}
@@ -72,59 +72,59 @@ func printBenchLoad(w io.Writer, r *loadgen.Report) error {
 	return t.flush()
 }
 
-// printBenchScenario shows what only some scenarios have.
+// printBenchScenario prints the scenario-specific results.
 func printBenchScenario(w io.Writer, r *loadgen.Report) {
 	if h := r.Hot; h != nil {
-		fmt.Fprintf(w, "%.0f hand-offs/s\n", h.PerSecond)
+		fmt.Fprintf(w, "%.0f handoffs/s\n", h.PerSecond)
 	}
 	if s := r.Sessions; s != nil {
-		fmt.Fprintf(w, "%d sessions were open after %.1f s, %d were lost\n", r.Clients, s.OpenSeconds, s.Lost)
+		fmt.Fprintf(w, "opened %d sessions in %.1f s, %d lost\n", r.Clients, s.OpenSeconds, s.Lost)
 	}
 	if h := r.Hold; h != nil {
-		fmt.Fprintf(w, "%d locks were acquired in %.1f s and held for %.1f s, %d were lost\n", r.Checks.Grants,
+		fmt.Fprintf(w, "acquired %d locks in %.1f s, held for %.1f s, %d lost\n", r.Checks.Grants,
 			h.FillSeconds, h.HeldSeconds, h.Lost)
 		if h.AtEnd == loadgen.EndAbandon {
-			fmt.Fprintln(w, "they are left to expire")
+			fmt.Fprintln(w, "locks left to expire")
 		} else {
-			fmt.Fprintf(w, "they were given back in %.1f s\n", h.EndSeconds)
+			fmt.Fprintf(w, "released in %.1f s\n", h.EndSeconds)
 		}
 	}
 	if d := r.Deadlock; d != nil {
-		fmt.Fprintf(w, "%d cycles had %d victims (%.0f cycles/s)\n", d.Cycles, d.Victims, d.PerSecond)
+		fmt.Fprintf(w, "%d cycles, %d victims (%.0f cycles/s)\n", d.Cycles, d.Victims, d.PerSecond)
 	}
 	if t := r.Transactions; t != nil {
-		fmt.Fprintf(w, "%d transactions were done (%.0f/s), %d were victims of deadlocks\n", t.Done, t.PerSecond, t.Victims)
+		fmt.Fprintf(w, "%d transactions completed (%.0f/s), %d deadlock victims\n", t.Done, t.PerSecond, t.Victims)
 	}
 	if f := r.Failover; f != nil {
-		fmt.Fprintf(w, "%d gaps of 50 ms or more, the longest %.0f ms\n", len(f.Gaps), f.LongestGap)
+		fmt.Fprintf(w, "%d gaps of at least 50 ms, longest %.0f ms\n", len(f.Gaps), f.LongestGap)
 	}
 }
 
-// benchReasons are the failures by reason.
-func benchReasons(r *loadgen.Report) []string {
+// formatBenchErrors summarizes failed operations, one line per error reason.
+func formatBenchErrors(r *loadgen.Report) []string {
 	var lines []string
 	for _, reason := range slices.Sorted(maps.Keys(r.Errors)) {
-		lines = append(lines, fmt.Sprintf("%d times %s", r.Errors[reason], reason))
+		lines = append(lines, fmt.Sprintf("%d operations with %s", r.Errors[reason], reason))
 	}
 	if len(lines) > 0 {
-		lines = append(lines, "first: "+printable(r.FirstError))
+		lines = append(lines, "first error: "+printable(r.FirstError))
 	}
 	if r.Unfinished > 0 {
-		lines = append(lines, fmt.Sprintf("%d operations were given up in the end", r.Unfinished))
+		lines = append(lines, fmt.Sprintf("%d operations did not finish", r.Unfinished))
 	}
 	return lines
 }
 
-func benchChecks(c loadgen.Checks) string {
+func formatBenchChecks(c loadgen.Checks) string {
 	parts := []string{fmt.Sprintf("%d grants", c.Grants)}
 	if c.FIFONames > 0 {
-		parts = append(parts, fmt.Sprintf("the order of %d of them", c.FIFOGrants))
+		parts = append(parts, fmt.Sprintf("%d for FIFO order", c.FIFOGrants))
 	}
 	if c.FIFOGaps > 0 {
-		parts = append(parts, fmt.Sprintf("%d times events were missed", c.FIFOGaps))
+		parts = append(parts, fmt.Sprintf("%d gaps in the event stream", c.FIFOGaps))
 	}
 	if c.Lost > 0 {
-		parts = append(parts, fmt.Sprintf("%d were lost", c.Lost))
+		parts = append(parts, fmt.Sprintf("%d locks lost", c.Lost))
 	}
 	parts = append(parts, fmt.Sprintf("%d violations", c.Violations))
 	return strings.Join(parts, ", ")

@@ -21,40 +21,41 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
-// HF-10.6 Callers are counted by weights: two were a third too low, and headers had none. Here a real process is weighed, and so
-// only in builds whose stacks have the frames that the weights were measured with.
-func TestCallersTakeNoMoreMemoryThanTheirShare(t *testing.T) {
-	const noise = 0.05 // what the node has besides, and stacks that are free
-	for what, c := range map[string]struct {
-		fill  func(*smallNode)
-		share float64
+// HF-10.6: admission control estimates the memory used by each connection and stream. This test
+// compares the estimates with a real server process. They depend on stack frame sizes, hence the
+// build constraint.
+func TestClientMemoryStaysWithinBudget(t *testing.T) {
+	const tolerance = 0.05 // unrelated allocations and cached stacks
+	for name, c := range map[string]struct {
+		fill   func(*smallNode)
+		budget float64
 	}{
-		"connections of HTTP/2":          {(*smallNode).connectAll, 0.6},
-		"streams that have had an event": {(*smallNode).streamAll, 0.5},
-		"streams with many headers":      {func(n *smallNode) { n.headers = 400; n.streamAll() }, 0.5},
+		"HTTP2 connections":         {(*smallNode).fillConnections, 0.6},
+		"streams after one event":   {(*smallNode).fillStreams, 0.5},
+		"streams with many headers": {func(n *smallNode) { n.headers = 400; n.fillStreams() }, 0.5},
 	} {
-		t.Run(what, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			n := startSmallNode(t)
-			before := n.shareInUse()
+			before := n.memoryFraction()
 			c.fill(n)
-			if took := n.shareInUse() - before; took > c.share+noise || took < c.share/2 {
-				t.Errorf("they take %.2f of the memory, and are to have %.2f", took, c.share)
+			if used := n.memoryFraction() - before; used > c.budget+tolerance || used < c.budget/2 {
+				t.Errorf("clients use %.2f of the memory limit, want about %.2f", used, c.budget)
 			}
 		})
 	}
 }
 
 const (
-	smallMemory = 64 << 20
-	tooMany     = smallMemory / (16 << 10) // callers
+	smallMemory   = 64 << 20
+	excessClients = smallMemory / (16 << 10) // more clients than the node admits
 )
 
-// smallNode is a process that may have smallMemory, with one session.
+// smallNode is a server process with GOMEMLIMIT=smallMemory and one open session.
 type smallNode struct {
 	t             *testing.T
 	client, admin string
 	session       uint64
-	headers       int // that a stream has besides the usual ones
+	headers       int // number of extra headers per stream
 }
 
 func startSmallNode(t *testing.T) *smallNode {
@@ -68,44 +69,44 @@ func startSmallNode(t *testing.T) *smallNode {
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = node.Wait() }) // it is killed
+	t.Cleanup(func() { _ = node.Wait() }) // killed when t.Context ends
 	n := &smallNode{t: t, client: fmt.Sprint("http://127.0.0.1:", port), admin: fmt.Sprint("http://127.0.0.1:", port+2)}
-	sessions := holdfastv1connect.NewSessionServiceClient(n.connection(), n.client)
-	for began := time.Now(); n.session == 0; time.Sleep(10 * time.Millisecond) { // until it listens and leads
+	sessions := holdfastv1connect.NewSessionServiceClient(n.newConnection(), n.client)
+	for start := time.Now(); n.session == 0; time.Sleep(10 * time.Millisecond) { // retry until the node is ready
 		opened, err := sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{Ttl: durationpb.New(time.Hour)})
-		if n.session = opened.GetSessionId(); err != nil && time.Since(began) > patience {
+		if n.session = opened.GetSessionId(); err != nil && time.Since(start) > testTimeout {
 			t.Fatal(err)
 		}
 	}
 	return n
 }
 
-// connection is a new one of HTTP/2, which stays until the test ends.
-func (n *smallNode) connection() *http.Client {
+// newConnection returns a client with its own HTTP/2 connection, kept open until the test ends.
+func (n *smallNode) newConnection() *http.Client {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	n.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
 
-// connectAll makes more connections than the node takes: it closes the new ones, or old ones in their place.
-func (n *smallNode) connectAll() {
-	for range tooMany / 2 {
-		locks := holdfastv1connect.NewLockServiceClient(n.connection(), n.client)
+// fillConnections opens more connections than the node admits.
+func (n *smallNode) fillConnections() {
+	for range excessClients / 2 {
+		locks := holdfastv1connect.NewLockServiceClient(n.newConnection(), n.client)
 		_, _ = locks.GetLock(n.t.Context(), &v1.GetLockRequest{Name: "a"})
 	}
 }
 
-// streamAll opens streams until one is refused, and lets each tell that a lock has run out.
-func (n *smallNode) streamAll() {
-	connection := n.connection()
+// fillStreams opens event streams until one is rejected, then delivers a lease expiry to each.
+func (n *smallNode) fillStreams() {
+	connection := n.newConnection()
 	sessions := holdfastv1connect.NewSessionServiceClient(connection, n.client)
 	ctx, call := connect.NewClientContext(n.t.Context())
 	for i := range n.headers {
 		call.RequestHeader().Set(fmt.Sprint("X", i), "")
 	}
 	var streams []*connect.ServerStreamForClient[v1.EventsResponse]
-	for range tooMany {
+	for range excessClients {
 		stream, err := sessions.Events(ctx, &v1.EventsRequest{SessionId: n.session})
 		if err != nil || !stream.Receive() {
 			break
@@ -127,20 +128,21 @@ func (n *smallNode) streamAll() {
 
 var heapAndStacks = regexp.MustCompile(`# (?:HeapAlloc|Stack) = (\d+)`)
 
-// shareInUse is what the node has of its memory once the garbage is collected; what is in pools goes the second time.
-func (n *smallNode) shareInUse() (share float64) {
+// memoryFraction returns the node's live heap and stacks as a fraction of its limit. It collects
+// twice, because sync.Pool contents survive one GC cycle.
+func (n *smallNode) memoryFraction() (fraction float64) {
 	var profile []byte
 	for range 2 {
 		response, err := http.Get(n.admin + "/debug/pprof/heap?gc=1&debug=1")
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		profile, _ = io.ReadAll(response.Body) // what is cut short has no figures
+		profile, _ = io.ReadAll(response.Body) // a truncated profile yields 0 and fails the test
 		_ = response.Body.Close()
 	}
-	for _, figure := range heapAndStacks.FindAllSubmatch(profile, -1) {
-		bytes, _ := strconv.ParseFloat(string(figure[1]), 64)
-		share += bytes / smallMemory
+	for _, match := range heapAndStacks.FindAllSubmatch(profile, -1) {
+		bytes, _ := strconv.ParseFloat(string(match[1]), 64)
+		fraction += bytes / smallMemory
 	}
-	return share
+	return fraction
 }

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -27,73 +28,76 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/dial"
 )
 
-// retryPause is how long the commands wait when every endpoint has failed, before they go round
-// again. A fail-over takes about a second, so that a few rounds get over it.
-const retryPause = 200 * time.Millisecond
+// retryBackoff is the delay before retrying once every endpoint has failed. A failover takes about
+// one second, or a few rounds.
+const retryBackoff = 200 * time.Millisecond
 
-// patienceAlone is how long that goes on without a word.
-const patienceAlone = 2 * time.Second
+// retryNoticeDelay is how long a command retries before it prints a notice to stderr.
+const retryNoticeDelay = 2 * time.Second
 
-// node is the four services at one endpoint.
-type node struct {
+// nodeClient holds the generated API clients for one endpoint.
+type nodeClient struct {
 	url      string
-	term     atomic.Uint64 // from its last response to AwaitLeader
+	term     atomic.Uint64 // Raft term in the last AwaitLeader response
 	locks    holdfastv1connect.LockServiceClient
 	sessions holdfastv1connect.SessionServiceClient
 	cluster  holdfastv1connect.ClusterServiceClient
 	admin    holdfastv1connect.AdminServiceClient
 }
 
-// service calls whichever endpoint answers. It is made for one command line: no breaker, no
-// batching, no session of its own; `lock` and `bench` use the SDK, which has all that.
-type service struct {
-	nodes []*node
-	http  *http.Client
-	words io.Writer // where to say that nobody answers yet
+// rpcClient is a minimal failover client for short-lived commands. It has no session, batching or
+// circuit breaker; `lock` and `bench` need those and use the SDK. It is not safe for concurrent
+// use.
+type rpcClient struct {
+	nodes  []*nodeClient // in the order in which they are tried
+	http   *http.Client
+	stderr io.Writer // receives retry notices
 }
 
-// destination is whom the commands call, and how.
-type destination struct {
+// connConfig holds validated connection settings.
+type connConfig struct {
 	endpoints []string // base URLs
 	tls       *tls.Config
 }
 
-// destination checks the flags that say it.
-func (a *app) destination() (to destination, err error) {
-	if to.endpoints, err = baseURLs(a.endpoints); err == nil {
-		to.tls, err = a.tls.config(to.endpoints)
+// connConfig validates --endpoints and the TLS flags.
+func (a *app) connConfig() (conn connConfig, err error) {
+	if conn.endpoints, err = baseURLs(a.endpoints); err == nil {
+		conn.tls, err = a.tls.config(conn.endpoints)
 	}
-	return to, err
+	return conn, err
 }
 
-// dialTimeout is shorter than that of the SDKs: only a dial that has failed lets a call go elsewhere that must not be repeated.
+// dialTimeout is shorter than in the SDKs, because a non-idempotent call can move to another
+// endpoint only after its dial has failed.
 const dialTimeout = 2 * time.Second
 
-// connectTo checks the endpoints and makes a service of them, once: it learns whom to ask first.
-func (a *app) connectTo() (*service, error) {
-	if a.service != nil {
-		return a.service, nil
+// client returns the RPC client, creating it on first use. Reusing it preserves the endpoint order
+// learned from earlier calls.
+func (a *app) client() (*rpcClient, error) {
+	if a.rpc != nil {
+		return a.rpc, nil
 	}
-	to, err := a.destination()
+	conn, err := a.connConfig()
 	if err != nil {
 		return nil, err
 	}
-	s := &service{words: a.stderr, http: &http.Client{Transport: &http.Transport{
+	c := &rpcClient{stderr: a.stderr, http: &http.Client{Transport: &http.Transport{
 		Proxy:               dial.Proxy,
 		DialContext:         dial.Within(dialTimeout),
-		TLSClientConfig:     to.tls,
+		TLSClientConfig:     conn.tls,
 		MaxIdleConnsPerHost: 4,
 	}}}
-	for _, e := range to.endpoints {
-		s.nodes = append(s.nodes, newNode(s.http, e))
+	for _, e := range conn.endpoints {
+		c.nodes = append(c.nodes, newNodeClient(c.http, e))
 	}
-	a.service = s
-	return s, nil
+	a.rpc = c
+	return c, nil
 }
 
-func newNode(client *http.Client, endpoint string) *node {
+func newNodeClient(client *http.Client, endpoint string) *nodeClient {
 	endpoint = strings.TrimRight(endpoint, "/")
-	return &node{
+	return &nodeClient{
 		url:      endpoint,
 		locks:    holdfastv1connect.NewLockServiceClient(client, endpoint),
 		sessions: holdfastv1connect.NewSessionServiceClient(client, endpoint),
@@ -102,10 +106,10 @@ func newNode(client *http.Client, endpoint string) *node {
 	}
 }
 
-// baseURLs checks endpoints. As with the SDKs, host:port will do.
+// baseURLs validates endpoints. As in the SDKs, host:port is short for http://host:port.
 func baseURLs(endpoints []string) ([]string, error) {
 	if len(endpoints) == 0 {
-		return nil, usageError("for example --endpoints "+defaultEndpoint, "no endpoints")
+		return nil, usageError("for example --endpoints "+defaultEndpoint, "no endpoints specified")
 	}
 	urls := make([]string, len(endpoints))
 	for i, e := range endpoints {
@@ -116,40 +120,35 @@ func baseURLs(endpoints []string) ([]string, error) {
 		u, err := url.Parse(urls[i])
 		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 			return nil, usageError("endpoints are base URLs, for example "+defaultEndpoint,
-				"endpoint %q is not a URL", e)
+				"invalid endpoint %q", e)
 		}
 	}
 	return urls, nil
 }
 
-func (s *service) close() { s.http.CloseIdleConnections() }
+func (c *rpcClient) close() { c.http.CloseIdleConnections() }
 
-// call tries a call at one endpoint after the other until one answers, going round for as long as
-// the --timeout lasts. Only failures that say that nothing was done, or calls that may be
-// repeated, are tried again.
-func call[Res any](ctx context.Context, s *service, timeout time.Duration, repeatable bool,
-	do func(context.Context, *node) (Res, error),
+// callWithRetry calls do on each endpoint in turn until it succeeds or timeout elapses. It stops
+// at the first error that is not retryable; see isRetryable.
+func callWithRetry[Res any](ctx context.Context, c *rpcClient, timeout time.Duration, idempotent bool,
+	do func(context.Context, *nodeClient) (Res, error),
 ) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return callUntilDone(ctx, s, repeatable, do)
-}
 
-// callUntilDone is call without a time limit of its own, for calls that wait at the server.
-func callUntilDone[Res any](ctx context.Context, s *service, repeatable bool,
-	do func(context.Context, *node) (Res, error),
-) (Res, error) {
 	var zero Res
 	var last error
-	began, told := time.Now(), false
+	start, notified := time.Now(), false
 	for {
-		for _, n := range slices.Clone(s.nodes) {
-			if !repeatable && len(s.nodes) > 1 && s.isSilent(ctx, n) { // afterwards nobody could tell what it has done
-				last = cmp.Or(last, n.silence())
+		for _, n := range slices.Clone(c.nodes) {
+			// Probe before a non-idempotent call. If the node hung after receiving the call, the
+			// outcome would be unknown and the call could not be retried.
+			if !idempotent && len(c.nodes) > 1 && c.isUnresponsive(ctx, n) {
+				last = cmp.Or(last, n.unresponsiveError())
 				continue
 			}
 			var res Res
-			err := s.attend(ctx, n, func(ctx context.Context) (err error) {
+			err := c.callMonitored(ctx, n, func(ctx context.Context) (err error) {
 				res, err = do(ctx, n)
 				return err
 			})
@@ -157,54 +156,56 @@ func callUntilDone[Res any](ctx context.Context, s *service, repeatable bool,
 				return res, nil
 			}
 			if ctx.Err() != nil {
-				return zero, ctxError(ctx, last, err)
+				return zero, contextError(ctx, last, err)
 			}
-			if !mayRetry(err, repeatable) {
+			if !isRetryable(err, idempotent) {
 				return zero, err
 			}
-			if saysMore(err, last) {
+			if isMoreInformative(err, last) {
 				last = err
 			}
-			s.follow(n, err)
+			c.followLeaderHint(n, err)
 		}
-		if !told && time.Since(began) > patienceAlone {
-			told = true
-			fmt.Fprintf(s.words, "no answer yet, trying on: %s\n", printable(asExitError(last).message))
+		if !notified && time.Since(start) > retryNoticeDelay {
+			notified = true
+			fmt.Fprintf(c.stderr, "request failed, retrying: %s\n", printable(asExitError(last).message))
 		}
 		select {
 		case <-ctx.Done():
-			return zero, ctxError(ctx, last, ctx.Err())
-		case <-time.After(retryPause):
+			return zero, contextError(ctx, last, ctx.Err())
+		case <-time.After(retryBackoff):
 		}
 	}
 }
 
-// ending is for a call that ends a grant or a session. If that is gone after a try whose fate is not known, the call has succeeded, as
-// in the SDKs.
-func ending[Res any](do func(context.Context, *node) (*Res, error)) func(context.Context, *node) (*Res, error) {
-	unsure := false
-	return func(ctx context.Context, n *node) (*Res, error) {
+// tolerateAlreadyEnded wraps a call that ends a grant or a session. If an attempt has an unknown
+// outcome and a retry finds the target gone, the call counts as successful, as it does in the SDKs.
+func tolerateAlreadyEnded[Res any](do func(context.Context, *nodeClient) (*Res, error)) func(context.Context, *nodeClient) (*Res, error) {
+	maybeApplied := false
+	return func(ctx context.Context, n *nodeClient) (*Res, error) {
 		res, err := do(ctx, n)
 		reason := errorDetail(err).GetReason()
-		if unsure && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER || reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
+		if maybeApplied && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER || reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
 			return new(Res), nil
 		}
-		unsure = unsure || err != nil && !mayRetry(err, false)
+		maybeApplied = maybeApplied || err != nil && !isRetryable(err, false)
 		return res, err
 	}
 }
 
-// saysMore tells whether a failure is to be reported rather than the last one. A node that answers knows
-// more than a broken connection. What may have been done stays so, whatever later tries came to.
-func saysMore(err, last error) bool {
+// isMoreInformative reports whether err should replace last as the error to show. Server errors
+// take precedence over transport errors. OUTCOME_UNKNOWN is never replaced, because the user must
+// learn that the call may have taken effect.
+func isMoreInformative(err, last error) bool {
 	if errorDetail(last).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
 		return false
 	}
 	return errorDetail(err) != nil || errorDetail(last) == nil
 }
 
-// ctxError prefers the failure that was seen before the time ran out: it says more.
-func ctxError(ctx context.Context, last, err error) error {
+// contextError picks the error to return once ctx is done. After a timeout, the previous attempt's
+// error explains more than "deadline exceeded".
+func contextError(ctx context.Context, last, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return context.Canceled
 	}
@@ -214,9 +215,9 @@ func ctxError(ctx context.Context, last, err error) error {
 	return err
 }
 
-// mayRetry says whether to try elsewhere. A refused connection and the reasons that promise that
-// nothing was done are always safe; an unknown outcome only for calls that may be repeated.
-func mayRetry(err error, repeatable bool) bool {
+// isRetryable reports whether a failed call may be sent again. Errors that guarantee that the call
+// had no effect are always retryable. An unknown outcome is retryable only for idempotent calls.
+func isRetryable(err error, idempotent bool) bool {
 	if detail := errorDetail(err); detail != nil {
 		switch detail.GetReason() {
 		case holdfastv1.ErrorReason_ERROR_REASON_NOT_LEADER,
@@ -225,7 +226,7 @@ func mayRetry(err error, repeatable bool) bool {
 			holdfastv1.ErrorReason_ERROR_REASON_SHUTTING_DOWN:
 			return true
 		case holdfastv1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN:
-			return repeatable
+			return idempotent
 		default:
 			return false
 		}
@@ -233,11 +234,11 @@ func mayRetry(err error, repeatable bool) bool {
 	if errors.Is(err, syscall.ECONNREFUSED) || isDialError(err) {
 		return true
 	}
-	return repeatable && (connect.CodeOf(err) == connect.CodeUnavailable || hasBroken(err))
+	return idempotent && (connect.CodeOf(err) == connect.CodeUnavailable || isConnectionBroken(err))
 }
 
-// hasBroken tells a connection that broke in the middle of a call, whatever code that was given.
-func hasBroken(err error) bool {
+// isConnectionBroken reports whether the connection broke mid-call, regardless of the Connect code.
+func isConnectionBroken(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
@@ -247,46 +248,47 @@ func isDialError(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// follow puts the leader that an answer named at the head of the endpoints, unless that gives up TLS (HF-11.11).
-func (s *service) follow(from *node, err error) {
+// followLeaderHint moves the leader named in err to the front of the endpoint list, unless that
+// would downgrade from TLS to plaintext (HF-11.11).
+func (c *rpcClient) followLeaderHint(from *nodeClient, err error) {
 	leader := errorDetail(err).GetLeader()
 	if leader == "" || hasTLS(from.url) && !hasTLS(leader) {
 		return
 	}
-	for i, n := range s.nodes {
+	for i, n := range c.nodes {
 		if n.url == leader {
-			s.nodes = slices.Insert(slices.Delete(s.nodes, i, i+1), 0, n)
+			c.nodes = slices.Insert(slices.Delete(c.nodes, i, i+1), 0, n)
 			return
 		}
 	}
-	s.nodes = slices.Insert(s.nodes, 0, newNode(s.http, leader))
+	c.nodes = slices.Insert(c.nodes, 0, newNodeClient(c.http, leader))
 }
 
-// nonce makes a name for a request that no other request has.
-func nonce() string { return rand.Text() }
+// newNonce returns a random idempotency key for a sessionless acquire.
+func newNonce() string { return rand.Text() }
 
-// requestID makes a request id for a grant that was acquired without a session: nobody else
-// numbers requests there, so a random id protects a repeated call from counting twice.
-func requestID() uint64 {
+// newRequestID returns an ID that lets the server deduplicate retries in an implicit session. It is
+// random because separate CLI invocations cannot share a counter.
+func newRequestID() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return binary.BigEndian.Uint64(b[:])>>2 | 1<<32
 }
 
-// untilInterrupted ends a context at the first Ctrl-C or TERM; a second one ends the process.
-func untilInterrupted(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnInterrupt cancels ctx on the first SIGINT or SIGTERM. A second signal kills the process.
+func cancelOnInterrupt(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }
 
-// processMetadata is what others see of this program's sessions and requests.
-func processMetadata(what string) string { return metadataOf(what, os.Getpid()) }
+// processMetadata returns the default metadata, such as "holdfast acquire, myhost, pid 42".
+func processMetadata(command string) string { return metadataForPID(command, os.Getpid()) }
 
-func metadataOf(what string, pid int) string {
+func metadataForPID(command string, pid int) string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown host"
 	}
-	return strings.Join([]string{"holdfast " + what, host, "pid " + itoa(pid)}, ", ")
+	return strings.Join([]string{"holdfast " + command, host, "pid " + strconv.Itoa(pid)}, ", ")
 }

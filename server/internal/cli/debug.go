@@ -13,16 +13,15 @@ import (
 )
 
 func newDebugCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "debug", Short: "Look into the files of a node"}
+	cmd := &cobra.Command{Use: "debug", Short: "Inspect a node's data directory"}
 	helpOnly(cmd)
 	var from uint64
 	dump := &cobra.Command{
 		Use:   "dump-log DIR",
-		Short: "Print the log of a stopped node",
-		Long: `Print the log in the data directory of a node that does not run: each entry with its
-index, term and cluster time, and the commands in it. Nothing is changed. Entries
-older than the node's last snapshots are no longer there. Damaged entries are shown
-as such, and the exit code is then 1.`,
+		Short: "Print the Raft log of a stopped node",
+		Long: `Print each Raft log entry of a stopped node with its index, term, cluster time and
+commands. The data directory is not modified. Entries compacted after a snapshot are
+not shown. Corrupt entries are marked, and the command then exits with 1.`,
 		Example: `  holdfast debug dump-log holdfast-data/n1
   holdfast debug dump-log holdfast-data/n1 --output json | jq -c 'select(.index > 100)'`,
 		Args: cobra.ExactArgs(1),
@@ -34,35 +33,35 @@ as such, and the exit code is then 1.`,
 }
 
 func (a *app) dumpLog(dir string, from uint64) error {
-	damaged := 0
+	corrupt := 0
 	err := raftnode.ReadLog(dir, func(r raftnode.LogRecord) error {
 		if r.Err != nil {
-			damaged++
+			corrupt++
 		}
 		if r.Index < from {
 			return nil
 		}
 		if a.format == outputJSON {
-			return a.recordJSON(r)
+			return a.printRecordJSON(r)
 		}
-		return a.recordText(r)
+		return a.printRecordText(r)
 	})
 	if err != nil {
 		return err
 	}
-	if damaged > 0 {
-		return failure(exitFailed, "empty the directory and join again: the other nodes have these entries", "%d entries are damaged", damaged)
+	if corrupt > 0 {
+		return exitErrorf(exitFailed, "clear the data directory and rejoin the cluster to recover from the other nodes", "found %d corrupt entries", corrupt)
 	}
 	return nil
 }
 
-func (a *app) recordText(r raftnode.LogRecord) error {
+func (a *app) printRecordText(r raftnode.LogRecord) error {
 	line := fmt.Sprintf("%d  term %d  %s", r.Index, r.Term, r.Kind)
 	if e := r.Entry; e != nil {
 		line += fmt.Sprintf("  T=%d  version %d  %d bytes", e.Stamp, e.Version, r.Size)
 	}
 	if r.Err != nil {
-		line += fmt.Sprintf("  DAMAGED: %v", r.Err)
+		line += fmt.Sprintf("  CORRUPT: %v", r.Err)
 	}
 	lines := []string{printable(line)}
 	for _, m := range r.Members {
@@ -70,15 +69,16 @@ func (a *app) recordText(r raftnode.LogRecord) error {
 	}
 	if r.Entry != nil {
 		for i, c := range r.Entry.Commands {
-			lines = append(lines, fmt.Sprintf("    %d.%d %s", r.Index, i, commandText(c)))
+			lines = append(lines, fmt.Sprintf("    %d.%d %s", r.Index, i, formatCommand(c)))
 		}
 	}
 	_, err := fmt.Fprintln(a.stdout, strings.Join(lines, "\n"))
 	return err
 }
 
-// recordJSON writes a record on one line. Commands are the core's own, with their type.
-func (a *app) recordJSON(r raftnode.LogRecord) error {
+// printRecordJSON prints a log record as one line of JSON. Commands appear as locktable structs
+// tagged with their type name.
+func (a *app) printRecordJSON(r raftnode.LogRecord) error {
 	type command struct {
 		Type    string            `json:"type"`
 		Command locktable.Command `json:"command"`
@@ -111,20 +111,20 @@ func (a *app) recordJSON(r raftnode.LogRecord) error {
 	return err
 }
 
-// commandText shows the fields of a command that are not zero: Release Session=1 Grant=17.
-func commandText(c locktable.Command) string {
+// formatCommand formats a command's non-zero fields, as in "Release Session=1 Grant=17".
+func formatCommand(c locktable.Command) string {
 	v := reflect.ValueOf(c).Elem()
-	return v.Type().Name() + fieldsText(v)
+	return v.Type().Name() + formatFields(v)
 }
 
-func fieldsText(v reflect.Value) string {
+func formatFields(v reflect.Value) string {
 	var b strings.Builder
 	for i := range v.NumField() {
 		field, name := v.Field(i), v.Type().Field(i).Name
 		switch {
 		case field.IsZero():
 		case v.Type().Field(i).Anonymous, field.Kind() == reflect.Struct:
-			b.WriteString(fieldsText(field))
+			b.WriteString(formatFields(field))
 		case field.Kind() == reflect.String:
 			fmt.Fprintf(&b, " %s=%q", name, field.String())
 		default:

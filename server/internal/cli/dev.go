@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -16,10 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
-// Times that `dev` allows its nodes.
 const (
-	devStartLimit = 30 * time.Second
-	devStopLimit  = 15 * time.Second // more than a server drains
+	devStartTimeout = 30 * time.Second
+	devStopTimeout  = 15 * time.Second // longer than the server's default --drain
 )
 
 func newDevCommand(a *app) *cobra.Command {
@@ -28,18 +28,18 @@ func newDevCommand(a *app) *cobra.Command {
 	var origins []string
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster on this machine, to try things out",
-		Long: `Run a durable cluster of 1, 3 or 5 real server processes on this machine until
-Ctrl-C. The same command goes on later with the same data. Node i has the client port
-P+100*(i-1), the peer port one above, and the admin port two above.
+		Short: "Run a local cluster for development",
+		Long: `Run a local cluster of 1, 3 or 5 server processes until interrupted. Data is kept in
+--dir and reused on the next run. The nodes listen on 127.0.0.1 without authentication.
+Node i uses client port P+100*(i-1), where P is --client-port, and the next two ports
+for peer and admin traffic.
 
-Kill any node (kill -9), and the others go on; it is started again after a second.
-A node taken out with 'cluster remove' stays stopped; the next start replaces it.
-If dev itself is killed, so are the nodes (Linux). Everything listens on 127.0.0.1
-only and there is no authentication.`,
+A node that exits is restarted after one second, so you can test failover with kill -9.
+A node removed with 'cluster remove' stays stopped and is replaced on the next run.
+On Linux, killing this command also kills the nodes.`,
 		Example: `  holdfast dev
   holdfast dev --nodes 3 --dir /var/tmp/holdfast --client-port 7480`,
-		Args: cobra.NoArgs, PreRunE: refuseTLS,
+		Args: cobra.NoArgs, PreRunE: rejectTLSFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if verbose {
 				config.Echo = a.stderr
@@ -49,20 +49,20 @@ only and there is no authentication.`,
 			}
 			if temporary {
 				if cmd.Flags().Changed("dir") {
-					return usageError("leave --dir out, or set TMPDIR", "--temporary has a directory of its own")
+					return usageError("omit --dir, and set TMPDIR to choose the location", "--temporary cannot be combined with --dir")
 				}
 				dir, err := os.MkdirTemp("", "holdfast-testing-")
 				if err != nil {
-					return failure(exitFailed, "set TMPDIR", "%v", err)
+					return exitErrorf(exitFailed, "set TMPDIR to a writable directory", "%v", err)
 				}
-				defer func() { _ = os.RemoveAll(dir) }() // the system will, some day
+				defer func() { _ = os.RemoveAll(dir) }()
 				config.Dir = dir
 			}
 			ctx, stop := context.WithCancel(cmd.Context())
 			defer stop()
 			if untilStdinEnds {
 				go func() {
-					_, _ = io.Copy(io.Discard, a.stdin) // however it ends
+					_, _ = io.Copy(io.Discard, a.stdin) // treat a read error like EOF
 					stop()
 				}()
 			}
@@ -70,14 +70,14 @@ only and there is no authentication.`,
 		},
 	}
 	cmd.Flags().IntVar(&config.Nodes, "nodes", 1, "number of nodes: 1, 3 or 5")
-	cmd.Flags().StringVar(&config.Dir, "dir", "holdfast-data", "directory for the data and the logs of the nodes")
-	cmd.Flags().IntVar(&config.ClientPort, "client-port", 7480, "client port of the first node; 0 for any that are free")
+	cmd.Flags().StringVar(&config.Dir, "dir", "holdfast-data", "directory for node data and logs")
+	cmd.Flags().IntVar(&config.ClientPort, "client-port", 7480, "client port of the first node (0 picks free ports)")
 	cmd.Flags().BoolVar(&untilStdinEnds, "until-stdin-ends", false,
-		"stop when stdin ends too: for tests, whose servers then end with them, whatever happens to them")
-	cmd.Flags().BoolVar(&temporary, "temporary", false, "keep the data in a new directory below $TMPDIR, and remove it at the end")
+		"stop when stdin is closed, so that the cluster cannot outlive a parent test process")
+	cmd.Flags().BoolVar(&temporary, "temporary", false, "store data in a new directory under $TMPDIR and delete it on exit")
 	cmd.Flags().StringSliceVar(&origins, "allow-origin", nil,
-		"origins of web pages that may call the nodes, like http://localhost:3000; * for all (default: none)")
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show what the nodes log")
+		"allowed CORS origins, such as http://localhost:3000, or * for any (default: none)")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "copy node logs to stderr")
 	return cmd
 }
 
@@ -93,11 +93,12 @@ func (a *app) dev(ctx context.Context, config devcluster.Config, temporary bool)
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // nohup
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	defer signal.Stop(signals)
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the nodes are stopped even if nobody reads of it
+	// Survive a closed stdout or stderr, so that the nodes are still shut down gracefully.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
@@ -105,37 +106,37 @@ func (a *app) dev(ctx context.Context, config devcluster.Config, temporary bool)
 		stop()
 	}()
 
-	starting, cancel := context.WithTimeout(ctx, devStartLimit)
+	startCtx, cancel := context.WithTimeout(ctx, devStartTimeout)
 	defer cancel()
-	if err := cluster.Start(starting); err != nil {
+	if err := cluster.Start(startCtx); err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}
-		return failure(exitFailed, "choose other ports with --client-port, or another directory", "%v", err)
+		return exitErrorf(exitFailed, "choose other ports with --client-port, or another directory", "%v", err)
 	}
 	if a.format == outputJSON {
-		a.tellNodes(cluster)
+		a.printNodesJSON(cluster)
 	} else {
-		a.sayWhatToTry(cluster, config, temporary)
+		a.printDevBanner(cluster, config, temporary)
 	}
 	err = cluster.Supervise(ctx, func(format string, args ...any) { fmt.Fprintf(a.stderr, format+"\n", args...) })
 
 	fmt.Fprintln(a.stderr, "stopping; press Ctrl-C again to kill")
-	ending, kill := context.WithTimeout(context.Background(), devStopLimit)
+	stopCtx, kill := context.WithTimeout(context.Background(), devStopTimeout)
 	defer kill()
 	go func() {
 		<-signals
 		kill()
 	}()
-	cluster.Stop(ending)
+	cluster.Stop(stopCtx)
 	if err != nil {
-		return failure(exitFailed, "", "%v", err)
+		return exitErrorf(exitFailed, "", "%v", err)
 	}
 	return nil
 }
 
-// tellNodes prints a line for programs that start a cluster.
-func (a *app) tellNodes(cluster *devcluster.Cluster) {
+// printNodesJSON prints the nodes' PIDs and addresses as one line of JSON.
+func (a *app) printNodesJSON(cluster *devcluster.Cluster) {
 	type node struct {
 		Node        string `json:"node"`
 		PID         int    `json:"pid"`
@@ -147,19 +148,20 @@ func (a *app) tellNodes(cluster *devcluster.Cluster) {
 	for _, n := range cluster.Nodes {
 		nodes = append(nodes, node{n.Name, n.PID(), n.ClientURL, n.PeerAddr, n.AdminURL})
 	}
-	_ = json.NewEncoder(a.stdout).Encode(map[string]any{"nodes": nodes}) // a.stdout remembers what fails
+	_ = json.NewEncoder(a.stdout).Encode(map[string]any{"nodes": nodes}) // run reports write errors
 }
 
-// sayWhatToTry goes to stdout: it is what the command is run for.
-func (a *app) sayWhatToTry(cluster *devcluster.Cluster, config devcluster.Config, temporary bool) {
+// printDevBanner prints the node table and some commands to try. The SDKs' testing helpers parse
+// the first three columns of the table.
+func (a *app) printDevBanner(cluster *devcluster.Cluster, config devcluster.Config, temporary bool) {
 	var b strings.Builder
 	first := cluster.Nodes[0]
-	fmt.Fprintf(&b, "Holdfast runs: %d node(s), data and logs in %s\n\n", len(cluster.Nodes), config.Dir)
-	t := newTable(&b, "NODE", "PID", "CLIENTS", "PEERS", "ADMIN")
+	fmt.Fprintf(&b, "Holdfast is running: %d node(s), data and logs in %s\n\n", len(cluster.Nodes), config.Dir)
+	t := newTable(&b, "NODE", "PID", "CLIENT URL", "PEER ADDRESS", "ADMIN URL")
 	for _, n := range cluster.Nodes {
-		t.row(n.Name, itoa(n.PID()), n.ClientURL, n.PeerAddr, n.AdminURL)
+		t.row(n.Name, strconv.Itoa(n.PID()), n.ClientURL, n.PeerAddr, n.AdminURL)
 	}
-	_ = t.flush() // into memory
+	_ = t.flush() // writing to a strings.Builder cannot fail
 	fmt.Fprintf(&b, `
 Try in another terminal:
   export HOLDFAST_ENDPOINTS=%[1]s
@@ -171,12 +173,12 @@ Try in another terminal:
   curl -s %[4]s/metrics
 `, strings.Join(cluster.Endpoints(), ","), first.ClientURL, os.Args[0], first.AdminURL)
 	if len(cluster.Nodes) > 1 {
-		fmt.Fprintf(&b, "  kill -9 %d        # the others go on; it comes back after a second\n", first.PID())
+		fmt.Fprintf(&b, "  kill -9 %d        # test failover; the node restarts after one second\n", first.PID())
 	}
-	then := "the same command goes on with the same data"
+	dataNote := "Data is kept for the next run"
 	if temporary {
-		then = "its data is removed then"
+		dataNote = "Data is deleted on exit"
 	}
-	fmt.Fprintf(&b, "\nCtrl-C stops it; %s.\n", then)
+	fmt.Fprintf(&b, "\nPress Ctrl-C to stop. %s.\n", dataNote)
 	fmt.Fprint(a.stdout, b.String())
 }

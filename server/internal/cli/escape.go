@@ -14,7 +14,7 @@ func newEscapeCommand(a *app) *cobra.Command {
 		Use:   "escape STRING",
 		Short: "Convert any string into one segment of a lock name",
 		Long: `Convert a string such as a URL or a file path into one valid segment of a lock name.
-Every SDK gives the same result (HF-1.5). Put -- before a string that may start with
+Every SDK produces the same result (HF-1.5). Put -- before a string that may start with
 a dash. This command does not contact the server.`,
 		Example: `  holdfast lock "crawl/$(holdfast escape -- "$url")" -- ./crawl "$url"`,
 		Args:    cobra.ExactArgs(1),

@@ -13,79 +13,76 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// Exit codes. Where sysexits.h has a meaning that fits, its number is used. `lock` passes on the
-// exit code of its command, so these may also be that command's own.
+// Exit codes follow sysexits.h and shell conventions. exitCodesHelp describes them.
 const (
-	exitOK          = 0
-	exitFailed      = 1   // the server refused, or something else went wrong
-	exitUsage       = 64  // the command line, or a value in it, is wrong
-	exitUnavailable = 69  // no endpoint could be reached, or the cluster cannot commit
-	exitNotGot      = 75  // the lock was not got in time
-	exitLost        = 76  // `lock`: the lock was lost and the command was stopped
-	exitDenied      = 77  // the caller may not do this
-	exitNotRunnable = 126 // `lock`: the command is not executable
-	exitNotFound    = 127 // `lock`: the command was not found
-	exitSignal      = 128 // plus the number of the signal that ended it
+	exitOK            = 0
+	exitFailed        = 1
+	exitUsage         = 64
+	exitUnavailable   = 69
+	exitNotAcquired   = 75
+	exitLost          = 76
+	exitDenied        = 77
+	exitNotExecutable = 126
+	exitNotFound      = 127
+	exitSignal        = 128 // plus the signal number
 )
 
-const exitCodesHelp = `Exit codes of holdfast:
+const exitCodesHelp = `holdfast uses the following exit codes:
 
-    0  done
-    1  the server refused, or something else went wrong
-   64  the command line, or a value in it, is wrong
-   69  no endpoint could be reached, or the cluster cannot commit just now
-   75  the lock was not got in time (held by others, or the wait limit passed)
-   76  lock: the lock was lost while the command ran, and the command was stopped
-   77  the caller may not do this
-  126  lock: the command could not be executed
-  127  lock: the command was not found
-  128+N  ended by signal N, for example 130 after Ctrl-C
+      0  success
+      1  request rejected by the server, or another error
+     64  invalid arguments or flags
+     69  no endpoint is reachable, or the cluster is unavailable
+     75  lock not acquired: it is held, or the wait timed out
+     76  lock lost while the command was running ('lock' only)
+     77  permission denied
+    126  command cannot be executed ('lock' only)
+    127  command not found ('lock' only)
+  128+N  terminated by signal N, for example 130 after Ctrl-C
 
-'holdfast lock' returns the exit code of its command, so a command that itself
-returns 75 cannot be told from a lock that was not got, except by what stands on
-stderr.
+'holdfast lock' also passes through the exit code of its command. If the command uses
+any of these codes, check stderr to tell the two apart.
 `
 
-const unreachableHint = "is a server running there? start one with: holdfast dev"
+const unreachableHint = "check --endpoints, or start a local server with: holdfast dev"
 
-// exitError is an error that has been thought about: it says what to tell the user and how to
-// leave the process. Everything a command returns that is not one becomes one in asExitError.
+// exitError is a user-facing error with an exit code. asExitError converts all other errors to it.
 type exitError struct {
 	code    int
 	message string
-	hint    string // what to try; may be empty
+	hint    string // suggested fix; may be empty
 	reason  string // name in the error catalogue or the Go SDK; may be empty
-	silent  bool   // say nothing: all has been said, or it is another program's exit code
+	silent  bool   // exit without printing anything
 	detail  *holdfastv1.Error
 }
 
 func (e *exitError) Error() string { return e.message }
 
-// usageError says that the command line is wrong.
+// usageError returns an error for invalid arguments or flags.
 func usageError(hint, format string, args ...any) error {
 	return &exitError{code: exitUsage, message: fmt.Sprintf(format, args...), hint: hint}
 }
 
-// failure is an error of this program's own finding.
-func failure(code int, hint, format string, args ...any) error {
+// exitErrorf returns an error with the given exit code and hint.
+func exitErrorf(code int, hint, format string, args ...any) error {
 	return &exitError{code: code, message: fmt.Sprintf(format, args...), hint: hint}
 }
 
-// exitWith ends the process with a code and without another word.
+// exitWith returns an error that sets the exit code and prints nothing.
 func exitWith(code int) error { return &exitError{code: code, silent: true} }
 
-// asExitError finds out what an error means to the user.
+// asExitError maps any error to a message, a hint and an exit code.
 func asExitError(err error) *exitError {
-	var known *exitError
-	if errors.As(err, &known) {
-		return known
+	var exitErr *exitError
+	if errors.As(err, &exitErr) {
+		return exitErr
 	}
-	var hinter interface{ Hint() string } // as the errors of a node that does not start
+	var hinter interface{ Hint() string } // implemented by server startup errors
 	if errors.As(err, &hinter) {
 		return &exitError{code: exitFailed, message: err.Error(), hint: hinter.Hint()}
 	}
 	if detail := errorDetail(err); detail != nil {
-		return fromCatalogue(detail)
+		return fromErrorDetail(detail)
 	}
 	if e := fromSDK(err); e != nil {
 		return e
@@ -100,8 +97,8 @@ func asExitError(err error) *exitError {
 	return &exitError{code: exitFailed, message: err.Error()}
 }
 
-// fromCatalogue shows an error that the server named.
-func fromCatalogue(detail *holdfastv1.Error) *exitError {
+// fromErrorDetail converts a structured server error.
+func fromErrorDetail(detail *holdfastv1.Error) *exitError {
 	name := strings.TrimPrefix(detail.GetReason().String(), "ERROR_REASON_")
 	e := &exitError{
 		code: exitFailed, message: fmt.Sprintf("%s (%s)", detail.GetMessage(), name),
@@ -122,30 +119,30 @@ func fromCatalogue(detail *holdfastv1.Error) *exitError {
 	case holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED,
 		holdfastv1.ErrorReason_ERROR_REASON_UNAUTHENTICATED:
 		e.code = exitDenied
-	default: // refused: exitFailed
+	default: // keep exitFailed
 	}
 	return e
 }
 
-// fromConnect shows an error without a reason from the catalogue: transport, proxies, an address
-// at which something else answers.
+// fromConnect converts an RPC error that has no Holdfast error detail. Such errors come from the
+// transport, a proxy or a server that is not Holdfast.
 func fromConnect(ce *connect.Error) *exitError {
 	e := &exitError{code: exitFailed, message: ce.Message(), reason: strings.ToUpper(ce.Code().String())}
 	switch {
 	case ce.Code() == connect.CodeDeadlineExceeded:
-		e.message = "no answer within the --timeout"
+		e.message = "no response within --timeout"
 		fallthrough
-	case ce.Code() == connect.CodeUnavailable, hasBroken(ce):
+	case ce.Code() == connect.CodeUnavailable, isConnectionBroken(ce):
 		e.code = exitUnavailable
 		e.hint = unreachableHint
 	default:
-		e.hint = "something answers there, but not as Holdfast does; " +
-			"is it the client port (7480) of a node, and of this version?"
+		e.hint = "unexpected response; check that the endpoint is the client port " +
+			"(default 7480) of a compatible Holdfast server"
 	}
 	return e
 }
 
-// errorDetail is the catalogue's error that a failed call carries, or nil.
+// errorDetail returns the Holdfast error detail attached to err, or nil.
 func errorDetail(err error) *holdfastv1.Error {
 	var ce *connect.Error
 	if !errors.As(err, &ce) {
@@ -161,8 +158,8 @@ func errorDetail(err error) *holdfastv1.Error {
 	return nil
 }
 
-// report tells the user what went wrong and returns the exit code.
-func report(w io.Writer, format outputFormat, err error) int {
+// reportError prints err and returns the exit code.
+func reportError(w io.Writer, format outputFormat, err error) int {
 	e := asExitError(err)
 	if e.silent {
 		return e.code
@@ -180,8 +177,8 @@ func report(w io.Writer, format outputFormat, err error) int {
 
 func writeErrorJSON(w io.Writer, e *exitError) {
 	reason := "ERROR_REASON_" + e.reason
-	known := holdfastv1.ErrorReason_value[reason] // else 0, which is left out
-	detail := &holdfastv1.Error{Reason: holdfastv1.ErrorReason(known), Message: e.message, Hint: e.hint}
+	number := holdfastv1.ErrorReason_value[reason] // 0 if unknown, which protojson omits
+	detail := &holdfastv1.Error{Reason: holdfastv1.ErrorReason(number), Message: e.message, Hint: e.hint}
 	if e.detail != nil {
 		detail = proto.CloneOf(e.detail)
 	}
@@ -190,7 +187,7 @@ func writeErrorJSON(w io.Writer, e *exitError) {
 		fmt.Fprintf(w, "error: %s\n", printable(e.message))
 		return
 	}
-	if detail.GetReason() == 0 && e.reason != "" { // one that the client found, as HELD and UNAVAILABLE
+	if detail.GetReason() == 0 && e.reason != "" { // a client-side reason such as HELD or UNAVAILABLE
 		body = fmt.Appendf(nil, `{"reason":%q,%s`, reason, body[1:])
 	}
 	fmt.Fprintf(w, "{\"error\":%s}\n", body)

@@ -8,10 +8,10 @@ import (
 )
 
 // abortOnFailover calls abort if n misses a leader election before ctx ends (HF-11.7).
-func (s *service) abortOnFailover(ctx context.Context, n *node, abort func()) {
-	monitors := make([]*failover.Monitor, len(s.nodes))
-	var own *failover.Monitor
-	for i, endpoint := range s.nodes {
+func (c *rpcClient) abortOnFailover(ctx context.Context, n *nodeClient, abort func()) {
+	monitors := make([]*failover.Monitor, len(c.nodes))
+	var target *failover.Monitor
+	for i, endpoint := range c.nodes {
 		monitors[i] = &failover.Monitor{
 			URL:         endpoint.url,
 			AwaitLeader: endpoint.awaitLeader,
@@ -20,14 +20,14 @@ func (s *service) abortOnFailover(ctx context.Context, n *node, abort func()) {
 			Go:          func(run func(context.Context)) { go run(ctx) },
 		}
 		if endpoint == n {
-			own = monitors[i]
+			target = monitors[i]
 		}
 	}
-	own.Observe(n.term.Load())
-	own.Track(abort, nil)
+	target.Observe(n.term.Load())
+	target.Track(abort, nil)
 }
 
-func (n *node) awaitLeader(ctx context.Context, afterTerm uint64) (*holdfastv1.ClusterRef, error) {
+func (n *nodeClient) awaitLeader(ctx context.Context, afterTerm uint64) (*holdfastv1.ClusterRef, error) {
 	res, err := n.cluster.AwaitLeader(ctx, &holdfastv1.AwaitLeaderRequest{AfterTerm: afterTerm})
 	if err == nil {
 		n.term.Store(res.GetCluster().GetTerm())

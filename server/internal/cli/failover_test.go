@@ -12,8 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// HF-11.7. The first endpoint passes the liveness probe, so only the witness can end the call there.
-func TestCommandsLeaveANodeThatMissedTheElection(t *testing.T) {
+// HF-11.7: the first endpoint passes the liveness probe, so the call is aborted only when the
+// second endpoint reports a newer term.
+func TestFailoverFromNodeThatMissedElection(t *testing.T) {
 	t.Parallel()
 	stale := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodHead {
@@ -24,7 +25,7 @@ func TestCommandsLeaveANodeThatMissedTheElection(t *testing.T) {
 	defer stale.Close()
 	endpoints := stale.URL + "," + holdfasttest.Start(t).URL()
 	for line, want := range map[string]string{"acquire a --wait 1m": "granted a", "watch --cursor nonsense": "cursor"} {
-		ctx, cancel := context.WithTimeout(t.Context(), silenceMost-time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), streamIdleTimeout-time.Second)
 		var output strings.Builder
 		run(ctx, "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &output, &output)
 		cancel()

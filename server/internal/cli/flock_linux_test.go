@@ -38,7 +38,7 @@ type job struct {
 	dir   string
 	name  string
 	env   []string
-	pid   int // of the wrapper
+	pid   int // the wrapper's PID
 }
 
 // withBothTools runs a scenario with holdfast and with flock(1) from util-linux.
@@ -52,7 +52,7 @@ func withBothTools(t *testing.T, endpoint, name, flags string, scenario func(*jo
 }
 
 func newJob(t *testing.T, endpoint string, flock bool, flags string) *job {
-	j := &job{T: t, flock: flock, dir: t.TempDir(), name: nonce()}
+	j := &job{T: t, flock: flock, dir: t.TempDir(), name: newNonce()}
 	j.env = append(os.Environ(), "HOLDFAST_ENDPOINTS="+endpoint, "HISTFILE=", "NAME="+j.name,
 		"LOCK=holdfast lock "+j.name+" "+flags+" --", "INNER=holdfast lock inner/"+j.name+" --", "NEXT=holdfast lock "+j.name+" --")
 	if flock {
@@ -70,7 +70,7 @@ func startNode(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := c.Start(ctx); err != nil {
 		t.Fatal(err)
@@ -95,9 +95,9 @@ func (j *job) read(file string) string {
 	return strings.TrimSpace(string(b))
 }
 
-func (j *job) until(what string, done func() bool) {
+func (j *job) waitUntil(what string, done func() bool) {
 	j.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			j.Fatalf("timed out waiting for %s; output:\n%s", what, j.read("output"))
 		}
@@ -106,7 +106,7 @@ func (j *job) until(what string, done func() bool) {
 
 func (j *job) await(file string) string {
 	j.Helper()
-	j.until(file, func() bool { return j.read(file) != "" })
+	j.waitUntil(file, func() bool { return j.read(file) != "" })
 	return j.read(file)
 }
 
@@ -117,7 +117,7 @@ func (j *job) pidIn(file string) int {
 }
 
 func (j *job) shell(script string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(j.Context(), patience+time.Second)
+	ctx, cancel := context.WithTimeout(j.Context(), testTimeout+time.Second)
 	cmd := exec.CommandContext(ctx, "sh", "-c", script)
 	cmd.Dir, cmd.Env = j.dir, j.env
 	j.Cleanup(func() {
@@ -172,7 +172,7 @@ func outlastTTL(j *job) {
 
 // outcome is what the caller and the next holder observe.
 type outcome struct {
-	status  string // of the wrapper
+	status  string // the wrapper's exit status
 	worker  string // waited, stopped or overlap
 	signals string // logged by the worker
 }
@@ -222,7 +222,7 @@ func (j *job) verify(command string, steps []step, want outcome) {
 	}
 }
 
-// TestLockAgainstFlock backs the comparison in docs/guides/cli.md.
+// TestLockAgainstFlock verifies the comparison table in docs/guides/cli.md.
 func TestLockAgainstFlock(t *testing.T) {
 	const (
 		hup, interrupt, term, kill = syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL
@@ -279,7 +279,7 @@ func TestLockAgainstFlock(t *testing.T) {
 	}
 }
 
-// TestLockStopsWorkers covers the endings that flock does not have. The worker does not exit on TERM.
+// TestLockStopsWorkers covers features that flock lacks. The worker does not exit on TERM.
 func TestLockStopsWorkers(t *testing.T) {
 	endpoint := startNode(t)
 	revoke := func(j *job) {

@@ -35,15 +35,16 @@ const (
 	// maxKillMargin is how long before the lock expires SIGKILL is sent, because finding and
 	// killing processes takes time. Short locks get a smaller margin.
 	maxKillMargin = 500 * time.Millisecond
-	// holdSlack is how much later the end of --max-hold may appear here than in the SDK.
+	// holdSlack is how far the watchdog's --max-hold deadline may lag behind the SDK's.
 	holdSlack = time.Second
-	// workerNoticeDelay is how long workers may outlive the command before a terminal is told why nothing happens.
+	// workerNoticeDelay is how long workers may outlive the command before a notice is printed. The
+	// notice appears only on a terminal.
 	workerNoticeDelay = time.Second
 )
 
-// graceFor limits the time between TERM and KILL, so that an ordinary renewal (every third of the
-// TTL) arrives before the TERM is due.
-func graceFor(f *acquireFlags, killAfter time.Duration) time.Duration {
+// gracePeriod caps the time between TERM and KILL, so that a regular renewal (every third of the
+// TTL) arrives before TERM is due.
+func gracePeriod(f *acquireFlags, killAfter time.Duration) time.Duration {
 	grace := min(killAfter, f.ttl/3)
 	if f.lease > 0 {
 		grace = min(grace, f.lease/3)
@@ -54,20 +55,23 @@ func graceFor(f *acquireFlags, killAfter time.Duration) time.Duration {
 	return max(grace, 0)
 }
 
-// keeper ensures that a command and its workers end before their lock does.
-type keeper struct {
-	lock   held
+// watchdog ensures that a command and its workers exit before their lock expires.
+//
+// With the defaults (--ttl 30s, --kill-after 5s), it sends TERM when 5s of the lock remain and KILL
+// when 500ms remain. Renewals every 10s normally keep the lock far from either deadline.
+type watchdog struct {
+	lock   lockHandle
 	tree   *supervise.Tree
 	name   string
 	flags  *lockFlags
 	stderr io.Writer
 
-	grace    time.Duration // TERM is sent this long before the lock expires
-	margin   time.Duration // KILL is sent this long before the lock expires
-	holdEnds time.Time     // end of --max-hold; zero if there is none
+	grace        time.Duration // TERM is sent this long before the lock expires
+	margin       time.Duration // KILL is sent this long before the lock expires
+	holdDeadline time.Time     // end of --max-hold; zero if there is none
 
-	lost        bool          // the tree is being stopped because of the lock
-	reported    chan struct{} // closed when that has been written to stderr
+	lost        bool          // the tree is being stopped because the lock is lost or expiring
+	reported    chan struct{} // closed once the loss has been written to stderr
 	wrapperDied bool
 	killAt      time.Time // zero until a kill is scheduled
 
@@ -75,127 +79,128 @@ type keeper struct {
 	terminate, kill, notice <-chan time.Time
 }
 
-func newKeeper(lock held, tree *supervise.Tree, name string, f *lockFlags, stderr io.Writer) *keeper {
-	k := &keeper{lock: lock, tree: tree, name: name, flags: f, stderr: stderr}
-	k.margin = min(maxKillMargin, graceFor(&f.acquireFlags, f.ttl)/4)
-	k.grace = max(graceFor(&f.acquireFlags, f.killAfter), k.margin)
+func newWatchdog(lock lockHandle, tree *supervise.Tree, name string, f *lockFlags, stderr io.Writer) *watchdog {
+	w := &watchdog{lock: lock, tree: tree, name: name, flags: f, stderr: stderr}
+	w.margin = min(maxKillMargin, gracePeriod(&f.acquireFlags, f.ttl)/4)
+	w.grace = max(gracePeriod(&f.acquireFlags, f.killAfter), w.margin)
 	if f.maxHold > 0 {
-		k.holdEnds = time.Now().Add(f.maxHold - f.maxHold/100) // as the SDK counts
+		w.holdDeadline = time.Now().Add(f.maxHold - f.maxHold/100) // same 1% clock drift margin as the SDK
 	}
-	return k
+	return w
 }
 
 // run forwards signals until the command and its workers have exited, and returns the command's status.
-func (k *keeper) run(signals <-chan os.Signal) syscall.WaitStatus {
-	gone := k.lock.Lost()
-	for k.tree.Poll() {
-		_, exited := k.tree.Status()
-		if exited && !k.awaitWorkers() {
+func (w *watchdog) run(signals <-chan os.Signal) syscall.WaitStatus {
+	lost := w.lock.Lost()
+	for w.tree.Poll() {
+		_, exited := w.tree.Status()
+		if exited && !w.awaitWorkers() {
 			break
 		}
-		next := k.lock.Remaining() - k.grace
-		if k.lost || exited && next > supervise.PollInterval {
+		next := w.lock.Remaining() - w.grace
+		if w.lost || exited && next > supervise.PollInterval {
 			next = supervise.PollInterval
 		}
 		select {
-		case <-k.tree.Changed:
+		case <-w.tree.Changed:
 		case sig := <-signals:
 			if sig == syscall.SIGKILL {
-				k.wrapperDied = true
-				k.tree.Kill()
+				w.wrapperDied = true
+				w.tree.Kill()
 			} else {
-				k.tree.Signal(sig.(syscall.Signal))
+				w.tree.Signal(sig.(syscall.Signal))
 			}
-		case <-gone:
-			gone = nil
-			k.afterLoss()
+		case <-lost:
+			lost = nil
+			w.handleLoss()
 		case <-time.After(next):
-			k.checkExpiry()
-		case <-k.terminate:
-			k.tree.Terminate()
-		case <-k.kill:
-			k.tree.Kill()
-		case <-k.notice:
-			go fmt.Fprintf(k.stderr, "the command has exited; holding %s until its workers exit (see --workers)\n", printable(k.name))
+			w.checkExpiry()
+		case <-w.terminate:
+			w.tree.Terminate()
+		case <-w.kill:
+			w.tree.Kill()
+		case <-w.notice:
+			go fmt.Fprintf(w.stderr, "the command has exited; holding %s until its workers exit (see --workers)\n", printable(w.name))
 		}
 	}
-	if !k.lost && k.lock.Remaining() == 0 { // it expired while this process was frozen
-		k.afterLoss()
+	if !w.lost && w.lock.Remaining() == 0 { // the lock expired while this process was frozen
+		w.handleLoss()
 	}
-	if k.lost {
+	if w.lost {
 		select {
-		case <-k.reported:
-		case <-time.After(closeLimitLost):
+		case <-w.reported:
+		case <-time.After(closeTimeoutAfterLoss):
 		}
 	}
-	status, _ := k.tree.Status()
+	status, _ := w.tree.Status()
 	return status
 }
 
 // awaitWorkers applies --workers after the command has exited, and reports whether to keep waiting.
-func (k *keeper) awaitWorkers() bool {
-	status, _ := k.tree.Status()
+func (w *watchdog) awaitWorkers() bool {
+	status, _ := w.tree.Status()
 	switch {
-	case k.lost || k.wrapperDied:
+	case w.lost || w.wrapperDied:
 		return true
-	case k.flags.workers == workersKill:
-		k.tree.Terminate()
-		k.killWithin(k.flags.killAfter)
-	case k.tree.Interrupted():
-		if k.terminate == nil { // a script's background jobs ignore INT and QUIT
-			k.terminate = time.After(k.flags.killAfter)
+	case w.flags.workers == workersKill:
+		w.tree.Terminate()
+		w.killWithin(w.flags.killAfter)
+	case w.tree.Interrupted():
+		if w.terminate == nil { // a script's background jobs ignore INT and QUIT
+			w.terminate = time.After(w.flags.killAfter)
 		}
-	case k.flags.workers == workersLeave && status.Exited() && k.lock.Remaining() > 0:
+	case w.flags.workers == workersLeave && status.Exited() && w.lock.Remaining() > 0:
 		return false
 	}
-	if k.notice == nil && isTerminal(k.stderr) {
-		k.notice = time.After(workerNoticeDelay)
+	if w.notice == nil && isTerminal(w.stderr) {
+		w.notice = time.After(workerNoticeDelay)
 	}
 	return true
 }
 
 // killWithin schedules SIGKILL, unless it is already due earlier.
-func (k *keeper) killWithin(d time.Duration) {
-	if at := time.Now().Add(d); k.killAt.IsZero() || at.Before(k.killAt) {
-		k.killAt, k.kill = at, time.After(d)
+func (w *watchdog) killWithin(d time.Duration) {
+	if at := time.Now().Add(d); w.killAt.IsZero() || at.Before(w.killAt) {
+		w.killAt, w.kill = at, time.After(d)
 	}
 }
 
 // checkExpiry stops the tree if the lock is about to expire.
-func (k *keeper) checkExpiry() {
-	left := k.lock.Remaining()
-	if k.lost || left > k.grace || k.lock.LostReason() != "" {
-		return // renewed meanwhile, or handled by afterLoss
+func (w *watchdog) checkExpiry() {
+	remaining := w.lock.Remaining()
+	if w.lost || remaining > w.grace || w.lock.LostReason() != "" {
+		return // renewed in the meantime, or left to handleLoss
 	}
-	why := "could not be renewed and"
-	if !k.holdEnds.IsZero() && time.Until(k.holdEnds) < left+holdSlack {
-		why = "reaches its --max-hold and"
+	reason := "could not be renewed and"
+	if !w.holdDeadline.IsZero() && time.Until(w.holdDeadline) < remaining+holdSlack {
+		reason = "reaches its --max-hold and"
 	}
-	k.stop(fmt.Sprintf("%s ends in %s", why, roundDuration(left)))
-	k.killWithin(left - k.margin)
+	w.stop(fmt.Sprintf("%s expires in %s", reason, roundDuration(remaining)))
+	w.killWithin(remaining - w.margin)
 }
 
 // stop sends SIGTERM. The reason is written in the background, because stderr may be a full pipe.
-func (k *keeper) stop(why string) {
-	k.lost, k.reported = true, make(chan struct{})
+func (w *watchdog) stop(reason string) {
+	w.lost, w.reported = true, make(chan struct{})
 	go func() {
-		defer close(k.reported)
-		fmt.Fprintf(k.stderr, "error: %s %s; stopping the command\n", printable(k.name), why)
+		defer close(w.reported)
+		fmt.Fprintf(w.stderr, "error: %s %s; stopping the command\n", printable(w.name), reason)
 	}()
-	k.tree.Terminate()
+	w.tree.Terminate()
 }
 
-// afterLoss schedules the kill. A revoked lock already has its next holder unless it has a lock
-// delay, so only that delay shortens the grace period.
-func (k *keeper) afterLoss() {
-	grace := min(k.grace, k.flags.killAfter)
-	if k.lost || k.lock.LostReason() == holdfast.LostExpired {
+// handleLoss stops the tree and schedules SIGKILL. An expired lock gets no grace period. A revoked
+// lock gets the full period, because the next holder may already be running, unless a lock delay
+// makes it possible to finish first.
+func (w *watchdog) handleLoss() {
+	grace := min(w.grace, w.flags.killAfter)
+	if w.lost || w.lock.LostReason() == holdfast.LostExpired {
 		grace = 0
-	} else if k.flags.lockDelay > 0 {
-		grace = min(grace, k.flags.lockDelay/2)
+	} else if w.flags.lockDelay > 0 {
+		grace = min(grace, w.flags.lockDelay/2)
 	}
-	if !k.lost {
-		k.stop(fmt.Sprintf("was lost: %v", k.lock.Err()))
+	if !w.lost {
+		w.stop(fmt.Sprintf("was lost: %v", w.lock.Err()))
 	}
-	k.killWithin(grace)
+	w.killWithin(grace)
 }

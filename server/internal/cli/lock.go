@@ -17,13 +17,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/supervise"
 )
 
-// held is a lock that is kept alive while the command runs: a *holdfast.Handle, or a test's own.
-type held interface {
+// lockHandle is the subset of *holdfast.Handle that `lock` uses. Tests substitute a fake.
+type lockHandle interface {
 	Token() int64
-	Lost() <-chan struct{}    // closed when the lock must not be relied on any more
-	Remaining() time.Duration // until that, unless renewed; rises with each renewal
+	Lost() <-chan struct{}
+	Remaining() time.Duration
 	LostReason() holdfast.LostReason
-	Err() error // after Lost: the loss in words
+	Err() error
 	Renew(context.Context) error
 	Release(context.Context) error
 }
@@ -36,7 +36,7 @@ type lockFlags struct {
 }
 
 func newLockCommand(a *app) *cobra.Command {
-	f := &lockFlags{acquireFlags: acquireFlags{ttl: 30 * time.Second, wait: untilCancelled}, workers: workersWait}
+	f := &lockFlags{acquireFlags: acquireFlags{ttl: 30 * time.Second, wait: waitForever}, workers: workersWait}
 	cmd := &cobra.Command{
 		Use:   "lock NAME [flags] -- COMMAND [ARGS...]",
 		Short: "Run a command under a lock",
@@ -51,7 +51,7 @@ A suspended command keeps its lock. If holdfast is killed, so are the workers.
 
 If the lock cannot be renewed, the command and its workers get TERM --kill-after
 before it expires, and KILL just before it expires. If it is revoked, they get TERM
-at once and KILL after --kill-after; set --lock-delay to keep the next holder out
+immediately and KILL after --kill-after; set --lock-delay to block the next holder
 until then. In both cases the exit code is 76.
 
 A 'holdfast lock' or 'holdfast acquire' inside the command does not wait for this
@@ -66,19 +66,19 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
 			if dash != 1 || len(args) < 2 {
-				return usageError("holdfast lock NAME -- COMMAND ARGS", "give one name, then --, then the command")
+				return usageError("holdfast lock NAME -- COMMAND ARGS", "expected one lock name, followed by -- and a command")
 			}
 			if cmd.Flags().Changed("wait") && f.wait < 0 {
-				return usageError("leave --wait out to wait for as long as it takes", "--wait must not be negative")
+				return usageError("omit --wait to wait indefinitely", "--wait must not be negative")
 			}
 			if f.killAfter < 0 {
-				return usageError("use 0 to kill at once", "--kill-after must not be negative")
+				return usageError("use 0 to kill immediately", "--kill-after must not be negative")
 			}
 			return a.lock(cmd.Context(), args[0], args[1:], f)
 		},
 	}
-	f.register(cmd, "how long to wait for it; 0: try once (default until it is got)")
-	cmd.Flags().Lookup("wait").DefValue = "0s" // the usage says it in words
+	f.register(cmd, "maximum time to wait for the lock; 0 tries once (default: wait indefinitely)")
+	cmd.Flags().Lookup("wait").DefValue = "0s" // hide the sentinel default from the help
 	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second,
 		"time between TERM and KILL (if the lock is lost, at most a third of the TTL or lease)")
 	cmd.Flags().Var(&f.workers, "workers",
@@ -86,15 +86,16 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
 	return cmd
 }
 
-// untilCancelled as a wait limit means none.
-const untilCancelled = time.Duration(-1)
+// waitForever is the value of --wait that disables the wait limit.
+const waitForever = time.Duration(-1)
 
-// lock runs twice: in the process that the user started, and in the supervisor that this one starts (ADR 41).
+// lock runs in two processes: the wrapper that the user started, and the supervisor that the
+// wrapper spawns (ADR 41).
 func (a *app) lock(ctx context.Context, name string, command []string, f *lockFlags) error {
 	if !supervise.IsSupervisor() {
 		code, err := supervise.Wrap()
 		if err != nil {
-			return failure(exitLost, "if the lock was held, it expires after its --ttl", "%v", err)
+			return exitErrorf(exitLost, "if the lock was held, it expires after its --ttl", "%v", err)
 		}
 		return exitWith(code)
 	}
@@ -110,21 +111,21 @@ func (a *app) lock(ctx context.Context, name string, command []string, f *lockFl
 // runLocked waits for the lock and runs the command under it. Closing the client releases the
 // lock, so it is not deferred: a panic must not release it while workers are running.
 func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name string, command []string, f *lockFlags) error {
-	to, err := a.destination()
+	conn, err := a.connConfig()
 	if err != nil {
 		return err
 	}
-	client, err := a.connectSDK(ctx, to, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(metadataOf("lock", os.Getppid())))
+	client, err := a.connectSDK(ctx, conn, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(metadataForPID("lock", os.Getppid())))
 	if err != nil {
 		return err
 	}
 	var tree *supervise.Tree
-	h, err := a.waitFor(ctx, client, name, f.acquireFlags, s.Signals)
+	h, err := a.waitForLock(ctx, client, name, f.acquireFlags, s.Signals)
 	if err == nil {
 		tree, err = startCommand(s, h, command, f)
 	}
 	if err != nil {
-		closeSDK(client, closeLimit)
+		closeSDK(client, closeTimeout)
 		return err
 	}
 	defer tree.Close()
@@ -133,24 +134,24 @@ func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name strin
 	if f.lease > 0 {
 		go renewLease(ctx, h, f.lease)
 	}
-	k := newKeeper(h, tree, name, f, a.stderr)
-	code := supervise.ExitCode(k.run(s.Signals))
+	w := newWatchdog(h, tree, name, f, a.stderr)
+	code := supervise.ExitCode(w.run(s.Signals))
 	switch {
-	case k.wrapperDied && f.lockDelay > 0:
+	case w.wrapperDied && f.lockDelay > 0:
 		// Let the lock expire, because a release would skip the lock delay.
-	case k.lost:
+	case w.lost:
 		code = exitLost
-		closeSDK(client, closeLimitLost)
+		closeSDK(client, closeTimeoutAfterLoss)
 	default:
 		a.release(h, name)
-		closeSDK(client, closeLimit)
+		closeSDK(client, closeTimeout)
 	}
 	return exitWith(code)
 }
 
 func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string, f *lockFlags) (*supervise.Tree, error) {
 	if err := h.Check(); err != nil { // this process may have been frozen since the grant
-		return nil, failure(exitLost, "the command was not started; try again", "%v", err)
+		return nil, exitErrorf(exitLost, "the command was not started; try again", "%v", err)
 	}
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+h.Name(), f.parentsVariable(h))
@@ -164,9 +165,9 @@ func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string,
 
 var errSuspended = errors.New("suspended while waiting")
 
-// waitFor waits until the lock is held. A suspended job leaves the queue, so that its command does
-// not start, and joins it again when it is resumed.
-func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string, f acquireFlags,
+// waitForLock blocks until the lock is held. A suspended job leaves the queue, so that its command
+// does not start, and rejoins it when resumed.
+func (a *app) waitForLock(ctx context.Context, client *holdfast.Client, name string, f acquireFlags,
 	signals <-chan os.Signal,
 ) (*holdfast.Handle, error) {
 	deadline := time.Now().Add(f.wait)
@@ -176,7 +177,7 @@ func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string,
 			return h, err
 		}
 		for sig := <-signals; sig != syscall.SIGCONT; sig = <-signals {
-			if err := exitOn(sig); err != nil {
+			if err := exitOnSignal(sig); err != nil {
 				return nil, err
 			}
 		}
@@ -186,8 +187,9 @@ func (a *app) waitFor(ctx context.Context, client *holdfast.Client, name string,
 	}
 }
 
-// exitOn returns the exit that sig causes before the command has started, or nil.
-func exitOn(sig os.Signal) error {
+// exitOnSignal returns the error to exit with if sig arrives before the command has started, or nil
+// if sig is not fatal.
+func exitOnSignal(sig os.Signal) error {
 	if supervise.Terminates(sig) || sig == syscall.SIGKILL {
 		return exitWith(exitSignal + int(sig.(syscall.Signal)))
 	}
@@ -213,16 +215,16 @@ func (a *app) waitUntilSignal(ctx context.Context, client *holdfast.Client, name
 		h, err := client.Lock(name).Mode(mode).Acquire(ctx, f.sdkOptions()...)
 		results <- result{h, err}
 	}()
-	patience := time.NewTimer(patienceAlone / 4)
-	defer patience.Stop()
+	notice := time.NewTimer(retryNoticeDelay / 4)
+	defer notice.Stop()
 	for {
 		select {
 		case r := <-results:
 			return r.h, r.err
-		case <-patience.C:
-			go a.waitNotice.Do(func() { a.sayWhyItWaits(ctx, name) })
+		case <-notice.C:
+			go a.waitNotice.Do(func() { a.printWaitNotice(ctx, name) })
 		case sig := <-signals:
-			err := exitOn(sig)
+			err := exitOnSignal(sig)
 			if sig == syscall.SIGTSTP {
 				err = errSuspended
 			}
@@ -237,28 +239,29 @@ func (a *app) waitUntilSignal(ctx context.Context, client *holdfast.Client, name
 	}
 }
 
-// sayWhyItWaits looks at a lock that is a long time coming. If no node answers, the call says so itself; who is
-// in the way is for people only, since the words of a job that cron runs become a letter.
-func (a *app) sayWhyItWaits(ctx context.Context, name string) {
+// printWaitNotice explains a slow acquire. If the cluster is unreachable, callWithRetry prints its
+// retry notice. Contention is reported only on a terminal, because cron emails any output.
+func (a *app) printWaitNotice(ctx context.Context, name string) {
 	request := &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace, Stale: true}
-	s, err := a.connectTo()
+	c, err := a.client()
 	if err != nil {
 		return
 	}
-	defer s.close()
-	// Not callService: it would catch an ignored SIGINT, and the command would no longer inherit that.
-	res, err := call(ctx, s, a.timeout, true, func(ctx context.Context, n *node) (*holdfastv1.GetLockResponse, error) {
+	defer c.close()
+	// Avoid invoke: it installs a SIGINT handler, so the command would not inherit an ignored
+	// SIGINT.
+	res, err := callWithRetry(ctx, c, a.timeout, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
 		return n.locks.GetLock(ctx, request)
 	})
 	if err == nil && isTerminal(a.stderr) {
-		fmt.Fprintf(a.stderr, "waiting for %s: %d holding, %d waiting; see who: holdfast get %[1]s\n",
+		fmt.Fprintf(a.stderr, "waiting for %s (%d holding, %d waiting); for details run: holdfast get %[1]s\n",
 			printable(name), res.GetLock().GetHoldersTotal(), res.GetLock().GetWaitersTotal())
 	}
 }
 
-// renewLease renews the lease of the lock while the command runs. A failure needs no word here: the
-// time that remains tells.
-func renewLease(ctx context.Context, h held, lease time.Duration) {
+// renewLease renews the lock's lease until ctx is done. It ignores errors, because the watchdog
+// acts when the remaining time runs low.
+func renewLease(ctx context.Context, h lockHandle, lease time.Duration) {
 	ticker := time.NewTicker(lease / 3)
 	defer ticker.Stop()
 	for {
@@ -278,17 +281,17 @@ func renewLease(ctx context.Context, h held, lease time.Duration) {
 // startError reports why a command could not be started, with the shell's exit codes.
 func startError(name string, err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-		return failure(exitNotFound, "give the command after --, for example: holdfast lock NAME -- ./report.sh",
+		return exitErrorf(exitNotFound, "specify the command after --, for example: holdfast lock NAME -- ./report.sh",
 			"command %q was not found", name)
 	}
-	return failure(exitNotRunnable, "check that it is executable: ls -l "+name, "command %q could not be started: %v", name, err)
+	return exitErrorf(exitNotExecutable, "check that it is executable: ls -l "+name, "command %q could not be started: %v", name, err)
 }
 
-// release gives the lock back. The command has done its work, so a failure is only worth a word.
-func (a *app) release(h held, name string) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+// release releases the lock. A failure is only a warning and does not change the exit code.
+func (a *app) release(h lockHandle, name string) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := h.Release(ctx); err != nil {
-		fmt.Fprintf(a.stderr, "warning: %s could not be released and ends with its ttl: %v\n", printable(name), err)
+		fmt.Fprintf(a.stderr, "warning: failed to release %s, which will expire after its TTL: %v\n", printable(name), err)
 	}
 }

@@ -18,16 +18,18 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/supervise"
 )
 
-// fakeLock is a lock whose time the test sets.
+// The watchdog reaps every child of the test process, so these tests must not run in parallel.
+
+// fakeLock is a lockHandle whose expiry the test controls.
 type fakeLock struct {
 	mu     sync.Mutex
-	until  time.Time
+	expiry time.Time
 	lost   chan struct{}
 	reason holdfast.LostReason
 }
 
 func newFakeLock(remaining time.Duration) *fakeLock {
-	return &fakeLock{until: time.Now().Add(remaining), lost: make(chan struct{})}
+	return &fakeLock{expiry: time.Now().Add(remaining), lost: make(chan struct{})}
 }
 
 func (l *fakeLock) Token() int64                  { return 17 }
@@ -41,7 +43,7 @@ func (l *fakeLock) Remaining() time.Duration {
 	if l.reason != "" {
 		return 0
 	}
-	return max(time.Until(l.until), 0)
+	return max(time.Until(l.expiry), 0)
 }
 
 func (l *fakeLock) LostReason() holdfast.LostReason {
@@ -57,32 +59,32 @@ func (l *fakeLock) Err() error {
 	return nil
 }
 
-func (l *fakeLock) lose(why holdfast.LostReason) {
+func (l *fakeLock) lose(reason holdfast.LostReason) {
 	l.mu.Lock()
-	l.reason = why
+	l.reason = reason
 	l.mu.Unlock()
 	close(l.lost)
 }
 
-// loseWhenDue loses the lock when its time is up, as the SDK does.
-func (l *fakeLock) loseWhenDue() {
-	time.AfterFunc(time.Until(l.until), func() { l.lose(holdfast.LostExpired) })
+// loseOnExpiry marks the lock as lost at its deadline, as the SDK does.
+func (l *fakeLock) loseOnExpiry() {
+	time.AfterFunc(time.Until(l.expiry), func() { l.lose(holdfast.LostExpired) })
 }
 
-// kept is a command under a fake lock.
-type kept struct {
-	keeper  *keeper
-	signals chan os.Signal
-	words   *bytes.Buffer
-	dir     string
+// watchdogFixture is a command supervised under a fake lock.
+type watchdogFixture struct {
+	watchdog *watchdog
+	signals  chan os.Signal
+	stderr   *bytes.Buffer
+	dir      string
 }
 
-// keep runs a shell script; the script makes the file "started" when it is ready.
-func keep(t *testing.T, l *fakeLock, grace time.Duration, script string) *kept {
+// startScript starts a shell script. Scripts signal readiness by creating the file "started".
+func startScript(t *testing.T, l *fakeLock, grace time.Duration, script string) *watchdogFixture {
 	t.Helper()
-	k := &kept{signals: make(chan os.Signal, 1), words: new(bytes.Buffer), dir: t.TempDir()}
+	f := &watchdogFixture{signals: make(chan os.Signal, 1), stderr: new(bytes.Buffer), dir: t.TempDir()}
 	cmd := exec.Command("sh", "-c", script)
-	cmd.Dir = k.dir
+	cmd.Dir = f.dir
 	tree, err := new(supervise.Supervisor).Start(cmd)
 	if err != nil {
 		t.Fatal(err)
@@ -92,139 +94,139 @@ func keep(t *testing.T, l *fakeLock, grace time.Duration, script string) *kept {
 		tree.Close()
 	})
 	flags := &lockFlags{acquireFlags: acquireFlags{ttl: 3 * grace}, killAfter: grace, workers: workersWait}
-	k.keeper = newKeeper(l, tree, "orders/42", flags, k.words)
-	return k
+	f.watchdog = newWatchdog(l, tree, "orders/42", flags, f.stderr)
+	return f
 }
 
-func (k *kept) appears(t *testing.T, file string) {
+func (f *watchdogFixture) waitForFile(t *testing.T, file string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; {
-		if _, err := os.Stat(filepath.Join(k.dir, file)); err == nil {
+	for deadline := time.Now().Add(testTimeout); ; {
+		if _, err := os.Stat(filepath.Join(f.dir, file)); err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s did not appear", file)
+			t.Fatalf("timed out waiting for %s", file)
 		}
-		time.Sleep(5 * time.Millisecond) // another process makes it
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
 const (
-	obedientScript = "trap 'exit 3' TERM; echo > started; while :; do sleep 0.02; done"
-	stubbornScript = "trap '' TERM; echo > started; while :; do sleep 0.02; done"
+	exitOnTermScript = "trap 'exit 3' TERM; echo > started; while :; do sleep 0.02; done"
+	ignoreTermScript = "trap '' TERM; echo > started; while :; do sleep 0.02; done"
 )
 
-func TestTheExitCodeIsTheCommands(t *testing.T) {
-	k := keep(t, newFakeLock(time.Hour), time.Second, "exit 7")
-	if status := k.keeper.run(k.signals); status.ExitStatus() != 7 || k.keeper.lost {
-		t.Errorf("exit status %d, lost %v", status.ExitStatus(), k.keeper.lost)
+func TestWatchdogReturnsCommandStatus(t *testing.T) {
+	f := startScript(t, newFakeLock(time.Hour), time.Second, "exit 7")
+	if status := f.watchdog.run(f.signals); status.ExitStatus() != 7 || f.watchdog.lost {
+		t.Errorf("exit status %d, lost %v", status.ExitStatus(), f.watchdog.lost)
 	}
 }
 
-// USR1 and not HUP: what runs the tests may have them ignore that one, and a shell cannot trap it then.
-func TestSignalsReachTheCommand(t *testing.T) {
-	k := keep(t, newFakeLock(time.Hour), time.Second, "trap 'exit 5' USR1; echo > started; while :; do sleep 0.02; done")
-	k.appears(t, "started")
-	k.signals <- syscall.SIGUSR1
-	if status := k.keeper.run(k.signals); status.ExitStatus() != 5 {
+// The test uses USR1 because HUP may be ignored by the test runner, and then sh cannot trap it.
+func TestWatchdogForwardsSignals(t *testing.T) {
+	f := startScript(t, newFakeLock(time.Hour), time.Second, "trap 'exit 5' USR1; echo > started; while :; do sleep 0.02; done")
+	f.waitForFile(t, "started")
+	f.signals <- syscall.SIGUSR1
+	if status := f.watchdog.run(f.signals); status.ExitStatus() != 5 {
 		t.Errorf("exit status %d, want 5", status.ExitStatus())
 	}
 }
 
-func TestACommandWhoseLockIsNotRenewedIsTerminatedBeforeTheEnd(t *testing.T) {
+func TestWatchdogTerminatesBeforeExpiry(t *testing.T) {
 	l := newFakeLock(600 * time.Millisecond)
-	l.loseWhenDue()
-	k := keep(t, l, 500*time.Millisecond, obedientScript)
-	k.appears(t, "started")
-	status := k.keeper.run(k.signals)
-	if status.ExitStatus() != 3 || !k.keeper.lost || l.Remaining() == 0 {
-		t.Errorf("exit status %d, lost %v, %v left", status.ExitStatus(), k.keeper.lost, l.Remaining())
+	l.loseOnExpiry()
+	f := startScript(t, l, 500*time.Millisecond, exitOnTermScript)
+	f.waitForFile(t, "started")
+	status := f.watchdog.run(f.signals)
+	if status.ExitStatus() != 3 || !f.watchdog.lost || l.Remaining() == 0 {
+		t.Errorf("exit status %d, lost %v, %v left", status.ExitStatus(), f.watchdog.lost, l.Remaining())
 	}
-	if !strings.Contains(k.words.String(), "error: orders/42 could not be renewed and ends in ") {
-		t.Errorf("it said %q", k.words)
+	if !strings.Contains(f.stderr.String(), "error: orders/42 could not be renewed and expires in ") {
+		t.Errorf("unexpected stderr: %q", f.stderr)
 	}
 }
 
 // The lock never reports its loss here: the kill must not wait for that.
-func TestACommandThatIgnoresTERMIsKilledBeforeItsLockIsLost(t *testing.T) {
+func TestWatchdogKillsBeforeExpiry(t *testing.T) {
 	l := newFakeLock(300 * time.Millisecond)
-	fallback := time.AfterFunc(patience, func() { l.lose(holdfast.LostExpired) })
-	k := keep(t, l, 200*time.Millisecond, stubbornScript)
-	k.appears(t, "started")
-	status := k.keeper.run(k.signals)
-	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !k.keeper.lost {
-		t.Errorf("status %v, lost %v; want killed", status, k.keeper.lost)
+	fallback := time.AfterFunc(testTimeout, func() { l.lose(holdfast.LostExpired) })
+	f := startScript(t, l, 200*time.Millisecond, ignoreTermScript)
+	f.waitForFile(t, "started")
+	status := f.watchdog.run(f.signals)
+	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !f.watchdog.lost {
+		t.Errorf("status %v, lost %v; want killed", status, f.watchdog.lost)
 	}
 	if !fallback.Stop() {
 		t.Error("the command was killed only after the lock was lost")
 	}
 }
 
-func TestARenewalInTimeLeavesTheCommandAlone(t *testing.T) {
+func TestWatchdogHonorsRenewal(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	k := keep(t, l, 9*time.Second, "echo > started; while [ ! -e finish ]; do sleep 0.02; done")
-	k.appears(t, "started")
-	until := func(left time.Duration) {
+	f := startScript(t, l, 9*time.Second, "echo > started; while [ ! -e finish ]; do sleep 0.02; done")
+	f.waitForFile(t, "started")
+	setRemaining := func(remaining time.Duration) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.until = time.Now().Add(left)
+		l.expiry = time.Now().Add(remaining)
 	}
-	until(10 * time.Second) // the command would be stopped in a second
-	time.AfterFunc(10*time.Millisecond, func() { until(time.Hour) })
-	time.AfterFunc(1200*time.Millisecond, func() { _ = os.WriteFile(filepath.Join(k.dir, "finish"), nil, 0o600) })
-	if status := k.keeper.run(k.signals); status.ExitStatus() != 0 || k.keeper.lost {
-		t.Errorf("status %v, lost %v, it said %q", status, k.keeper.lost, k.words)
+	setRemaining(10 * time.Second) // TERM is due in one second
+	time.AfterFunc(10*time.Millisecond, func() { setRemaining(time.Hour) })
+	time.AfterFunc(1200*time.Millisecond, func() { _ = os.WriteFile(filepath.Join(f.dir, "finish"), nil, 0o600) })
+	if status := f.watchdog.run(f.signals); status.ExitStatus() != 0 || f.watchdog.lost {
+		t.Errorf("status %v, lost %v, stderr %q", status, f.watchdog.lost, f.stderr)
 	}
 }
 
-func TestARevokedLockGivesTheCommandItsGrace(t *testing.T) {
+func TestWatchdogAllowsGracePeriodAfterRevocation(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	k := keep(t, l, 300*time.Millisecond, stubbornScript)
-	k.appears(t, "started")
+	f := startScript(t, l, 300*time.Millisecond, ignoreTermScript)
+	f.waitForFile(t, "started")
 	l.lose(holdfast.LostRevoked)
-	began := time.Now()
-	status := k.keeper.run(k.signals)
-	if took := time.Since(began); !status.Signaled() || took < 250*time.Millisecond || took > 5*time.Second {
-		t.Errorf("status %v after %v, want a kill after the grace of 300ms", status, took)
+	start := time.Now()
+	status := f.watchdog.run(f.signals)
+	if elapsed := time.Since(start); !status.Signaled() || elapsed < 250*time.Millisecond || elapsed > 5*time.Second {
+		t.Errorf("status %v after %v, want a kill after the 300ms grace period", status, elapsed)
 	}
 }
 
-func TestASuspendedCommandIsEndedWhenItsLockIsLost(t *testing.T) {
+func TestWatchdogTerminatesSuspendedCommand(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	k := keep(t, l, time.Second, "trap 'exit 3' TERM; echo > started; kill -STOP $$; while :; do sleep 0.02; done")
-	k.appears(t, "started")
+	f := startScript(t, l, time.Second, "trap 'exit 3' TERM; echo > started; kill -STOP $$; while :; do sleep 0.02; done")
+	f.waitForFile(t, "started")
 	time.AfterFunc(50*time.Millisecond, func() { l.lose(holdfast.LostRevoked) })
-	if status := k.keeper.run(k.signals); status.ExitStatus() != 3 {
-		t.Errorf("status %v, want the exit that its trap makes", status)
+	if status := f.watchdog.run(f.signals); status.ExitStatus() != 3 {
+		t.Errorf("status %v, want exit status 3 from the TERM trap", status)
 	}
 }
 
-// The keeper stood still, and finds both the command and the lock at their end. It left with the command's exit code.
-func TestALossIsToldAlthoughTheCommandHasEnded(t *testing.T) {
+// After being frozen, the watchdog may find that the command has exited and the lock has expired.
+// It must report the loss instead of the command's exit code.
+func TestWatchdogReportsLossAfterCommandExit(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	l.reason = holdfast.LostExpired // and nobody has been woken by it yet
-	k := keep(t, l, time.Second, "exit 0")
-	if k.keeper.run(k.signals); !k.keeper.lost || !strings.Contains(k.words.String(), "was lost") {
-		t.Errorf("lost %v, it said %q", k.keeper.lost, k.words)
+	l.reason = holdfast.LostExpired // the Lost channel is not closed yet
+	f := startScript(t, l, time.Second, "exit 0")
+	if f.watchdog.run(f.signals); !f.watchdog.lost || !strings.Contains(f.stderr.String(), "was lost") {
+		t.Errorf("lost %v, stderr %q", f.watchdog.lost, f.stderr)
 	}
 }
 
-// A keeper that could not say that the lock was lost, since its pipe was full, let the command run on.
-func TestACommandIsKilledAlthoughNobodyReadsWhy(t *testing.T) {
+func TestWatchdogKillsWhileStderrIsBlocked(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	k := keep(t, l, 50*time.Millisecond, stubbornScript)
-	unread, full := io.Pipe()
-	k.keeper.stderr = full
-	relief := time.AfterFunc(patience, func() { _ = unread.Close() })
-	defer func() { _ = unread.Close() }()
-	k.appears(t, "started")
+	f := startScript(t, l, 50*time.Millisecond, ignoreTermScript)
+	reader, writer := io.Pipe()
+	f.watchdog.stderr = writer
+	unblock := time.AfterFunc(testTimeout, func() { _ = reader.Close() })
+	defer func() { _ = reader.Close() }()
+	f.waitForFile(t, "started")
 	l.lose(holdfast.LostRevoked)
-	if status := k.keeper.run(k.signals); status.Signal() != syscall.SIGKILL || !relief.Stop() {
-		t.Errorf("status %v, or only when the pipe was closed", status)
+	if status := f.watchdog.run(f.signals); status.Signal() != syscall.SIGKILL || !unblock.Stop() {
+		t.Errorf("status %v, want SIGKILL while stderr is still blocked", status)
 	}
 }
 
-func TestTheGraceLeavesRoomForRenewals(t *testing.T) {
+func TestGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		f     acquireFlags
 		after time.Duration
@@ -236,8 +238,8 @@ func TestTheGraceLeavesRoomForRenewals(t *testing.T) {
 		{acquireFlags{ttl: 30 * time.Second, maxHold: 9 * time.Second}, 5 * time.Second, 3 * time.Second},
 		{acquireFlags{ttl: 30 * time.Second}, 0, 0},
 	} {
-		if got := graceFor(&c.f, c.after); got != c.want {
-			t.Errorf("%+v and %v: %v, want %v", c.f, c.after, got, c.want)
+		if got := gracePeriod(&c.f, c.after); got != c.want {
+			t.Errorf("gracePeriod(%+v, %v) = %v, want %v", c.f, c.after, got, c.want)
 		}
 	}
 }

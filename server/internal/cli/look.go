@@ -13,7 +13,7 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// pageSize is how many locks or sessions one call brings; the most that a server gives (HF-12).
+// pageSize is the largest page the server allows (HF-12).
 const pageSize = 1000
 
 func newListCommand(a *app) *cobra.Command {
@@ -22,9 +22,9 @@ func newListCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ls [PREFIX]",
 		Aliases: []string{"list"},
-		Short:   "List locks, at and below a prefix",
-		Long: `List the locks that are held, waited for or shut by a lock delay, in order of their
-names. A prefix is made of whole segments: 'ls a/b' shows a/b and a/b/c, not a/bc.`,
+		Short:   "List locks",
+		Long: `List locks that are held, have waiters or are in a lock delay, sorted by name.
+PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
 		Example: `  holdfast ls
   holdfast ls orders --output json | jq -r '.locks[].name'`,
 		Args: cobra.MaximumNArgs(1),
@@ -34,26 +34,30 @@ names. A prefix is made of whole segments: 'ls a/b' shows a/b and a/b/c, not a/b
 				request.Prefix = strings.TrimSuffix(args[0], "/")
 			}
 			if limit < 0 {
-				return usageError("leave --limit out to list all", "--limit must not be negative")
+				return usageError("omit --limit to list all locks", "--limit must not be negative")
 			}
 			return a.listLocks(cmd.Context(), request, limit)
 		},
 	}
-	cmd.Flags().BoolVar(&stale, "stale", false, "answer at once from one node, which may lag")
-	cmd.Flags().IntVar(&limit, "limit", 0, "most locks to list (default all)")
+	addStaleFlag(cmd, &stale)
+	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of locks to list (default: all)")
 	return cmd
 }
 
-// listLocks goes through the pages. All pages together are one JSON object.
+func addStaleFlag(cmd *cobra.Command, stale *bool) {
+	cmd.Flags().BoolVar(stale, "stale", false, "read the node's local state, which may be out of date")
+}
+
+// listLocks fetches all pages and prints them as one table or JSON object.
 func (a *app) listLocks(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int) error {
 	all := &holdfastv1.ListLocksResponse{}
 	for {
 		request.PageSize = pageSize
-		if left := limit - len(all.GetLocks()); limit > 0 && left < pageSize {
-			request.PageSize = uint32(left)
+		if remaining := limit - len(all.GetLocks()); limit > 0 && remaining < pageSize {
+			request.PageSize = uint32(remaining)
 		}
-		page, err := callService(ctx, a, true,
-			func(ctx context.Context, n *node) (*holdfastv1.ListLocksResponse, error) {
+		page, err := invoke(ctx, a, true,
+			func(ctx context.Context, n *nodeClient) (*holdfastv1.ListLocksResponse, error) {
 				return n.locks.ListLocks(ctx, request)
 			})
 		if err != nil {
@@ -80,7 +84,7 @@ func (a *app) listLocks(ctx context.Context, request *holdfastv1.ListLocksReques
 	return t.flush()
 }
 
-// lockRow sums a lock up by its first holder that asked for it by name, else by its first.
+// lockRow summarizes a lock using its first explicit holder, or else its first implied holder.
 func lockRow(l *holdfastv1.Lock) []string {
 	row := []string{l.GetName(), "", fmt.Sprint(l.GetHoldersTotal()), fmt.Sprint(l.GetWaitersTotal()), "", "", ""}
 	if len(l.GetHolders()) == 0 {
@@ -97,34 +101,34 @@ func lockRow(l *holdfastv1.Lock) []string {
 		}
 	}
 	row[1] = modeName(first.GetMode())
-	row[4] = tokenText(first.GetGrant().GetToken())
-	row[5] = durationText(first.GetAge())
-	row[6] = whoText(first.GetSessionId(), first.GetOwner(), first.GetMetadata(), first.GetSessionMetadata())
+	row[4] = formatID(first.GetGrant().GetToken())
+	row[5] = formatDuration(first.GetAge())
+	row[6] = formatHolder(first.GetSessionId(), first.GetOwner(), first.GetMetadata(), first.GetSessionMetadata())
 	return row
 }
 
-// whoText names an owner and what it says of itself.
-func whoText(session uint64, owner string, metadata ...string) string {
-	who := ownerName(session, owner)
+// formatHolder returns the owner's name followed by the first non-empty metadata string.
+func formatHolder(session uint64, owner string, metadata ...string) string {
+	name := ownerName(session, owner)
 	for _, m := range metadata {
 		if m != "" {
-			return strings.TrimLeft(who+" "+m, " ")
+			return strings.TrimLeft(name+" "+m, " ")
 		}
 	}
-	return who
+	return name
 }
 
 func newGetCommand(a *app) *cobra.Command {
 	var stale bool
 	cmd := &cobra.Command{
 		Use:     "get NAME",
-		Short:   "Show one lock: holders, queue, lock delays",
+		Short:   "Show a lock's holders, waiters and lock delays",
 		Example: `  holdfast get orders/42`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &holdfastv1.GetLockRequest{Name: args[0], Namespace: a.namespace, Stale: stale}
-			res, err := callService(cmd.Context(), a, true,
-				func(ctx context.Context, n *node) (*holdfastv1.GetLockResponse, error) {
+			res, err := invoke(cmd.Context(), a, true,
+				func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
 					return n.locks.GetLock(ctx, request)
 				})
 			if err != nil {
@@ -136,7 +140,7 @@ func newGetCommand(a *app) *cobra.Command {
 			return printLock(a.stdout, res.GetLock())
 		},
 	}
-	cmd.Flags().BoolVar(&stale, "stale", false, "answer at once from one node, which may lag")
+	addStaleFlag(cmd, &stale)
 	return cmd
 }
 
@@ -144,16 +148,16 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 	fmt.Fprintf(w, "%s: %d holding, %d waiting\n", printable(l.GetName()), l.GetHoldersTotal(), l.GetWaitersTotal())
 	if len(l.GetHolders()) > 0 {
 		fmt.Fprintln(w)
-		t := newTable(w, "HELD BY", "MODE", "GRANT", "TOKEN", "DEPTH", "AGE", "EXPIRES IN", "PARENTS", "WHO")
+		t := newTable(w, "HELD BY", "MODE", "GRANT", "TOKEN", "DEPTH", "AGE", "EXPIRES IN", "PARENTS", "METADATA")
 		for _, h := range l.GetHolders() {
 			mode := modeName(h.GetMode())
 			if h.GetImplied() {
 				mode += " (implied)"
 			}
 			g := h.GetGrant()
-			t.row(ownerName(h.GetSessionId(), h.GetOwner()), mode, grantRef(g.GetId(), h.GetSessionId()), tokenText(g.GetToken()),
-				fmt.Sprint(g.GetDepth()), durationText(h.GetAge()), durationText(g.GetExpiresIn()),
-				parentsText(h.GetParentGrantIds()), whoText(0, "", h.GetMetadata(), h.GetSessionMetadata()))
+			t.row(ownerName(h.GetSessionId(), h.GetOwner()), mode, grantRef(g.GetId(), h.GetSessionId()), formatID(g.GetToken()),
+				fmt.Sprint(g.GetDepth()), formatDuration(h.GetAge()), formatDuration(g.GetExpiresIn()),
+				formatParents(h.GetParentGrantIds()), formatHolder(0, "", h.GetMetadata(), h.GetSessionMetadata()))
 		}
 		if err := t.flush(); err != nil {
 			return err
@@ -161,19 +165,19 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 	}
 	if len(l.GetWaiters()) > 0 {
 		fmt.Fprintln(w)
-		t := newTable(w, "WAITING", "MODE", "POSITION", "PRIORITY", "REQUEST", "AGE", "GIVES UP IN", "FOR", "WHO")
+		t := newTable(w, "WAITING", "MODE", "POSITION", "PRIORITY", "REQUEST", "AGE", "TIMEOUT IN", "CLAIMS", "METADATA")
 		for _, r := range l.GetWaiters() {
 			t.row(ownerName(r.GetSessionId(), r.GetOwner()), modeName(r.GetMode()), fmt.Sprint(r.GetPosition()),
-				fmt.Sprint(r.GetPriority()), fmt.Sprint(r.GetRequestId()), durationText(r.GetAge()),
-				durationText(r.GetWaitLeft()), claimsText(r.GetClaims()), r.GetMetadata())
+				fmt.Sprint(r.GetPriority()), fmt.Sprint(r.GetRequestId()), formatDuration(r.GetAge()),
+				formatDuration(r.GetWaitLeft()), formatClaims(r.GetClaims()), r.GetMetadata())
 		}
 		if err := t.flush(); err != nil {
 			return err
 		}
 	}
 	for _, g := range l.GetTombstones() {
-		fmt.Fprintf(w, "\nshut (%s) for %s more: grant %d ended uncleanly with a lock delay\n",
-			modeName(g.GetMode()), durationText(g.GetExpiresIn()), g.GetGrantId())
+		fmt.Fprintf(w, "\nlock delay (%s): %s remaining after grant %d ended without a release\n",
+			modeName(g.GetMode()), formatDuration(g.GetExpiresIn()), g.GetGrantId())
 	}
 	return nil
 }
@@ -182,23 +186,23 @@ func newExplainCommand(a *app) *cobra.Command {
 	request := &holdfastv1.ExplainWaitRequest{}
 	cmd := &cobra.Command{
 		Use:   "explain NAME | explain --session S --request R",
-		Short: "Tell why a request waits: the chain of those in its way",
-		Long: `Tell why a request waits: those in its way, those in their way, and so on, with how
-long each has held or waited and whether its session is being renewed. With a name,
-the last waiter in that lock's queue is explained.`,
+		Short: "Show what is blocking a waiting request",
+		Long: `Show the chain of holders and waiters that block a request, how long each has held or
+waited, and whether its session is still being renewed. With NAME, explain the last
+waiter in that lock's queue.`,
 		Example: `  holdfast explain orders/42
   holdfast explain --session 7301948265530412877 --request 3`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byRequest := request.GetSessionId() != 0 || request.GetRequestId() != 0
 			if byRequest == (len(args) == 1) {
-				return usageError("holdfast explain orders/42", "give either a NAME or --session and --request")
+				return usageError("holdfast explain orders/42", "specify either NAME or both --session and --request")
 			}
 			if len(args) == 1 {
 				request.Name, request.Namespace = args[0], a.namespace
 			}
-			res, err := callService(cmd.Context(), a, true,
-				func(ctx context.Context, n *node) (*holdfastv1.ExplainWaitResponse, error) {
+			res, err := invoke(cmd.Context(), a, true,
+				func(ctx context.Context, n *nodeClient) (*holdfastv1.ExplainWaitResponse, error) {
 					return n.locks.ExplainWait(ctx, request)
 				})
 			if err != nil {
@@ -210,26 +214,26 @@ the last waiter in that lock's queue is explained.`,
 			return a.printExplanation(res)
 		},
 	}
-	cmd.Flags().Uint64Var(&request.SessionId, "session", 0, "session of the waiting request")
-	cmd.Flags().Uint64Var(&request.RequestId, "request", 0, "request id of the waiting request")
-	cmd.Flags().BoolVar(&request.Stale, "stale", false, "answer at once from one node, which may lag")
+	cmd.Flags().Uint64Var(&request.SessionId, "session", 0, "session ID of the waiting request")
+	cmd.Flags().Uint64Var(&request.RequestId, "request", 0, "ID of the waiting request")
+	addStaleFlag(cmd, &request.Stale)
 	cmd.MarkFlagsRequiredTogether("session", "request")
 	return cmd
 }
 
-// printExplanation draws the chain, each step set in by its distance.
+// printExplanation prints the blockers, indented by their distance from the waiter.
 func (a *app) printExplanation(res *holdfastv1.ExplainWaitResponse) error {
 	if !res.GetWaiting() {
-		fmt.Fprintln(a.stdout, "nobody waits")
+		fmt.Fprintln(a.stdout, "no waiting request")
 		return nil
 	}
 	r := res.GetWaiter()
 	fmt.Fprintf(a.stdout, "%s has waited %s for %s, position %d\n",
-		ownerName(r.GetSessionId(), printable(r.GetOwner())), durationText(r.GetAge()),
-		claimsText(r.GetClaims()), r.GetPosition())
+		ownerName(r.GetSessionId(), printable(r.GetOwner())), formatDuration(r.GetAge()),
+		formatClaims(r.GetClaims()), r.GetPosition())
 	for _, s := range res.GetSteps() {
 		fmt.Fprintf(a.stdout, "%s%s, for %s%s\n", strings.Repeat("  ", int(s.GetDistance())),
-			blockerText(s.GetBlocker()), durationText(s.GetAge()), sessionHealth(s))
+			formatBlocker(s.GetBlocker()), formatDuration(s.GetAge()), sessionHealth(s))
 	}
 	return nil
 }
@@ -240,7 +244,7 @@ func sessionHealth(s *holdfastv1.WaitStep) string {
 		parts = append(parts, printable(m))
 	}
 	if s.GetSessionAtRisk() {
-		parts = append(parts, fmt.Sprintf("session not renewed, ends in %s", durationText(s.GetSessionExpiresIn())))
+		parts = append(parts, fmt.Sprintf("session not renewed, expires in %s", formatDuration(s.GetSessionExpiresIn())))
 	}
 	if len(parts) == 0 {
 		return ""
@@ -260,15 +264,15 @@ func newSessionsCommand(a *app) *cobra.Command {
 				&holdfastv1.ListSessionsRequest{Namespace: a.namespace, PageSize: pageSize, Stale: stale})
 		},
 	}
-	cmd.Flags().BoolVar(&stale, "stale", false, "answer at once from one node, which may lag")
+	addStaleFlag(cmd, &stale)
 	return cmd
 }
 
 func (a *app) listSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) error {
 	all := &holdfastv1.ListSessionsResponse{}
 	for {
-		page, err := callService(ctx, a, true,
-			func(ctx context.Context, n *node) (*holdfastv1.ListSessionsResponse, error) {
+		page, err := invoke(ctx, a, true,
+			func(ctx context.Context, n *nodeClient) (*holdfastv1.ListSessionsResponse, error) {
 				return n.sessions.ListSessions(ctx, request)
 			})
 		if err != nil {
@@ -290,14 +294,14 @@ func (a *app) listSessions(ctx context.Context, request *holdfastv1.ListSessions
 	slices.SortStableFunc(all.GetSessions(), func(x, y *holdfastv1.SessionInfo) int { // oldest first
 		return cmp.Compare(y.GetAge().AsDuration(), x.GetAge().AsDuration())
 	})
-	t := newTable(a.stdout, "SESSION", "GRANTS", "WAITING", "TTL", "EXPIRES IN", "AGE", "WHO")
+	t := newTable(a.stdout, "SESSION", "GRANTS", "WAITING", "TTL", "EXPIRES IN", "AGE", "METADATA")
 	for _, s := range all.GetSessions() {
-		who := s.GetMetadata()
+		metadata := s.GetMetadata()
 		if s.GetImplicit() {
-			who = strings.TrimSpace("(ends with its grant) " + who)
+			metadata = strings.TrimSpace("(implicit) " + metadata)
 		}
 		t.row(ownerName(s.GetSessionId(), ""), fmt.Sprint(s.GetGrants()), fmt.Sprint(s.GetWaiting()),
-			durationText(s.GetTtl()), durationText(s.GetExpiresIn()), durationText(s.GetAge()), who)
+			formatDuration(s.GetTtl()), formatDuration(s.GetExpiresIn()), formatDuration(s.GetAge()), metadata)
 	}
 	return t.flush()
 }

@@ -47,23 +47,21 @@ func (f *outputFormat) Set(s string) error {
 
 func (f *outputFormat) Type() string { return "format" }
 
-// output is where data goes. It remembers the first failure, so that a command whose data nobody got does not
-// end as if all were well.
-type output struct {
-	to  io.Writer
+// errWriter records the first write error, so that run can fail a command whose output was lost.
+type errWriter struct {
+	w   io.Writer
 	err error
 }
 
-func (o *output) Write(b []byte) (int, error) {
-	n, err := o.to.Write(b)
+func (o *errWriter) Write(b []byte) (int, error) {
+	n, err := o.w.Write(b)
 	if o.err == nil {
 		o.err = err
 	}
 	return n, err
 }
 
-// marshalJSON writes a message on one line, the same each time (protojson alone varies its
-// white space on purpose).
+// marshalJSON encodes m as compact JSON, without the random whitespace that protojson inserts.
 func marshalJSON(m proto.Message) ([]byte, error) {
 	raw, err := protojson.Marshal(m)
 	if err != nil {
@@ -76,7 +74,7 @@ func marshalJSON(m proto.Message) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// printJSON writes a message on a line of its own.
+// printJSON writes m as one line of JSON.
 func printJSON(w io.Writer, m proto.Message) error {
 	line, err := marshalJSON(m)
 	if err != nil {
@@ -86,12 +84,12 @@ func printJSON(w io.Writer, m proto.Message) error {
 	return err
 }
 
-// table writes columns that line up. The first row is the heading.
+// table writes aligned columns under a header row. Empty cells are shown as "-".
 type table struct{ w *tabwriter.Writer }
 
-func newTable(w io.Writer, heading ...string) *table {
+func newTable(w io.Writer, header ...string) *table {
 	t := &table{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
-	t.row(heading...)
+	t.row(header...)
 	return t
 }
 
@@ -107,7 +105,8 @@ func (t *table) row(cells ...string) {
 
 func (t *table) flush() error { return t.w.Flush() }
 
-// printable shows text of others without letting it steer the terminal or break a table.
+// printable quotes s if it contains control characters or invalid UTF-8, so that untrusted text
+// cannot inject terminal escapes or break a table.
 func printable(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return unicode.IsControl(r) || r == '\ufffd' }) {
 		return s
@@ -115,7 +114,7 @@ func printable(s string) string {
 	return strconv.Quote(s)
 }
 
-// modeName is a mode as people write it: X, S, IS, IX, SIX.
+// modeName returns a mode's abbreviation: X, S, IS, IX or SIX.
 func modeName(m holdfastv1.Mode) string {
 	switch m {
 	case holdfastv1.Mode_MODE_INTENTION_SHARED:
@@ -133,16 +132,16 @@ func modeName(m holdfastv1.Mode) string {
 	}
 }
 
-// enumWords is the name of an enum value without its type, in lower case words.
-func enumWords(name, prefix string) string {
+// formatEnum turns an enum name such as OUTCOME_DEADLOCK_VICTIM into "deadlock victim".
+func formatEnum(name, prefix string) string {
 	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, prefix), "_", " "))
 }
 
-func outcomeWords(o holdfastv1.Outcome) string { return enumWords(o.String(), "OUTCOME_") }
+func formatOutcome(o holdfastv1.Outcome) string { return formatEnum(o.String(), "OUTCOME_") }
 
-func endWords(e holdfastv1.EndReason) string { return enumWords(e.String(), "END_REASON_") }
+func formatEndReason(e holdfastv1.EndReason) string { return formatEnum(e.String(), "END_REASON_") }
 
-// ownerName names a line of work: s7, or s7:importer if it has an owner key.
+// ownerName formats an owner as "s7", or as "s7:importer" if it has an owner key.
 func ownerName(session uint64, owner string) string {
 	if session == 0 {
 		return ""
@@ -153,15 +152,15 @@ func ownerName(session uint64, owner string) string {
 	return fmt.Sprintf("s%d:%s", session, owner)
 }
 
-func tokenText(token int64) string {
-	if token == 0 {
+func formatID(id int64) string {
+	if id == 0 {
 		return ""
 	}
-	return strconv.FormatInt(token, 10)
+	return strconv.FormatInt(id, 10)
 }
 
-// durationText rounds a duration to what a person wants to read.
-func durationText(d *durationpb.Duration) string {
+// formatDuration rounds d for display. It returns "" for nil.
+func formatDuration(d *durationpb.Duration) string {
 	if d == nil {
 		return ""
 	}
@@ -182,8 +181,8 @@ func roundDuration(d time.Duration) string {
 	return d.String()
 }
 
-// claimsText lists claims: orders/42 X, orders/43 S.
-func claimsText(claims []*holdfastv1.Claim) string {
+// formatClaims formats claims as "orders/42 X, orders/43 S".
+func formatClaims(claims []*holdfastv1.Claim) string {
 	parts := make([]string, len(claims))
 	for i, c := range claims {
 		parts[i] = printable(c.GetName()) + " " + modeName(c.GetMode())
@@ -191,22 +190,22 @@ func claimsText(claims []*holdfastv1.Claim) string {
 	return strings.Join(parts, ", ")
 }
 
-// blockerText names one thing that stands in the way.
-func blockerText(b *holdfastv1.Blocker) string {
-	what := fmt.Sprintf("%s (%s)", printable(b.GetName()), modeName(b.GetMode()))
+// formatBlocker describes a holder, waiter or tombstone that blocks a request.
+func formatBlocker(b *holdfastv1.Blocker) string {
+	lock := fmt.Sprintf("%s (%s)", printable(b.GetName()), modeName(b.GetMode()))
 	switch b.GetKind() {
 	case holdfastv1.BlockerKind_BLOCKER_KIND_TOMBSTONE:
-		return fmt.Sprintf("%s: lock delay left by grant %d", what, b.GetGrantId())
+		return fmt.Sprintf("%s: lock delay left by grant %d", lock, b.GetGrantId())
 	case holdfastv1.BlockerKind_BLOCKER_KIND_WAITER:
-		return fmt.Sprintf("%s: %s waits ahead", what, ownerName(b.GetSessionId(), printable(b.GetOwner())))
+		return fmt.Sprintf("%s: %s is ahead in the queue", lock, ownerName(b.GetSessionId(), printable(b.GetOwner())))
 	default:
-		return fmt.Sprintf("%s: held by %s, grant %d", what,
+		return fmt.Sprintf("%s: held by %s, grant %d", lock,
 			ownerName(b.GetSessionId(), printable(b.GetOwner())), b.GetGrantId())
 	}
 }
 
-// cycleText spells a deadlock out: s1 waits for b (X), s2 waits for a (X), and so round.
-func cycleText(c *holdfastv1.Cycle) string {
+// formatCycle formats a deadlock as "s1 waits for b (X); s2 waits for a (X)".
+func formatCycle(c *holdfastv1.Cycle) string {
 	parts := make([]string, 0, len(c.GetSteps()))
 	for _, s := range c.GetSteps() {
 		parts = append(parts, fmt.Sprintf("%s waits for %s (%s)",

@@ -38,8 +38,8 @@ func (f *acquireFlags) parentsVariable(h *holdfast.Handle) string {
 	return parentsEnv + "=" + strings.Join(items, ",")
 }
 
-// parentsText formats a holder's parent grant IDs for a table.
-func parentsText(ids []int64) string {
+// formatParents formats a holder's parent grant IDs for a table.
+func formatParents(ids []int64) string {
 	if len(ids) == 0 {
 		return "-"
 	}

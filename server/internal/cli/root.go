@@ -16,21 +16,21 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// defaultEndpoint is where `holdfast dev` and `holdfast server` listen if told nothing else.
+// defaultEndpoint is the default client address of `holdfast dev` and `holdfast server`.
 const defaultEndpoint = "http://127.0.0.1:7480"
 
-// app is what the commands share: the global flags and the streams.
+// app holds the global flags, standard streams and RPC client shared by all commands.
 type app struct {
-	version   string
-	endpoints []string
-	format    outputFormat
-	timeout   time.Duration
-	namespace string
-	tls       tlsFiles
-	silence   time.Duration // of a stream, after which it is given up
-	service   *service      // nil until a command calls it
+	version     string
+	endpoints   []string
+	format      outputFormat
+	timeout     time.Duration
+	namespace   string
+	tls         tlsFlags
+	idleTimeout time.Duration // `watch` reconnects after this long without a message
+	rpc         *rpcClient    // created on first use
 
-	waitNotice sync.Once // `lock` explains a long wait once
+	waitNotice sync.Once // limits `lock` to one notice about a slow acquire
 
 	stdin  io.Reader
 	stdout io.Writer
@@ -44,17 +44,17 @@ func Main(version string) int {
 
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	printed := &output{to: stdout}
-	a := &app{version: version, stdin: stdin, stdout: printed, stderr: stderr, silence: silenceMost}
+	out := &errWriter{w: stdout}
+	a := &app{version: version, stdin: stdin, stdout: out, stderr: stderr, idleTimeout: streamIdleTimeout}
 	root := newRootCommand(a)
 	root.SetArgs(args)
 	root.SetIn(stdin)
-	root.SetOut(printed)
+	root.SetOut(out)
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
-	if printed.err != nil && (err == nil || errors.Is(err, printed.err)) {
-		err = failure(exitFailed, "what was asked for was done all the same",
-			"the output could not be written: %v", printed.err)
+	if out.err != nil && (err == nil || errors.Is(err, out.err)) {
+		err = exitErrorf(exitFailed, "the operation itself succeeded",
+			"cannot write output: %v", out.err)
 	}
 	if err == nil {
 		return exitOK
@@ -62,20 +62,20 @@ func run(ctx context.Context, version string, args []string, stdin io.Reader, st
 	if isCobraUsage(err) {
 		err = usageError(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
 	}
-	return report(stderr, a.format, a.tls.explain(err))
+	return reportError(stderr, a.format, a.tls.improveHint(err))
 }
 
 func newRootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast",
 		Short: "A distributed lock service with fencing tokens and leases",
-		Long: `Holdfast is a distributed lock service. A program asks for a lock by name, gets it
-with a fencing token and a lease, does its work and gives it back; if it dies, the
-lease ends and the next in line is granted.`,
-		Example: `  holdfast dev                                      # a server on this machine
+		Long: `Holdfast is a distributed lock service. Clients acquire locks by name and receive a
+fencing token and a lease. If a client fails, its lease expires and the lock passes
+to the next waiter.`,
+		Example: `  holdfast dev                                      # start a local server
   holdfast lock nightly-report -- ./report.sh       # run a command under a lock
-  holdfast ls                                       # who holds what
-  holdfast explain nightly-report                   # why does it wait`,
+  holdfast ls                                       # list locks and their holders
+  holdfast explain nightly-report                   # show what is blocking a waiter`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
@@ -88,18 +88,18 @@ lease ends and the next in line is granted.`,
 	}
 	flags := root.PersistentFlags()
 	flags.StringSliceVar(&a.endpoints, "endpoints", endpointsFromEnvironment(),
-		"base URLs of the nodes, separated by commas (HOLDFAST_ENDPOINTS)")
+		"comma-separated node URLs (env: HOLDFAST_ENDPOINTS)")
 	flags.VarP(&a.format, "output", "o", "output format: text or json")
 	flags.DurationVar(&a.timeout, "timeout", 10*time.Second,
-		"how long to try to reach the service")
+		"timeout for reaching the cluster, including retries")
 	flags.StringVarP(&a.namespace, "namespace", "n", os.Getenv("HOLDFAST_NAMESPACE"),
-		"namespace of names and sessions (HOLDFAST_NAMESPACE; default \"default\")")
+		"namespace of locks and sessions (env: HOLDFAST_NAMESPACE) (default \"default\")")
 	a.tls.addFlags(flags)
 
 	root.AddGroup(
-		&cobra.Group{ID: "locks", Title: "Locks:"},
-		&cobra.Group{ID: "look", Title: "Looking:"},
-		&cobra.Group{ID: "operate", Title: "Operating:"})
+		&cobra.Group{ID: "locks", Title: "Lock Commands:"},
+		&cobra.Group{ID: "inspect", Title: "Inspection Commands:"},
+		&cobra.Group{ID: "admin", Title: "Administration Commands:"})
 	add := func(group string, commands ...*cobra.Command) {
 		for _, c := range commands {
 			c.GroupID = group
@@ -107,19 +107,19 @@ lease ends and the next in line is granted.`,
 		}
 	}
 	add("locks", newLockCommand(a), newAcquireCommand(a), newRenewCommand(a), newReleaseCommand(a), newEscapeCommand(a))
-	add("look", newListCommand(a), newGetCommand(a), newExplainCommand(a), newWatchCommand(a),
+	add("inspect", newListCommand(a), newGetCommand(a), newExplainCommand(a), newWatchCommand(a),
 		newSessionsCommand(a))
-	add("operate", newServerCommand(a), newDevCommand(a), newClusterCommand(a), newRevokeCommand(a),
+	add("admin", newServerCommand(a), newDevCommand(a), newClusterCommand(a), newRevokeCommand(a),
 		newBenchCommand(a), newDebugCommand(a))
 	root.AddCommand(newVersionCommand(a), &cobra.Command{
-		Use: "exit-codes", Short: "What the exit codes mean", Long: exitCodesHelp,
+		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exitCodesHelp,
 	})
 	acceptDays(root)
 	return root
 }
 
-// helpOnly makes a command that is only the head of others show its help, and refuse what is not
-// one of them (cobra alone would show its help for that too, and call it a success).
+// helpOnly makes a parent command print its help and reject unknown subcommands. By default, cobra
+// would exit with 0 for an unknown subcommand.
 func helpOnly(cmd *cobra.Command) {
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
@@ -138,8 +138,8 @@ func endpointsFromEnvironment() []string {
 	return found
 }
 
-// isCobraUsage reports whether an error is cobra's own complaint about the command line. Errors of
-// the commands themselves are exitErrors or come from a call; cobra's are plain.
+// isCobraUsage reports whether err is a command-line parsing error. Cobra has no error type for
+// these, so they are recognized by their text.
 func isCobraUsage(err error) bool {
 	for _, prefix := range []string{
 		"unknown command", "unknown flag", "unknown shorthand", "flag needs an argument",

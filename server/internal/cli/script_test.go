@@ -24,19 +24,19 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"holdfast": func() { os.Exit(Main("")) }})
 }
 
-// TestScripts runs the transcripts in testdata/script. Besides the commands of testscript they have:
+// TestScripts runs the scripts in testdata/script. It adds these commands to testscript:
 //
-//	nodes N                    start a cluster; HOLDFAST_ENDPOINTS then names it
-//	kill-node I, start-node I  kill -9 the I-th node; start it again
-//	exits CODE COMMAND...      run a command that must leave with that code
-//	eventually RE COMMAND...   run a command until its output matches
-//	appears FILE               wait until a file has a whole line
-//	signal SIG FILE            send a signal to the process whose id is in a file
-//	gone FILE                  wait until that process has ended
-//	save VAR RE                keep what the first group of RE matches in stdout
-//	free-port VAR [NODES]      find ports for `dev`
-//	tls-proxy                  start a proxy with TLS in front of the first node; PROXY then names it
-//	connect-proxy              start a forward proxy that leads to PROXY, and set https_proxy
+//	nodes N                    start a cluster and set HOLDFAST_ENDPOINTS
+//	kill-node I, start-node I  kill or restart node I, counting from 1
+//	exits CODE COMMAND...      run a command and check its exit code
+//	eventually RE COMMAND...   rerun a command until its output matches RE
+//	wait-file FILE             wait until FILE contains a complete line
+//	signal SIG FILE            signal the process whose PID is in FILE
+//	wait-exit FILE             wait until the process whose PID is in FILE exits
+//	save VAR RE                set VAR to the first group that RE matches in stdout
+//	free-port VAR [NODES]      reserve ports for a cluster and set VAR to the first
+//	tls-proxy                  start a TLS proxy for the first node and set PROXY
+//	connect-proxy              start a forward proxy to PROXY and set https_proxy
 func TestScripts(t *testing.T) {
 	restoreDefaultSignals()
 	testscript.Run(t, testscript.Params{
@@ -55,9 +55,9 @@ func TestScripts(t *testing.T) {
 			"start-node":    scriptStartNode,
 			"exits":         scriptExits,
 			"eventually":    scriptEventually,
-			"appears":       scriptAppears,
+			"wait-file":     scriptWaitFile,
 			"signal":        scriptSignal,
-			"gone":          scriptGone,
+			"wait-exit":     scriptWaitExit,
 			"save":          scriptSave,
 			"free-port":     scriptFreePort,
 			"connect-proxy": scriptConnectProxy,
@@ -75,8 +75,8 @@ func restoreDefaultSignals() {
 	}
 }
 
-// patience is how long a script waits for what must come.
-const patience = 30 * time.Second
+// testTimeout bounds every wait for an expected event.
+const testTimeout = 30 * time.Second
 
 type clusterKey struct{}
 
@@ -95,7 +95,7 @@ func scriptNodes(ts *testscript.TestScript, _ bool, args []string) {
 			n.Kill()
 		}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	ts.Check(c.Start(ctx))
 	ts.Setenv("HOLDFAST_ENDPOINTS", strings.Join(c.Endpoints(), ","))
@@ -111,7 +111,7 @@ func scriptNode(ts *testscript.TestScript, args []string) *devcluster.Node {
 func scriptStartNode(ts *testscript.TestScript, _ bool, args []string) {
 	n := scriptNode(ts, args)
 	ts.Check(n.Start())
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	ts.Check(n.WaitReady(ctx))
 }
@@ -141,31 +141,31 @@ func scriptEventually(ts *testscript.TestScript, _ bool, args []string) {
 		cmd := exec.Command(args[1], args[2:]...)
 		cmd.Dir = ts.MkAbs(".")
 		cmd.Env = append(os.Environ(), "HOLDFAST_ENDPOINTS="+ts.Getenv("HOLDFAST_ENDPOINTS"))
-		out, _ = cmd.CombinedOutput() // what it says is what counts
+		out, _ = cmd.CombinedOutput() // only the output matters
 		return re.Match(out)
 	})
 	ts.Logf("%s", out)
 }
 
-func scriptAppears(ts *testscript.TestScript, _ bool, args []string) {
-	waitUntil(ts, args[0], func() bool { return wholeLine(ts, args[0]) != "" })
+func scriptWaitFile(ts *testscript.TestScript, _ bool, args []string) {
+	waitUntil(ts, args[0], func() bool { return readFirstLine(ts, args[0]) != "" })
 }
 
-// wholeLine is the first line of a file, once it ends.
-func wholeLine(ts *testscript.TestScript, file string) string {
+// readFirstLine returns the first line of a file, or "" if that line is not complete yet.
+func readFirstLine(ts *testscript.TestScript, file string) string {
 	b, err := os.ReadFile(ts.MkAbs(file))
 	if err != nil {
 		return ""
 	}
-	line, _, whole := strings.Cut(string(b), "\n")
-	if !whole {
+	line, _, complete := strings.Cut(string(b), "\n")
+	if !complete {
 		return ""
 	}
 	return line
 }
 
 func pidIn(ts *testscript.TestScript, file string) int {
-	pid, err := strconv.Atoi(strings.TrimSpace(wholeLine(ts, file)))
+	pid, err := strconv.Atoi(strings.TrimSpace(readFirstLine(ts, file)))
 	ts.Check(err)
 	return pid
 }
@@ -182,9 +182,9 @@ func scriptSignal(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(syscall.Kill(pidIn(ts, args[1]), sig))
 }
 
-func scriptGone(ts *testscript.TestScript, _ bool, args []string) {
+func scriptWaitExit(ts *testscript.TestScript, _ bool, args []string) {
 	pid := pidIn(ts, args[0])
-	waitUntil(ts, fmt.Sprintf("the end of process %d", pid), func() bool {
+	waitUntil(ts, fmt.Sprintf("process %d to exit", pid), func() bool {
 		if syscall.Kill(pid, 0) != nil {
 			return true
 		}
@@ -213,11 +213,11 @@ func scriptFreePort(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv(args[0], strconv.Itoa(port))
 }
 
-// waitUntil asks again and again: other processes do not tell when they are done.
+// waitUntil polls done until it returns true or testTimeout elapses.
 func waitUntil(ts *testscript.TestScript, what string, done func() bool) {
-	for deadline := time.Now().Add(patience); !done(); {
+	for deadline := time.Now().Add(testTimeout); !done(); {
 		if time.Now().After(deadline) {
-			ts.Fatalf("waited %v in vain for %s", patience, what)
+			ts.Fatalf("timed out after %v waiting for %s", testTimeout, what)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -11,9 +11,9 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// connectSDK makes a client for the commands that keep a session: `lock` and `bench`.
-func (a *app) connectSDK(ctx context.Context, to destination, opts ...holdfast.Option) (*holdfast.Client, error) {
-	opts = append(opts, holdfast.Endpoints(to.endpoints...), holdfast.WithTLS(to.sdkTLS()), holdfast.WithCallTimeout(a.timeout))
+// connectSDK creates an SDK client for the commands that need a session: `lock` and `bench`.
+func (a *app) connectSDK(ctx context.Context, conn connConfig, opts ...holdfast.Option) (*holdfast.Client, error) {
+	opts = append(opts, holdfast.Endpoints(conn.endpoints...), holdfast.WithTLS(conn.sdkTLS()), holdfast.WithCallTimeout(a.timeout))
 	if a.namespace != "" {
 		opts = append(opts, holdfast.WithNamespace(a.namespace))
 	}
@@ -22,26 +22,28 @@ func (a *app) connectSDK(ctx context.Context, to destination, opts ...holdfast.O
 	return holdfast.New(ctx, opts...)
 }
 
-// sdkTLS returns the TLS configuration for the SDK, which rejects one together with a plaintext endpoint (HF-11.11).
-// With such an endpoint no TLS flags were given (see tlsFiles.config), so the SDK's defaults apply.
-func (d destination) sdkTLS() *tls.Config {
-	for _, endpoint := range d.endpoints {
+// sdkTLS returns the TLS configuration for the SDK. It returns nil if any endpoint is plaintext,
+// because the SDK rejects that combination (HF-11.11). No setting is lost: tlsFlags.config has
+// already rejected TLS flags in that case.
+func (c connConfig) sdkTLS() *tls.Config {
+	for _, endpoint := range c.endpoints {
 		if !hasTLS(endpoint) {
 			return nil
 		}
 	}
-	return d.tls
+	return c.tls
 }
 
-// How long to try to close a session before leaving: what is not closed ends with its ttl. After a
-// loss the service may well be out of reach, and what was held is held no more.
+// Timeouts for closing the session on exit. A session that is not closed expires after its TTL.
+// After a lost lock there is nothing to release and the cluster may be unreachable, so the timeout
+// is shorter.
 const (
-	closeLimit     = 5 * time.Second
-	closeLimitLost = time.Second
+	closeTimeout          = 5 * time.Second
+	closeTimeoutAfterLoss = time.Second
 )
 
-func closeSDK(client *holdfast.Client, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+func closeSDK(client *holdfast.Client, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_ = client.Close(ctx)
 }
@@ -71,44 +73,44 @@ func (f *acquireFlags) sdkOptions() []holdfast.AcquireOption {
 	return opts
 }
 
-// fromSDK shows an error of the SDK, or returns nil if it is none.
+// fromSDK converts an SDK error. It returns nil for any other error.
 func fromSDK(err error) *exitError {
 	var e *holdfast.Error
 	if !errors.As(err, &e) {
 		return nil
 	}
-	shown := &exitError{code: exitFailed, message: e.Message, hint: e.Hint, reason: string(e.Reason)}
-	if shown.message == "" {
-		shown.message = err.Error()
+	exitErr := &exitError{code: exitFailed, message: e.Message, hint: e.Hint, reason: string(e.Reason)}
+	if exitErr.message == "" {
+		exitErr.message = err.Error()
 	}
-	if below := errors.Unwrap(e); below != nil {
-		text := below.Error()
+	if wrapped := errors.Unwrap(e); wrapped != nil {
+		text := wrapped.Error()
 		var cause *holdfast.Error
-		if errors.As(below, &cause) && cause.Hint != "" && shown.hint == "" {
-			shown.hint = cause.Hint // it knows better what to do, and ends with that
+		if errors.As(wrapped, &cause) && cause.Hint != "" && exitErr.hint == "" {
+			exitErr.hint = cause.Hint // move the cause's hint out of the message
 			text = strings.TrimSuffix(text, fmt.Sprintf(" (hint: %s)", cause.Hint))
 		}
-		shown.message += ": " + text
+		exitErr.message += ": " + text
 	}
 	switch {
 	case errors.Is(err, holdfast.ErrHeld), errors.Is(err, holdfast.ErrWaitLimit),
 		errors.Is(err, holdfast.ErrDeadlockVictim), errors.Is(err, holdfast.ErrRevoked),
 		errors.Is(err, holdfast.ErrCancelled):
-		shown.code = exitNotGot
-		if shown.hint == "" && len(e.Blockers) > 0 {
-			shown.hint = "raise --wait, or see who is in the way: holdfast get " + e.Blockers[0].Name
+		exitErr.code = exitNotAcquired
+		if exitErr.hint == "" && len(e.Blockers) > 0 {
+			exitErr.hint = "increase --wait, or inspect the lock with: holdfast get " + e.Blockers[0].Name
 		}
 	case errors.Is(err, holdfast.ErrInvalidName), errors.Is(err, holdfast.ErrInvalidMode),
 		errors.Is(err, holdfast.ErrInvalidTTL), errors.Is(err, holdfast.ErrInvalidArgument):
-		shown.code = exitUsage
+		exitErr.code = exitUsage
 	case errors.Is(err, holdfast.ErrUnavailable), errors.Is(err, holdfast.ErrRateLimited):
-		shown.code = exitUnavailable
-		if shown.hint == "" {
-			shown.hint = unreachableHint
+		exitErr.code = exitUnavailable
+		if exitErr.hint == "" {
+			exitErr.hint = unreachableHint
 		}
 	case errors.Is(err, holdfast.ErrPermissionDenied), errors.Is(err, holdfast.ErrUnauthenticated):
-		shown.code = exitDenied
+		exitErr.code = exitDenied
 	}
-	shown.message = fmt.Sprintf("%s (%s)", shown.message, e.Reason)
-	return shown
+	exitErr.message = fmt.Sprintf("%s (%s)", exitErr.message, e.Reason)
+	return exitErr
 }

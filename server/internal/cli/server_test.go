@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
-// HF-10.6 Clients took all files that a node might open. It stopped at its next snapshot, and they went on to the next one.
-func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
+// HF-10.6: clients must not exhaust a node's file descriptors, or its next snapshot would fail.
+func TestServerReservesFileDescriptors(t *testing.T) {
 	const files = 200
 	port, err := devcluster.FreePorts(1)
 	if err != nil {
@@ -25,21 +25,21 @@ func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = node.Wait() }) // it is killed
+	t.Cleanup(func() { _ = node.Wait() }) // killed when t.Context ends
 	var conns []net.Conn
-	hangUp := func() {
+	closeAll := func() {
 		for _, c := range conns {
 			_ = c.Close()
 		}
 	}
-	defer hangUp()
-	// askOn gives the status of the answer; 0 if the connection was closed.
-	askOn := func(c net.Conn, path string) int {
-		late := time.AfterFunc(patience, func() { _ = c.Close() })
+	defer closeAll()
+	// get returns the HTTP status, or 0 if the connection was closed.
+	get := func(c net.Conn, path string) int {
+		timeout := time.AfterFunc(testTimeout, func() { _ = c.Close() })
 		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: a\r\n\r\n", path)
 		response, err := http.ReadResponse(bufio.NewReader(c), nil)
-		if !late.Stop() {
-			t.Fatalf("connection %d is neither answered nor closed", len(conns))
+		if !timeout.Stop() {
+			t.Fatalf("connection %d got no response and was not closed", len(conns))
 		}
 		if err != nil {
 			return 0
@@ -47,44 +47,45 @@ func TestClientsLeaveANodeFilesToOpen(t *testing.T) {
 		_ = response.Body.Close()
 		return response.StatusCode
 	}
-	// ask keeps its connection.
-	ask := func(port int, path string) int {
+	// dialAndGet sends a request on a new connection and leaves it open.
+	dialAndGet := func(port int, path string) int {
 		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			return 0
 		}
 		conns = append(conns, c)
-		return askOn(c, path)
+		return get(c, path)
 	}
-	until := func(what string, is func() bool) {
-		for began := time.Now(); !is(); time.Sleep(10 * time.Millisecond) {
-			if hangUp(); time.Since(began) > patience {
-				t.Fatal("never: ", what)
+	eventually := func(what string, done func() bool) {
+		for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
+			if closeAll(); time.Since(start) > testTimeout {
+				t.Fatal("timed out waiting until ", what)
 			}
 		}
 	}
 
-	until("it is ready", func() bool { return ask(port+2, "/readyz") == http.StatusOK })
+	eventually("the node is ready", func() bool { return dialAndGet(port+2, "/readyz") == http.StatusOK })
 	for range 2 * files {
-		ask(port, "/")
+		dialAndGet(port, "/")
 	}
 	served := 0
-	for _, c := range conns[len(conns)-2*files:] { // the first ones, unless they were idle for so long that they gave way
-		if askOn(c, "/") != 0 {
+	// Check all connections, because the server may have evicted idle ones in favor of new ones.
+	for _, c := range conns[len(conns)-2*files:] {
+		if get(c, "/") != 0 {
 			served++
 		}
 	}
 	if served != files/2 {
-		t.Errorf("%d connections were served", served)
+		t.Errorf("%d connections were served, want %d", served, files/2)
 	}
-	if got := ask(port+2, "/readyz"); got != http.StatusOK {
-		t.Errorf("beside them /readyz says %d", got)
+	if got := dialAndGet(port+2, "/readyz"); got != http.StatusOK {
+		t.Errorf("/readyz returned %d at the connection limit, want 200", got)
 	}
-	hangUp()
-	until("there is room again", func() bool { return ask(port, "/") != 0 })
+	closeAll()
+	eventually("connections are accepted again", func() bool { return dialAndGet(port, "/") != 0 })
 }
 
-func TestOnlyANodeThatOthersCanReachWaitsBeforeItBootstraps(t *testing.T) {
+func TestBootstrapWaitSkippedOnLoopback(t *testing.T) {
 	for hosts, waits := range map[[2]string]bool{
 		{"127.0.0.1", ""}: false, {"::", "[::1]"}: false, {"0.0.0.0", "localhost"}: false,
 		{"10.0.0.1", ""}: true, {"0.0.0.0", "n1.example"}: true,

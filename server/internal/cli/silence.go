@@ -11,36 +11,37 @@ import (
 	"connectrpc.com/connect"
 )
 
-// A node that is frozen, or whose machine has gone amid a call, breaks no connection, and a call that waits for a lock may
-// take any time. So where there are other endpoints, a node is asked beside a slow call whether it is still there.
+// A frozen or partitioned node does not close its connections, and an acquire may legitimately
+// block for hours. To tell the two apart, the client probes the node while a call is in flight.
 const (
-	probeEvery = time.Second
-	probeLimit = 2 * time.Second
+	probeInterval = time.Second
+	probeTimeout  = 2 * time.Second
 )
 
-func (n *node) silence() error {
-	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has fallen silent", n.url))
+func (n *nodeClient) unresponsiveError() error {
+	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s is not responding", n.url))
 }
 
-// attend runs a call at a node, and breaks it off if the node falls silent. That one is the last to be asked
-// from then on, as is one whose call was interrupted before that could be told.
-func (s *service) attend(ctx context.Context, n *node, call func(context.Context) error) error {
-	if len(s.nodes) == 1 {
+// callMonitored runs call and aborts it if n stops responding or misses a leader election. After an
+// aborted or interrupted call, n moves to the end of the endpoint list. With a single endpoint
+// there is nothing to fail over to, so the call is not monitored.
+func (c *rpcClient) callMonitored(ctx context.Context, n *nodeClient, call func(context.Context) error) error {
+	if len(c.nodes) == 1 {
 		return call(ctx)
 	}
-	silent := n.silence()
+	errUnresponsive := n.unresponsiveError()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s.abortOnFailover(ctx, n, func() { cancel(silent) })
+	c.abortOnFailover(ctx, n, func() { cancel(errUnresponsive) })
 	go func() {
 		for {
 			select {
-			case <-time.After(probeEvery):
+			case <-time.After(probeInterval):
 			case <-ctx.Done():
 				return
 			}
-			if s.isSilent(ctx, n) {
-				cancel(silent)
+			if c.isUnresponsive(ctx, n) {
+				cancel(errUnresponsive)
 			}
 		}
 	}()
@@ -48,22 +49,23 @@ func (s *service) attend(ctx context.Context, n *node, call func(context.Context
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
-	s.nodes = append(slices.DeleteFunc(s.nodes, func(other *node) bool { return other == n }), n)
-	if errors.Is(context.Cause(ctx), silent) {
-		return silent
+	c.nodes = append(slices.DeleteFunc(c.nodes, func(other *nodeClient) bool { return other == n }), n)
+	if errors.Is(context.Cause(ctx), errUnresponsive) {
+		return errUnresponsive
 	}
 	return err
 }
 
-// isSilent tells whether a node neither answers nor refuses in time. Any answer will do.
-func (s *service) isSilent(ctx context.Context, n *node) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+// isUnresponsive reports whether a HEAD request to n times out. Any HTTP status or a refused
+// connection counts as a response.
+func (c *rpcClient) isUnresponsive(ctx context.Context, n *nodeClient) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, n.url, nil)
 	if err != nil {
-		return false // the call says what is wrong
+		return false // the actual call will report the invalid URL
 	}
-	response, err := s.http.Do(request)
+	response, err := c.http.Do(request)
 	if err == nil {
 		_ = response.Body.Close()
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// A frozen node takes connections and says nothing. Named first, it had all the time of each command, and no other was asked.
-func TestCommandsGetPastAFrozenNode(t *testing.T) {
+// A frozen node accepts connections but never responds. It must not use up the whole --timeout.
+func TestFailoverFromFrozenNode(t *testing.T) {
 	t.Parallel()
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -23,33 +23,34 @@ func TestCommandsGetPastAFrozenNode(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = frozen.Close() })
 	endpoints := frozen.Addr().String() + "," + holdfasttest.Start(t).URL()
-	say := func(t *testing.T, line string) string {
-		var said strings.Builder
-		run(t.Context(), "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &said, &said)
-		return said.String()
+	runCLI := func(t *testing.T, line string) string {
+		var out strings.Builder
+		run(t.Context(), "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &out, &out)
+		return out.String()
 	}
-	t.Run("calls that may be repeated", func(t *testing.T) {
+	t.Run("idempotent call", func(t *testing.T) {
 		t.Parallel()
-		if said := say(t, "acquire a --wait 30s"); !strings.Contains(said, "granted a") {
-			t.Error(said)
+		if out := runCLI(t, "acquire a --wait 30s"); !strings.Contains(out, "granted a") {
+			t.Error(out)
 		}
 	})
-	t.Run("calls that may not", func(t *testing.T) {
+	t.Run("non-idempotent call", func(t *testing.T) {
 		t.Parallel()
-		if said := say(t, "cluster transfer"); !strings.Contains(said, "there is no other voter") {
-			t.Error(said)
+		if out := runCLI(t, "cluster transfer"); !strings.Contains(out, "there is no other voter") {
+			t.Error(out)
 		}
 	})
-	t.Run("watches", func(t *testing.T) {
+	t.Run("watch", func(t *testing.T) {
 		t.Parallel()
-		if said := say(t, "watch --cursor nonsense"); !strings.Contains(said, "cursor") {
-			t.Error(said)
+		if out := runCLI(t, "watch --cursor nonsense"); !strings.Contains(out, "cursor") {
+			t.Error(out)
 		}
 	})
 }
 
-// lastCall starts a node that never responds. It forwards the first write to url and then calls done.
-func lastCall(t *testing.T, url string, done func()) (endpoint string) {
+// startFreezingProxy starts an endpoint that never responds. It forwards the first write to url and
+// then calls done.
+func startFreezingProxy(t *testing.T, url string, done func()) (endpoint string) {
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(url, "://")
 	}}
@@ -71,32 +72,32 @@ func lastCall(t *testing.T, url string, done func()) (endpoint string) {
 	return frozen.URL
 }
 
-func TestWhatAFrozenNodeHasDoneIsSeenTo(t *testing.T) {
+func TestRecoveryFromLostResponse(t *testing.T) {
 	t.Parallel()
 	url := holdfasttest.Start(t).URL()
-	say := func(ctx context.Context, endpoints, line string) (string, int) {
-		var said strings.Builder
-		code := run(ctx, "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &said, &said)
-		return said.String(), code
+	runCLI := func(ctx context.Context, endpoints, line string) (string, int) {
+		var out strings.Builder
+		code := run(ctx, "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &out, &out)
+		return out.String(), code
 	}
-	t.Run("an acquire that is interrupted leaves nothing", func(t *testing.T) {
+	t.Run("interrupted acquire is released", func(t *testing.T) {
 		t.Parallel()
 		ctx, interrupt := context.WithCancel(t.Context())
-		say(ctx, lastCall(t, url, interrupt)+","+url, "acquire a --ttl 1h")
-		if said, code := say(t.Context(), url, "acquire a"); code != 0 {
-			t.Error(said)
+		runCLI(ctx, startFreezingProxy(t, url, interrupt)+","+url, "acquire a --ttl 1h")
+		if out, code := runCLI(t.Context(), url, "acquire a"); code != 0 {
+			t.Error(out)
 		}
 	})
 	for _, command := range []string{"release", "revoke grant"} {
-		t.Run(command+" has succeeded", func(t *testing.T) {
+		t.Run(command+" succeeds", func(t *testing.T) {
 			t.Parallel()
-			granted, _ := say(t.Context(), url, "acquire "+command[:3])
+			granted, _ := runCLI(t.Context(), url, "acquire "+command[:3])
 			grant := regexp.MustCompile(`grant=(\S+)`).FindStringSubmatch(granted)[1]
-			if said, code := say(t.Context(), lastCall(t, url, func() {})+","+url, command+" "+grant); code != 0 {
-				t.Error(said)
+			if out, code := runCLI(t.Context(), startFreezingProxy(t, url, func() {})+","+url, command+" "+grant); code != 0 {
+				t.Error(out)
 			}
-			if said, code := say(t.Context(), url, command+" "+grant); code != exitFailed {
-				t.Error("once more: ", said)
+			if out, code := runCLI(t.Context(), url, command+" "+grant); code != exitFailed {
+				t.Error("repeating the command should fail: ", out)
 			}
 		})
 	}

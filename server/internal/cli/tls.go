@@ -14,87 +14,91 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// tlsFiles are the files that the flags name for https endpoints, all of them PEM. The flags are those of curl.
-type tlsFiles struct {
-	authority, certificate, key string
+// tlsFlags holds the paths of the PEM files used for https endpoints. The flag names follow curl.
+type tlsFlags struct {
+	caFile, certFile, keyFile string
 
-	asked atomic.Bool // an endpoint has asked for a certificate
+	certRequested atomic.Bool // a server requested a client certificate
 }
 
-func (f *tlsFiles) addFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&f.authority, "cacert", os.Getenv("HOLDFAST_CACERT"),
-		"`file` with the authorities to trust instead of the system's (HOLDFAST_CACERT)")
-	flags.StringVar(&f.certificate, "cert", os.Getenv("HOLDFAST_CERT"),
-		"`file` with a certificate to show to https endpoints (HOLDFAST_CERT)")
-	flags.StringVar(&f.key, "key", os.Getenv("HOLDFAST_KEY"),
-		"`file` with its key, if that is not in the same one (HOLDFAST_KEY)")
+func (f *tlsFlags) addFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&f.caFile, "cacert", os.Getenv("HOLDFAST_CACERT"),
+		"CA bundle `file` used to verify the server (env: HOLDFAST_CACERT) (default: system roots)")
+	flags.StringVar(&f.certFile, "cert", os.Getenv("HOLDFAST_CERT"),
+		"client certificate `file` (env: HOLDFAST_CERT)")
+	flags.StringVar(&f.keyFile, "key", os.Getenv("HOLDFAST_KEY"),
+		"client private key `file`, if not included in --cert (env: HOLDFAST_KEY)")
 }
 
-// config reads the files. Whoever names one expects TLS, so every endpoint must have it.
-func (f *tlsFiles) config(endpoints []string) (*tls.Config, error) {
+// config loads the files. If any TLS flag is set, every endpoint must use https, so that the flag
+// is never silently ignored.
+func (f *tlsFlags) config(endpoints []string) (*tls.Config, error) {
 	for _, e := range endpoints {
-		if !hasTLS(e) && cmp.Or(f.authority, f.certificate, f.key) != "" {
-			return nil, usageError("begin it with https://, or leave out --cacert, --cert, --key and their variables",
-				"endpoint %s has no TLS", e)
+		if !hasTLS(e) && cmp.Or(f.caFile, f.certFile, f.keyFile) != "" {
+			return nil, usageError("use https://, or unset --cacert, --cert, --key and their environment variables",
+				"TLS options are set, but endpoint %s does not use TLS", e)
 		}
 	}
-	var own tls.Certificate // it is shown whoever has signed it: Go would keep back one that the other side does not expect
+	// Always present the certificate. With Config.Certificates, Go would withhold it unless the
+	// server lists its CA as acceptable.
+	var cert tls.Certificate
 	config := &tls.Config{GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		f.asked.Store(true)
-		return &own, nil
+		f.certRequested.Store(true)
+		return &cert, nil
 	}}
-	if f.authority != "" {
-		text, err := os.ReadFile(f.authority)
+	if f.caFile != "" {
+		bundle, err := os.ReadFile(f.caFile)
 		if err != nil {
 			return nil, usageError("", "--cacert: %v", err)
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, usageError("it must be PEM", "--cacert: no certificate in %s", f.authority)
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(bundle) {
+			return nil, usageError("the file must be PEM-encoded", "--cacert: no certificate in %s", f.caFile)
 		}
 	}
 	switch {
-	case f.certificate != "":
+	case f.certFile != "":
 		var err error
-		if own, err = tls.LoadX509KeyPair(f.certificate, cmp.Or(f.key, f.certificate)); err != nil {
-			return nil, usageError("--cert and --key are a certificate and its key, as PEM", "--cert: %v", err)
+		if cert, err = tls.LoadX509KeyPair(f.certFile, cmp.Or(f.keyFile, f.certFile)); err != nil {
+			return nil, usageError("--cert and --key must be a PEM-encoded certificate and its private key", "--cert: %v", err)
 		}
-	case f.key != "":
-		return nil, usageError("give its certificate with --cert", "--key is of no use alone")
+	case f.keyFile != "":
+		return nil, usageError("specify the client certificate with --cert", "--key requires --cert")
 	}
 	return config, nil
 }
 
 func hasTLS(endpoint string) bool { return strings.HasPrefix(strings.ToLower(endpoint), "https://") }
 
-// explain gives a call that nobody answered a better hint, if TLS may be why.
-func (f *tlsFiles) explain(err error) error {
+// improveHint replaces the generic hint for an unreachable server when TLS is the likely cause.
+func (f *tlsFlags) improveHint(err error) error {
 	e := asExitError(err)
 	if e.hint != unreachableHint {
 		return err
 	}
 	var (
-		stranger x509.UnknownAuthorityError
-		unfit    *tls.CertificateVerificationError
-		noTLS    tls.RecordHeaderError
+		unknownCA   x509.UnknownAuthorityError
+		invalidCert *tls.CertificateVerificationError
+		noTLS       tls.RecordHeaderError
 	)
 	switch {
-	case errors.As(err, &stranger):
-		e.hint = "if you trust who has signed its certificate, name that authority with --cacert"
-	case errors.As(err, &unfit):
-		e.hint = "the certificate must be valid today, and for the name in the endpoint"
+	case errors.As(err, &unknownCA):
+		e.hint = "specify the CA that signed the server certificate with --cacert"
+	case errors.As(err, &invalidCert):
+		e.hint = "check the server certificate's validity period and host names"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &noTLS):
-		e.hint = "there is no TLS at that port: a node itself has http://, only a proxy in front of it https://"
-	case f.asked.Load(): // a refusal comes after the handshake, and may look like any broken connection
-		e.hint = "it asks for a certificate: unless its nodes are down, give one that it trusts with --cert and --key"
+		e.hint = "the port does not serve TLS; use http:// for a node, or connect to a TLS proxy"
+	case f.certRequested.Load(): // a rejected certificate can look like any broken connection
+		e.hint = "the server requested a client certificate; if the cluster is up, specify a trusted one with --cert and --key"
 	}
 	return e
 }
 
-// refuseTLS is for commands that serve. They inherit the flags of clients, and whoever gives these believes that the node is protected.
-func refuseTLS(cmd *cobra.Command, _ []string) error {
+// rejectTLSFlags fails `server` and `dev` if they are given the global TLS flags. Accepting the
+// flags would suggest that the node serves TLS.
+func rejectTLSFlags(cmd *cobra.Command, _ []string) error {
 	for _, name := range []string{"cacert", "cert", "key"} {
 		if cmd.Flags().Changed(name) {
-			return usageError("put a proxy with TLS in front of the nodes", "--%s is for clients: a node has no TLS yet", name)
+			return usageError("put a TLS-terminating proxy in front of the nodes", "--%s is a client flag: the server does not support TLS yet", name)
 		}
 	}
 	return nil

@@ -18,20 +18,20 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// scriptTLSProxy ends TLS in front of the first node, and wants a certificate of its clients. It sets PROXY to its URL. Its
-// own certificate serves for all: it is written to cert.pem, and its key to key.pem. Each call that passes leaves a file
-// with its name in the directory calls.
+// scriptTLSProxy starts a TLS proxy for the first node and sets PROXY to its URL. The proxy
+// requires a client certificate. It writes its own key pair to cert.pem and key.pem, which scripts
+// use as both CA and client certificate. Each proxied RPC creates the file calls/METHOD.
 func scriptTLSProxy(ts *testscript.TestScript, _ bool, _ []string) {
 	first, _, _ := strings.Cut(ts.Getenv("HOLDFAST_ENDPOINTS"), ",")
 	node, err := url.Parse(first)
 	ts.Check(err)
-	quiet := log.New(io.Discard, "", 0) // of the handshakes that are meant to fail
+	quiet := log.New(io.Discard, "", 0) // some handshakes are expected to fail
 	proxy := httputil.NewSingleHostReverseProxy(node)
 	proxy.ErrorLog = quiet
 	calls := ts.MkAbs("calls")
 	ts.Check(os.Mkdir(calls, 0o700))
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = os.WriteFile(filepath.Join(calls, path.Base(r.URL.Path)), nil, 0o600) // or the script misses it
+		_ = os.WriteFile(filepath.Join(calls, path.Base(r.URL.Path)), nil, 0o600) // the script checks that the file exists
 		proxy.ServeHTTP(w, r)
 	}))
 	front.Config.ErrorLog = quiet

@@ -1,5 +1,5 @@
-// Package devcluster runs a cluster of real server processes on one machine: for trying things out, and
-// for tests that kill servers.
+// Package devcluster runs a cluster of server processes on one machine. It backs `holdfast dev` and
+// the tests that kill servers.
 package devcluster
 
 import (
@@ -21,62 +21,63 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/ports"
 )
 
-// portStep is how far apart the ports of two nodes are. A node's client port is P, its peer port
-// P+1, its admin port P+2.
+// portStep is the distance between the client ports of consecutive nodes. A node with client port P
+// uses P+1 for peers and P+2 for admin.
 const portStep = 100
 
 // Config describes a cluster.
 type Config struct {
-	Binary     string                  // the holdfast executable
-	Dir        string                  // holds a directory and a log file for each node; made if missing
+	Binary     string                  // path of the holdfast executable
+	Dir        string                  // parent of the data directories and logs; created if missing
 	Nodes      int                     // 1, 3 or 5
-	ClientPort int                     // of the first node; the next has 100 more; 0 for any that are free
-	ServerArgs []string                // more arguments for `holdfast server`
-	NodeArgs   func(node int) []string // and those for one node; may be nil
-	Env        []string                // environment of the servers; nil means ours
-	Echo       io.Writer               // gets what the servers log, besides their log files; may be nil
+	ClientPort int                     // first node's client port; 0 picks free ports
+	ServerArgs []string                // extra `holdfast server` arguments for all nodes
+	NodeArgs   func(node int) []string // extra arguments per node; may be nil
+	Env        []string                // server environment; nil inherits this process's
+	Echo       io.Writer               // receives a copy of the server logs; may be nil
 
-	// Hosts are the addresses of the nodes, and Prefix the words before the command of each, if every
-	// node is to run in a network of its own. Without them all nodes share 127.0.0.1.
+	// Hosts and Prefix run each node in its own network namespace. Hosts lists the nodes' IP
+	// addresses, and Prefix returns a command prefix such as "ip netns exec n1". By default all
+	// nodes listen on 127.0.0.1.
 	Hosts  []string
 	Prefix func(node int) []string
 }
 
-// Cluster is a number of nodes that hold one state.
+// Cluster is a set of local server processes that form one Raft cluster.
 type Cluster struct {
 	Nodes []*Node
 
-	restartPause time.Duration
-	elsewhere    bool // the nodes listen at addresses that are not ours
+	restartDelay time.Duration
+	customHosts  bool // Config.Hosts is set, so ports cannot be checked from here
 }
 
-// New makes a cluster of what the configuration says, and starts nothing yet. A directory that was
-// used before goes on with its data.
+// New validates config and returns a cluster that is not started yet. Existing data in config.Dir
+// is reused.
 func New(config Config) (*Cluster, error) {
 	if config.Nodes != 1 && config.Nodes != 3 && config.Nodes != 5 {
-		return nil, fmt.Errorf("%d nodes: a cluster has 1, 3 or 5", config.Nodes)
+		return nil, fmt.Errorf("invalid node count %d: must be 1, 3 or 5", config.Nodes)
 	}
 	dir, err := filepath.Abs(config.Dir)
 	if err != nil {
 		return nil, err
 	}
-	found := nodesIn(dir)
+	found := existingNodes(dir)
 	if found > 1 && found > config.Nodes {
-		return nil, fmt.Errorf("%s has the data of %d nodes, and %d cannot go on without the others", dir, found, config.Nodes)
+		return nil, fmt.Errorf("%s contains a %d-node cluster, which cannot be shrunk to %d", dir, found, config.Nodes)
 	}
 	if config.ClientPort == 0 {
 		if found > 1 {
-			return nil, fmt.Errorf("%s has the data of %d nodes, which know each other by their ports", dir, found)
+			return nil, fmt.Errorf("%s contains a %d-node cluster, whose ports cannot be changed", dir, found)
 		}
 		if config.ClientPort, err = FreePorts(config.Nodes); err != nil {
 			return nil, err
 		}
 	}
 	if last := config.ClientPort + portStep*(config.Nodes-1) + 2; config.ClientPort < 1 || last > 65535 {
-		return nil, fmt.Errorf("client port %d: the ports from %d to %d are needed, and 65535 is the last",
+		return nil, fmt.Errorf("invalid client port %d: ports %d to %d must be between 1 and 65535",
 			config.ClientPort, config.ClientPort, last)
 	}
-	c := &Cluster{restartPause: restartPause, elsewhere: len(config.Hosts) > 0}
+	c := &Cluster{restartDelay: restartDelay, customHosts: len(config.Hosts) > 0}
 	for i := range config.Nodes {
 		c.Nodes = append(c.Nodes, newNode(config, dir, i))
 	}
@@ -94,7 +95,7 @@ func newNode(config Config, dir string, i int) *Node {
 		AdminURL:  "http://" + config.address(i, 2),
 		env:       config.Env,
 		echo:      config.Echo,
-		begin:     howToBegin(config, dir, i),
+		joinArgs:  initialJoinArgs(config, dir, i),
 	}
 	if config.Prefix != nil {
 		n.args = config.Prefix(i)
@@ -115,34 +116,34 @@ func (c Config) host(node int) string {
 	return "127.0.0.1"
 }
 
-// address is where a node listens, on its first port or one of those after it.
+// address returns a node's client (offset 0), peer (1) or admin (2) address.
 func (c Config) address(node, offset int) string {
 	return net.JoinHostPort(c.host(node), strconv.Itoa(c.ClientPort+portStep*node+offset))
 }
 
-// howToBegin says what a node without data does: the first begins a history and the others join
-// it; if the data of the first alone is gone it must not begin another one, but joins too. A node
-// with data takes no notice.
-func howToBegin(config Config, dir string, i int) []string {
-	with := 0
+// initialJoinArgs returns the flags that apply if node i has no data. Normally the first node
+// bootstraps and the others join it. If the first node lost its data but another node has some, it
+// joins that node instead of creating a second cluster.
+func initialJoinArgs(config Config, dir string, i int) []string {
+	seed := 0
 	if i == 0 {
 		for j := range config.Nodes {
 			if hasData(filepath.Join(dir, nodeName(j))) {
-				with = j
+				seed = j
 				break
 			}
 		}
-		if with == 0 {
+		if seed == 0 {
 			return []string{"--bootstrap"}
 		}
 	}
-	return []string{"--join", config.address(with, 1)}
+	return []string{"--join", config.address(seed, 1)}
 }
 
 func nodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 
-// nodesIn counts the nodes that have run in a directory.
-func nodesIn(dir string) int {
+// existingNodes returns the size of the cluster that previously ran in dir, or 0.
+func existingNodes(dir string) int {
 	count := 0
 	for i := range 5 {
 		if hasData(filepath.Join(dir, nodeName(i))) {
@@ -152,14 +153,14 @@ func nodesIn(dir string) int {
 	return count
 }
 
-// Start starts all nodes and waits until they serve. If one does not, all are stopped.
+// Start starts all nodes and waits until they are ready. If any node fails, it kills all of them.
 // Nodes that were removed from the cluster are replaced by new members.
 func (c *Cluster) Start(ctx context.Context) error {
 	if err := c.checkPorts(); err != nil {
 		return err
 	}
 	for _, n := range c.Nodes {
-		if err := n.keepOldLog(); err != nil {
+		if err := n.rotateLog(); err != nil {
 			return err
 		}
 	}
@@ -174,15 +175,15 @@ func (c *Cluster) Start(ctx context.Context) error {
 		for _, n := range c.Nodes {
 			n.Kill()
 		}
-		// A node that was removed while it was down has only now learned of it.
+		// A node that was removed while it was down only discovers that during startup.
 		if found, resetErr := c.resetRemoved(); !found {
 			return errors.Join(err, resetErr)
 		}
 	}
 }
 
-// startAll starts the nodes that have data together, since alone they have no majority, and then
-// the others one by one, since one joins at a time.
+// startAll first starts all nodes that have data, because they need each other for a quorum. It
+// then starts the empty nodes one by one, because members join one at a time.
 func (c *Cluster) startAll(ctx context.Context) error {
 	var started, fresh []*Node
 	for _, n := range c.Nodes {
@@ -199,7 +200,7 @@ func (c *Cluster) startAll(ctx context.Context) error {
 		if err := waitReady(ctx, started); err != nil {
 			return err
 		}
-		if err := makeRoom(ctx, started, n); err != nil {
+		if err := removeOldMember(ctx, started, n); err != nil {
 			return err
 		}
 		if err := n.Start(); err != nil {
@@ -210,31 +211,32 @@ func (c *Cluster) startAll(ctx context.Context) error {
 	if err := waitReady(ctx, started); err != nil {
 		return err
 	}
-	return c.waitWhole(ctx)
+	return c.waitAllVoters(ctx)
 }
 
-// makeRoom has one of the other nodes remove the member that a node without data was before, as soon as one can.
-func makeRoom(ctx context.Context, others []*Node, fresh *Node) error {
+// removeOldMember removes the member that was registered at fresh's peer address before fresh lost
+// its data. It retries through the other nodes until ctx is done.
+func removeOldMember(ctx context.Context, others []*Node, fresh *Node) error {
 	for i := 0; len(others) > 0; i++ {
-		err := others[i%len(others)].vacate(ctx, fresh.PeerAddr)
+		err := others[i%len(others)].removeMemberAt(ctx, fresh.PeerAddr)
 		if err == nil {
 			break
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("no room is made for %s: %w", fresh.Name, err)
+			return fmt.Errorf("remove previous member for %s: %w", fresh.Name, err)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	return nil
 }
 
-// vacate has the node remove the member at a peer address, if there is one.
-func (n *Node) vacate(ctx context.Context, address string) error {
+// removeMemberAt asks n to remove the member with the given peer address, if there is one.
+func (n *Node) removeMemberAt(ctx context.Context, address string) error {
 	client := holdfastv1connect.NewClusterServiceClient(directClient, n.ClientURL)
 	status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 	if err == nil && !status.GetHealthy() {
-		return fmt.Errorf("%s has no leader with a majority", n.Name)
+		return fmt.Errorf("%s reports no quorum", n.Name)
 	}
 	for _, m := range status.GetMembers() {
 		if m.GetPeerAddress() == address {
@@ -244,8 +246,8 @@ func (n *Node) vacate(ctx context.Context, address string) error {
 	return err
 }
 
-// waitWhole waits until all nodes have a vote, so that any one of them may die.
-func (c *Cluster) waitWhole(ctx context.Context) error {
+// waitAllVoters waits until every node is a voter, so that the cluster tolerates a failure.
+func (c *Cluster) waitAllVoters(ctx context.Context) error {
 	client := holdfastv1connect.NewClusterServiceClient(directClient, c.Nodes[0].ClientURL)
 	for {
 		status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
@@ -254,7 +256,7 @@ func (c *Cluster) waitWhole(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%d of %d nodes have a vote (%w)", len(voters(status)), len(c.Nodes), ctx.Err())
+			return fmt.Errorf("only %d of %d nodes are voters: %w", len(voters(status)), len(c.Nodes), ctx.Err())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -275,9 +277,9 @@ func waitReady(ctx context.Context, nodes []*Node) error {
 	return nil
 }
 
-// checkPorts finds a port that is taken before a server does, so that it can be said at once.
+// checkPorts fails early if a port is in use, with a clearer error than a crashed server's log.
 func (c *Cluster) checkPorts() error {
-	if c.elsewhere {
+	if c.customHosts {
 		return nil
 	}
 	for _, n := range c.Nodes {
@@ -290,22 +292,23 @@ func (c *Cluster) checkPorts() error {
 	return nil
 }
 
-// Stop stops all nodes gracefully, and kills those that still run when the context ends.
+// Stop shuts down all nodes gracefully, and kills any that are still running when ctx is done.
 func (c *Cluster) Stop(ctx context.Context) {
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, n := range c.Nodes {
-		all.Go(func() { n.Stop(ctx) })
+		wg.Go(func() { n.Stop(ctx) })
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// claims keeps the ports that FreePorts gave away for as long as this process lives.
-var claims struct {
+// reservations keeps the port reservations made by FreePorts alive until the process exits.
+var reservations struct {
 	sync.Mutex
 	releases []func()
 }
 
-// FreePorts finds a client port such that the ports of so many nodes are free, and stay so: see package ports.
+// FreePorts reserves the ports for a cluster of the given size and returns the first client port.
+// See package ports.
 func FreePorts(nodes int) (int, error) {
 	var offsets []int
 	for i := range nodes {
@@ -315,13 +318,13 @@ func FreePorts(nodes int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	claims.Lock()
-	defer claims.Unlock()
-	claims.releases = append(claims.releases, release)
+	reservations.Lock()
+	defer reservations.Unlock()
+	reservations.releases = append(reservations.releases, release)
 	return port, nil
 }
 
-// Endpoints are the base URLs of the nodes, for clients.
+// Endpoints returns the nodes' client URLs.
 func (c *Cluster) Endpoints() []string {
 	urls := make([]string, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -330,46 +333,46 @@ func (c *Cluster) Endpoints() []string {
 	return urls
 }
 
-// A node that ends is started again after restartPause. One that has ended restartsMax times in a
-// row, each within restartSoon of its start, is left alone: something is wrong with it.
+// A node that exits is restarted after restartDelay. It is considered crash-looping, and stays
+// down, after maxRestarts consecutive restarts that each lasted less than minUptime.
 const (
-	restartPause = time.Second
-	restartSoon  = 3 * time.Second
-	restartsMax  = 5
+	restartDelay = time.Second
+	minUptime    = 3 * time.Second
+	maxRestarts  = 5
 )
 
-// Supervise starts nodes that end again, and says so, until the context ends. It returns an error
-// if no node can be kept running.
-func (c *Cluster) Supervise(ctx context.Context, say func(format string, args ...any)) error {
+// Supervise restarts nodes that exit until ctx is done. It reports progress through logf, which may
+// be called concurrently. It returns an error if no node can be kept running.
+func (c *Cluster) Supervise(ctx context.Context, logf func(format string, args ...any)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var all sync.WaitGroup
-	var left atomic.Int64
-	left.Store(int64(len(c.Nodes)))
+	var wg sync.WaitGroup
+	var remaining atomic.Int64
+	remaining.Store(int64(len(c.Nodes)))
 	for _, n := range c.Nodes {
-		c.joinOthers(n) // if it loses its data, it must not found another cluster
-		all.Go(func() {
-			err := c.supervise(ctx, n, say)
+		c.joinOthers(n) // a node that loses its data must not bootstrap a second cluster
+		wg.Go(func() {
+			err := c.supervise(ctx, n, logf)
 			if err == nil {
 				return
 			}
-			say("%v\n%s is left alone", err, n.Name)
-			if left.Add(-1) == 0 {
-				cancel(errors.New("no node is left"))
+			logf("%v\n%s will not be restarted", err, n.Name)
+			if remaining.Add(-1) == 0 {
+				cancel(errors.New("all nodes have stopped"))
 			}
 		})
 	}
 	<-ctx.Done()
-	all.Wait()
+	wg.Wait()
 	if err := context.Cause(ctx); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
 }
 
-// supervise returns an error when the node is not worth starting again.
-func (c *Cluster) supervise(ctx context.Context, n *Node, say func(format string, args ...any)) error {
-	quick := 0
+// supervise restarts n whenever it exits. It returns an error if n cannot be restarted.
+func (c *Cluster) supervise(ctx context.Context, n *Node, logf func(format string, args ...any)) error {
+	crashes := 0
 	for {
 		p := n.current()
 		select {
@@ -380,27 +383,27 @@ func (c *Cluster) supervise(ctx context.Context, n *Node, say func(format string
 		if n.removed() {
 			return fmt.Errorf("%s was removed from the cluster; restart dev to replace it", n.Name)
 		}
-		if quick++; time.Since(p.started) > restartSoon {
-			quick = 1
+		if crashes++; time.Since(p.started) > minUptime {
+			crashes = 1
 		}
-		if quick > restartsMax {
-			return fmt.Errorf("%s ended %d times in a row (%s); its log ends:\n%s", n.Name, quick, n.how(), n.LogTail())
+		if crashes > maxRestarts {
+			return fmt.Errorf("%s exited %d times in a row (%s); last log lines:\n%s", n.Name, crashes, n.exitStatus(), n.LogTail())
 		}
-		say("%s (pid %d) ended: %s; starting it again in %s", n.Name, p.cmd.Process.Pid, n.how(), c.restartPause)
+		logf("%s (pid %d) exited: %s; restarting in %s", n.Name, p.cmd.Process.Pid, n.exitStatus(), c.restartDelay)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(c.restartPause):
+		case <-time.After(c.restartDelay):
 		}
 		if !hasData(n.Dir) {
 			others := slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
-			if makeRoom(ctx, others, n) != nil {
-				return nil //nolint:nilerr // it gives up only with the context
+			if removeOldMember(ctx, others, n) != nil {
+				return nil //nolint:nilerr // fails only when ctx is done
 			}
 		}
 		if err := n.Start(); err != nil {
 			return err
 		}
-		say("%s runs again (pid %d)", n.Name, n.PID())
+		logf("%s restarted (pid %d)", n.Name, n.PID())
 	}
 }

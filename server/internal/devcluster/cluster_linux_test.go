@@ -22,8 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
-// The test binary is also the server that the tests run (as `holdfast server ...`), and a parent
-// that is to be killed (role "parent").
+// TestMain lets the test binary double as a fake server, or as a parent process to be killed.
 func TestMain(m *testing.M) {
 	switch os.Getenv("HOLDFAST_DEV_TEST_ROLE") {
 	case "server":
@@ -35,7 +34,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// fakeServer is ready as soon as it runs, and leaves a file as a server leaves its data.
+// fakeServer reports ready immediately and creates a file in its data directory.
 func fakeServer(args []string) {
 	value := func(flag string) string {
 		if i := slices.Index(args, flag); i >= 0 {
@@ -68,7 +67,7 @@ func fakeServer(args []string) {
 	_ = http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }))
 }
 
-// fakeStatus says that the cluster has all the members one could want.
+// fakeStatus serves the status of a healthy five-node cluster.
 func fakeStatus(port int) {
 	status := &holdfastv1.GetStatusResponse{Healthy: true, Members: make([]*holdfastv1.Member, 5)}
 	for i := range status.Members {
@@ -133,21 +132,21 @@ func startTestCluster(t *testing.T, config Config) *Cluster {
 	return c
 }
 
-func TestTheFirstNodeBootstrapsAndTheOthersJoin(t *testing.T) {
+func TestFirstNodeBootstrapsAndOthersJoin(t *testing.T) {
 	c := startTestCluster(t, testConfig(t, 3))
 	for i, n := range c.Nodes {
-		words := n.LogTail()
+		log := n.LogTail()
 		want := "--join " + c.Nodes[0].PeerAddr
 		if i == 0 {
 			want = "--bootstrap"
 		}
-		if !strings.Contains(words, want) {
-			t.Errorf("%s was started with %q, want %s", n.Name, words, want)
+		if !strings.Contains(log, want) {
+			t.Errorf("%s was started with %q, want %s", n.Name, log, want)
 		}
 	}
 }
 
-func TestANodeWhoseDataIsGoneJoinsTheOthers(t *testing.T) {
+func TestWipedFirstNodeRejoins(t *testing.T) {
 	config := testConfig(t, 3)
 	if err := os.MkdirAll(filepath.Join(config.Dir, "n2", "data"), 0o700); err != nil {
 		t.Fatal(err)
@@ -156,31 +155,31 @@ func TestANodeWhoseDataIsGoneJoinsTheOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if args := c.Nodes[0].begin; !slices.Contains(args, c.Nodes[1].PeerAddr) || slices.Contains(args, "--bootstrap") {
-		t.Errorf("the first node is started with %q; it must join the second, not begin a new history", args)
+	if args := c.Nodes[0].joinArgs; !slices.Contains(args, c.Nodes[1].PeerAddr) || slices.Contains(args, "--bootstrap") {
+		t.Errorf("first node has arguments %q, want it to join the second node", args)
 	}
 }
 
-func TestAKilledNodeIsStartedAgain(t *testing.T) {
+func TestSuperviseRestartsKilledNode(t *testing.T) {
 	c := startTestCluster(t, testConfig(t, 1))
 	ctx, cancel := context.WithCancel(t.Context())
-	said := make(chan string, 10)
+	messages := make(chan string, 10)
 	done := make(chan error, 1)
 	go func() {
-		done <- c.Supervise(ctx, func(format string, args ...any) { said <- fmt.Sprintf(format, args...) })
+		done <- c.Supervise(ctx, func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) })
 	}()
 	before := c.Nodes[0].PID()
 	if err := syscall.Kill(before, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	if s := <-said; !strings.Contains(s, fmt.Sprintf("n1 (pid %d) ended: signal: killed", before)) {
-		t.Errorf("said %q", s)
+	if s := <-messages; !strings.Contains(s, fmt.Sprintf("n1 (pid %d) exited: signal: killed", before)) {
+		t.Errorf("unexpected message %q", s)
 	}
-	if s := <-said; !strings.Contains(s, "n1 runs again") {
-		t.Errorf("said %q", s)
+	if s := <-messages; !strings.Contains(s, "n1 restarted") {
+		t.Errorf("unexpected message %q", s)
 	}
 	if after := c.Nodes[0].PID(); after == before || after == 0 {
-		t.Errorf("pid %d after %d", after, before)
+		t.Errorf("PID is %d after the restart, was %d", after, before)
 	}
 	cancel()
 	if err := <-done; err != nil {
@@ -188,29 +187,29 @@ func TestAKilledNodeIsStartedAgain(t *testing.T) {
 	}
 }
 
-func TestANodeThatKeepsEndingIsLeftAloneAndTheOthersGoOn(t *testing.T) {
+func TestSuperviseStopsRestartingCrashLoopingNode(t *testing.T) {
 	c := startTestCluster(t, testConfig(t, 3))
-	c.restartPause = time.Millisecond
+	c.restartDelay = time.Millisecond
 	ctx, cancel := context.WithCancel(t.Context())
-	said := make(chan string, 100)
+	messages := make(chan string, 100)
 	done := make(chan error, 1)
 	go func() {
-		done <- c.Supervise(ctx, func(format string, args ...any) { said <- fmt.Sprintf(format, args...) })
+		done <- c.Supervise(ctx, func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) })
 	}()
 	if err := os.WriteFile(filepath.Join(c.Nodes[1].Dir, "poison"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_ = syscall.Kill(c.Nodes[1].PID(), syscall.SIGKILL)
-	for s := range said {
-		if strings.HasSuffix(s, "n2 is left alone") {
-			if !strings.Contains(s, "n2 ended 6 times in a row (exit status 3)") || !strings.Contains(s, "something is wrong") {
-				t.Errorf("said %q", s)
+	for s := range messages {
+		if strings.HasSuffix(s, "n2 will not be restarted") {
+			if !strings.Contains(s, "n2 exited 6 times in a row (exit status 3)") || !strings.Contains(s, "something is wrong") {
+				t.Errorf("unexpected message %q", s)
 			}
 			break
 		}
 	}
 	if c.Nodes[0].PID() == 0 || c.Nodes[1].PID() != 0 || c.Nodes[2].PID() == 0 {
-		t.Error("the first and the third must run, and the second not")
+		t.Error("want n1 and n3 running and n2 stopped")
 	}
 	cancel()
 	if err := <-done; err != nil {
@@ -218,7 +217,7 @@ func TestANodeThatKeepsEndingIsLeftAloneAndTheOthersGoOn(t *testing.T) {
 	}
 }
 
-func TestANodeThatCannotStartSaysWhy(t *testing.T) {
+func TestStartErrorIncludesLogTail(t *testing.T) {
 	config := testConfig(t, 1)
 	config.ServerArgs = []string{"--fail"}
 	c, err := New(config)
@@ -227,7 +226,7 @@ func TestANodeThatCannotStartSaysWhy(t *testing.T) {
 	}
 	err = c.Start(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "exit status 3") || !strings.Contains(err.Error(), "something is wrong") {
-		t.Errorf("got %v, want the exit status and the last words", err)
+		t.Errorf("got %v, want the exit status and the log tail", err)
 	}
 }
 
@@ -236,12 +235,12 @@ func TestStopIsGraceful(t *testing.T) {
 	c.Stop(t.Context())
 	for _, n := range c.Nodes {
 		if n.PID() != 0 || !strings.HasSuffix(n.LogTail(), "goodbye") {
-			t.Errorf("%s: pid %d, last words %q", n.Name, n.PID(), n.LogTail())
+			t.Errorf("%s: pid %d, log tail %q", n.Name, n.PID(), n.LogTail())
 		}
 	}
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	used := t.TempDir()
 	for _, n := range []string{"n1", "n2", "n3"} {
 		if err := os.MkdirAll(filepath.Join(used, n, "data"), 0o700); err != nil {
@@ -252,9 +251,9 @@ func TestNewRefuses(t *testing.T) {
 		config Config
 		want   string
 	}{
-		"an even number":          {Config{Nodes: 2, ClientPort: 7480}, "2 nodes: a cluster has 1, 3 or 5"},
-		"ports beyond the last":   {Config{Nodes: 3, ClientPort: 65500}, "65535 is the last"},
-		"fewer nodes than before": {Config{Nodes: 1, ClientPort: 7480, Dir: used}, "has the data of 3 nodes"},
+		"even node count":         {Config{Nodes: 2, ClientPort: 7480}, "invalid node count 2: must be 1, 3 or 5"},
+		"port out of range":       {Config{Nodes: 3, ClientPort: 65500}, "must be between 1 and 65535"},
+		"fewer nodes than before": {Config{Nodes: 1, ClientPort: 7480, Dir: used}, "contains a 3-node cluster"},
 	} {
 		if _, err := New(c.config); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
@@ -262,7 +261,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-func TestAPortThatIsTakenIsNamed(t *testing.T) {
+func TestStartReportsPortInUse(t *testing.T) {
 	config := testConfig(t, 1)
 	l, err := net.Listen("tcp", address(config.ClientPort+1))
 	if err != nil {
@@ -274,7 +273,7 @@ func TestAPortThatIsTakenIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Start(t.Context()); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), l.Addr().String()) {
-		t.Errorf("got %v, want the address and that it is in use", err)
+		t.Errorf("got %v, want EADDRINUSE with the address", err)
 	}
 }
 
@@ -295,20 +294,20 @@ func TestNodesDoNotOutliveTheirParent(t *testing.T) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(line))
 	if err != nil {
-		t.Fatalf("the parent said %q", line)
+		t.Fatalf("parent printed %q, want a PID", line)
 	}
 	_ = parent.Process.Kill()
 	_ = parent.Wait()
-	for deadline := time.Now().Add(10 * time.Second); !ended(pid); {
+	for deadline := time.Now().Add(10 * time.Second); !hasExited(pid); {
 		if time.Now().After(deadline) {
 			t.Fatalf("node %d outlived its parent", pid)
 		}
-		time.Sleep(5 * time.Millisecond) // another process's end cannot be waited for
+		time.Sleep(5 * time.Millisecond) // poll, because the node is not our child
 	}
 }
 
-// ended reports whether a process is gone, or only waits for whoever adopted it to notice.
-func ended(pid int) bool {
+// hasExited reports whether a process is gone or a zombie.
+func hasExited(pid int) bool {
 	if syscall.Kill(pid, 0) != nil {
 		return true
 	}

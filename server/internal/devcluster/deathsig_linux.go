@@ -2,6 +2,6 @@ package devcluster
 
 import "syscall"
 
-// DieWithParent has the kernel kill a process when the thread that starts it ends, which is to be
-// when this process does: start it from a goroutine that never leaves its thread.
+// DieWithParent makes the kernel kill the child when the thread that started it exits. Start the
+// child from a goroutine that stays locked to its thread for the life of the process.
 func DieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }

@@ -4,6 +4,5 @@ package devcluster
 
 import "syscall"
 
-// DieWithParent does nothing where the kernel cannot do it: what is started outlives a parent that
-// is killed.
+// DieWithParent is a no-op outside Linux, so children survive if their parent is killed.
 func DieWithParent(*syscall.SysProcAttr) {}

@@ -21,34 +21,35 @@ import (
 // directClient ignores the proxy variables of the environment.
 var directClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// Node is one server: a place for its data, three ports, and the process, which may come and go.
+// Node is one cluster member. Its data directory and ports stay the same across process restarts.
+// Its methods are safe for concurrent use.
 type Node struct {
 	Name      string // n1, n2, ...
 	Dir       string // data directory
-	LogFile   string // what its processes write
+	LogFile   string // receives the server's stdout and stderr
 	ClientURL string
 	PeerAddr  string
 	AdminURL  string
 
 	args []string
 	env  []string
-	echo io.Writer // besides the log file; may be nil
+	echo io.Writer // receives a copy of the log; may be nil
 
-	mu      sync.Mutex
-	begin   []string // arguments that say what it does without data
-	process *process
+	mu       sync.Mutex // guards the fields below
+	joinArgs []string   // --bootstrap or --join; ignored by a node that has data
+	process  *process
 }
 
-// process is one life of a node.
+// process is one run of a node's server.
 type process struct {
 	cmd     *exec.Cmd
 	log     *os.File
 	started time.Time
-	exited  chan struct{} // closed when it has ended and its log is complete
+	exited  chan struct{} // closed after the log is closed and state is set
 	state   *os.ProcessState
 }
 
-// Start starts the node's process, if it does not run.
+// Start starts the server process unless it is already running.
 func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,21 +58,21 @@ func (n *Node) Start() error {
 	}
 	log, err := os.OpenFile(n.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return fmt.Errorf("log of %s: %w", n.Name, err)
+		return fmt.Errorf("open log of %s: %w", n.Name, err)
 	}
-	args := slices.Concat(n.args[1:], n.begin)
+	args := slices.Concat(n.args[1:], n.joinArgs)
 	p := &process{cmd: exec.Command(n.args[0], args...), log: log, started: time.Now(), exited: make(chan struct{})}
-	// The name matters where one executable is several programs, as test binaries are.
+	// Test binaries choose the program to run from argv[0].
 	if len(args) > 0 && args[0] == "server" {
 		p.cmd.Args[0] = "holdfast"
 	}
 	p.cmd.Env = n.env
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if n.echo != nil {
-		p.cmd.Stdout = io.MultiWriter(log, &prefixer{to: n.echo, prefix: n.Name + " | "})
+		p.cmd.Stdout = io.MultiWriter(log, &prefixWriter{w: n.echo, prefix: n.Name + " | "})
 		p.cmd.Stderr = p.cmd.Stdout
 	}
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us, not for it
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep Ctrl-C from reaching the server directly
 	DieWithParent(p.cmd.SysProcAttr)
 	if err := spawn(p.cmd); err != nil {
 		_ = log.Close()
@@ -83,7 +84,7 @@ func (n *Node) Start() error {
 }
 
 func (p *process) reap() {
-	_ = p.cmd.Wait() // how it ended is in its state
+	_ = p.cmd.Wait() // the exit status is read from ProcessState
 	_ = p.log.Close()
 	p.state = p.cmd.ProcessState
 	close(p.exited)
@@ -98,8 +99,7 @@ func (p *process) running() bool {
 	}
 }
 
-// spawner starts all processes from one thread that lives as long as this process, because
-// DieWithParent means that thread.
+// spawner starts all processes from one thread that never exits, as DieWithParent requires.
 var spawner = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -123,15 +123,14 @@ func (n *Node) current() *process {
 	return n.process
 }
 
-// JoinAt has the node join the cluster of a peer when it is started without data, as it must once its
-// data is gone.
+// JoinAt sets the peer address that the node joins if it is later started without data.
 func (n *Node) JoinAt(peer string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.begin = []string{"--join", peer}
+	n.joinArgs = []string{"--join", peer}
 }
 
-// PID is the process id, 0 if the node does not run.
+// PID returns the process ID, or 0 if the node is not running.
 func (n *Node) PID() int {
 	p := n.current()
 	if p == nil || !p.running() {
@@ -140,7 +139,7 @@ func (n *Node) PID() int {
 	return p.cmd.Process.Pid
 }
 
-// Exited is closed when the present process has ended.
+// Exited returns a channel that is closed when the current process has exited.
 func (n *Node) Exited() <-chan struct{} {
 	if p := n.current(); p != nil {
 		return p.exited
@@ -150,7 +149,7 @@ func (n *Node) Exited() <-chan struct{} {
 	return closed
 }
 
-// Kill ends the process as kill -9 does, and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	if p := n.current(); p != nil {
 		_ = p.cmd.Process.Kill()
@@ -158,7 +157,7 @@ func (n *Node) Kill() {
 	}
 }
 
-// Stop ends the process gracefully, and as Kill does when the context ends first.
+// Stop sends SIGTERM and waits for the process to exit. It kills the process when ctx is done.
 func (n *Node) Stop(ctx context.Context) {
 	p := n.current()
 	if p == nil {
@@ -172,10 +171,10 @@ func (n *Node) Stop(ctx context.Context) {
 	}
 }
 
-// Pause stops the process as SIGSTOP does; Resume lets it go on.
+// Pause suspends the process with SIGSTOP.
 func (n *Node) Pause() { n.signal(syscall.SIGSTOP) }
 
-// Resume ends a Pause.
+// Resume continues a paused process.
 func (n *Node) Resume() { n.signal(syscall.SIGCONT) }
 
 func (n *Node) signal(sig os.Signal) {
@@ -184,7 +183,7 @@ func (n *Node) signal(sig os.Signal) {
 	}
 }
 
-// WaitReady waits until the node serves commands: it knows a leader, and has caught up.
+// WaitReady waits until /readyz succeeds, which means that the node has a leader and has caught up.
 func (n *Node) WaitReady(ctx context.Context) error {
 	exited := n.Exited()
 	for {
@@ -193,9 +192,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s did not become ready (%w); its log ends:\n%s", n.Name, ctx.Err(), n.LogTail())
+			return fmt.Errorf("%s did not become ready (%w); last log lines:\n%s", n.Name, ctx.Err(), n.LogTail())
 		case <-exited:
-			return fmt.Errorf("%s ended (%s); its log ends:\n%s", n.Name, n.how(), n.LogTail())
+			return fmt.Errorf("%s exited (%s); last log lines:\n%s", n.Name, n.exitStatus(), n.LogTail())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -216,8 +215,8 @@ func ready(ctx context.Context, adminURL string) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// how tells how the last process ended: "exit status 1", "signal: killed".
-func (n *Node) how() string {
+// exitStatus describes how the last process exited, such as "exit status 1" or "signal: killed".
+func (n *Node) exitStatus() string {
 	p := n.current()
 	if p == nil || p.running() {
 		return "running"
@@ -225,27 +224,27 @@ func (n *Node) how() string {
 	return p.state.String()
 }
 
-// LogTail is the end of the node's log.
+// LogTail returns the last 12 lines of the node's log, indented for use in error messages.
 func (n *Node) LogTail() string {
-	const lines, bytesMax = 12, 8 << 10
+	const maxLines, maxBytes = 12, 8 << 10
 	f, err := os.Open(n.LogFile)
 	if err != nil {
 		return err.Error()
 	}
 	defer func() { _ = f.Close() }()
 	if end, err := f.Seek(0, io.SeekEnd); err == nil {
-		_, _ = f.Seek(max(0, end-bytesMax), io.SeekStart)
+		_, _ = f.Seek(max(0, end-maxBytes), io.SeekStart)
 	}
 	text, err := io.ReadAll(f)
 	if err != nil {
 		return err.Error()
 	}
-	all := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
-	return "  " + strings.Join(all[max(0, len(all)-lines):], "\n  ")
+	lines := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
+	return "  " + strings.Join(lines[max(0, len(lines)-maxLines):], "\n  ")
 }
 
-// keepOldLog puts the log of the run before aside, so that one file is about one run.
-func (n *Node) keepOldLog() error {
+// rotateLog renames the previous run's log to LogFile + ".old".
+func (n *Node) rotateLog() error {
 	if err := os.MkdirAll(filepath.Dir(n.LogFile), 0o700); err != nil {
 		return err
 	}
@@ -256,29 +255,29 @@ func (n *Node) keepOldLog() error {
 	return err
 }
 
-// hasData reports whether a node has run in a directory before.
+// hasData reports whether dir exists and is not empty.
 func hasData(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return err == nil && len(entries) > 0
 }
 
-// prefixer writes whole lines, each with a prefix.
-type prefixer struct {
-	to     io.Writer
-	prefix string
-	part   []byte
+// prefixWriter prepends a prefix to each line. It buffers incomplete lines.
+type prefixWriter struct {
+	w       io.Writer
+	prefix  string
+	pending []byte
 }
 
-func (p *prefixer) Write(b []byte) (int, error) {
-	p.part = append(p.part, b...)
+func (p *prefixWriter) Write(b []byte) (int, error) {
+	p.pending = append(p.pending, b...)
 	for {
-		i := bytes.IndexByte(p.part, '\n')
+		i := bytes.IndexByte(p.pending, '\n')
 		if i < 0 {
 			return len(b), nil
 		}
-		if _, err := fmt.Fprintf(p.to, "%s%s", p.prefix, p.part[:i+1]); err != nil {
+		if _, err := fmt.Fprintf(p.w, "%s%s", p.prefix, p.pending[:i+1]); err != nil {
 			return 0, err
 		}
-		p.part = p.part[i+1:]
+		p.pending = p.pending[i+1:]
 	}
 }

@@ -6,23 +6,23 @@ import (
 	"testing"
 )
 
-// Ports that were given away are given to nobody else, though nothing listens on them yet.
-func TestFreePortsAreGivenOnce(t *testing.T) {
-	given := map[int]bool{}
+// A reserved port must not be returned again, even though nothing listens on it yet.
+func TestFreePortsAreUnique(t *testing.T) {
+	seen := map[int]bool{}
 	for range 200 {
 		port, err := FreePorts(3)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if given[port] {
-			t.Fatalf("port %d was given twice", port)
+		if seen[port] {
+			t.Fatalf("port %d was returned twice", port)
 		}
-		given[port] = true
+		seen[port] = true
 	}
 }
 
-// A process that starts has copies of all that is open until it has become another program: a port that was
-// looked at just then seemed to be taken.
+// Between fork and exec, a child holds copies of all open descriptors. That must not make a port
+// appear to be in use just because it was being checked at the time.
 func TestPortsStayFreeWhileProcessesStart(t *testing.T) {
 	port, err := FreePorts(1)
 	if err != nil {
@@ -32,13 +32,13 @@ func TestPortsStayFreeWhileProcessesStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	over := make(chan struct{})
-	var starting sync.WaitGroup
+	done := make(chan struct{})
+	var wg sync.WaitGroup
 	for range 4 {
-		starting.Go(func() {
+		wg.Go(func() {
 			for {
 				select {
-				case <-over:
+				case <-done:
 					return
 				default:
 					_ = exec.Command("true").Run()
@@ -52,6 +52,6 @@ func TestPortsStayFreeWhileProcessesStart(t *testing.T) {
 			break
 		}
 	}
-	close(over)
-	starting.Wait()
+	close(done)
+	wg.Wait()
 }

@@ -9,154 +9,152 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// held is a lock that is held: a *holdfast.Handle, or one of our own.
-type held interface {
+// handle is a held lock: a *holdfast.Handle or a scenario-specific equivalent.
+type handle interface {
 	Token() int64
-	Check() error // nil while it may be relied on
+	Check() error // returns nil unless the lock has been lost
 	Release(context.Context) error
 }
 
-// examplesMost is how many violations are told in words.
-const examplesMost = 10
+// maxExamples is the number of violation messages kept for the report.
+const maxExamples = 10
 
-// violations are what a lock service must not do.
-type violations struct {
+// violationLog collects failed correctness checks. It is safe for concurrent use.
+type violationLog struct {
 	mu       sync.Mutex
 	count    int64
 	examples []string
 }
 
-func (v *violations) add(format string, args ...any) {
+func (v *violationLog) add(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.count++
-	if len(v.examples) < examplesMost {
+	if len(v.examples) < maxExamples {
 		v.examples = append(v.examples, fmt.Sprintf(format, args...))
 	}
 }
 
-// name is a lock that only this run uses, and who of us holds it. What must not happen is proved by
-// the order of our own steps: a holder gives its place up here before it asks the service to
-// release, so that the next grant can come no earlier.
-type name struct {
-	text string
-	bad  *violations
+// lockChecker verifies mutual exclusion and increasing tokens for one lock that only this run uses.
+//
+// It needs no clock. A holder calls releasing before it sends its release, so a correct server
+// cannot grant the lock again while a valid holder is still recorded here.
+type lockChecker struct {
+	name       string
+	violations *violationLog
 
 	mu     sync.Mutex
-	holder held // nil if nobody holds it, as far as we have asked
+	holder handle // nil once the holder has started to release
 	token  int64
 	grants int64
 }
 
-// granted notes a new holder.
-func (n *name) granted(h held) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// granted records a new holder.
+func (c *lockChecker) granted(h handle) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	token := h.Token()
-	if token <= n.token {
-		n.bad.add("%s was granted with token %d after token %d", n.text, token, n.token)
+	if token <= c.token {
+		c.violations.add("%s was granted with token %d after token %d", c.name, token, c.token)
 	}
-	if n.holder != nil && n.holder.Check() == nil {
-		n.bad.add("%s was granted with token %d while token %d is still held", n.text, token, n.holder.Token())
+	if c.holder != nil && c.holder.Check() == nil {
+		c.violations.add("%s was granted with token %d while token %d is still held", c.name, token, c.holder.Token())
 	}
-	n.holder, n.token = h, max(n.token, token)
-	n.grants++
+	c.holder, c.token = h, max(c.token, token)
+	c.grants++
 }
 
-// releasing notes that its holder is about to give it back.
-func (n *name) releasing(h held) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.holder != h && n.holder != nil && h.Check() == nil {
-		n.bad.add("%s: token %d is about to be released while token %d holds it", n.text, h.Token(), n.holder.Token())
+// releasing must be called before h is released.
+func (c *lockChecker) releasing(h handle) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.holder != h && c.holder != nil && h.Check() == nil {
+		c.violations.add("%s: token %d is about to be released while token %d holds it", c.name, h.Token(), c.holder.Token())
 	}
-	if n.holder == h {
-		n.holder = nil
+	if c.holder == h {
+		c.holder = nil
 	}
 }
 
-// waiter is a request in a queue.
+// waiter identifies a queued request.
 type waiter struct{ session, request uint64 }
 
-// order checks one name by the events of the service, which tell what happened in the order of its
-// log. Grants must come in the order of arrival (a request that waits is told as QUEUED when it arrives
-// and as GRANTED when its turn has come), and one must have ended before the next is given.
-type order struct {
-	text  string
-	bad   *violations
-	known bool // nothing was missed since nobody held it or waited
+// fifoChecker verifies one lock against the server's events, which arrive in log order. Requests
+// must be GRANTED in the order in which they were QUEUED, and each grant must end before the next.
+type fifoChecker struct {
+	name       string
+	violations *violationLog
+	complete   bool // no events were missed, so queue and grant are exact
 
 	queue  []waiter
-	grant  int64 // that holds it, 0 if none does
+	grant  int64 // ID of the current grant; 0 if the lock is free
 	token  int64
 	grants int64
 }
 
-// event takes what happened next to the name.
-func (o *order) event(e holdfast.LockEvent) {
+func (c *fifoChecker) observe(e holdfast.LockEvent) {
 	w := waiter{e.SessionID, e.RequestID}
 	switch e.Kind {
 	case holdfast.EventQueued:
-		o.queue = append(o.queue, w)
+		c.queue = append(c.queue, w)
 	case holdfast.EventGranted:
-		o.granted(e)
-		o.leave(w, true)
+		c.granted(e)
+		c.dequeue(w, true)
 	case holdfast.EventReleased, holdfast.EventExpired:
-		o.ended(e.GrantID)
+		c.ended(e.GrantID)
 	case holdfast.EventCancelled, holdfast.EventDeadlock:
-		o.leave(w, false)
-	case holdfast.EventRevoked: // of a grant or of a wait
+		c.dequeue(w, false)
+	case holdfast.EventRevoked: // applies to either a grant or a waiter
 		if e.GrantID != 0 {
-			o.ended(e.GrantID)
+			c.ended(e.GrantID)
 		} else {
-			o.leave(w, false)
+			c.dequeue(w, false)
 		}
 	}
 }
 
-func (o *order) granted(e holdfast.LockEvent) {
-	o.grants++
-	if e.Token <= o.token {
-		o.bad.add("%s: token %d was given after token %d", o.text, e.Token, o.token)
+func (c *fifoChecker) granted(e holdfast.LockEvent) {
+	c.grants++
+	if e.Token <= c.token {
+		c.violations.add("%s: token %d was issued after token %d", c.name, e.Token, c.token)
 	}
-	if o.grant != 0 {
-		o.bad.add("%s: grant %d was given while grant %d holds it", o.text, e.GrantID, o.grant)
+	if c.grant != 0 {
+		c.violations.add("%s: grant %d was issued while grant %d holds it", c.name, e.GrantID, c.grant)
 	}
-	o.grant, o.token = e.GrantID, max(o.token, e.Token)
+	c.grant, c.token = e.GrantID, max(c.token, e.Token)
 }
 
-func (o *order) ended(grant int64) {
-	if grant != o.grant && (o.known || o.grant != 0) {
-		o.bad.add("%s: grant %d ended while grant %d holds it", o.text, grant, o.grant)
+func (c *fifoChecker) ended(grant int64) {
+	if grant != c.grant && (c.complete || c.grant != 0) {
+		c.violations.add("%s: grant %d ended while grant %d holds it", c.name, grant, c.grant)
 	}
-	o.grant = 0
+	c.grant = 0
 }
 
-func (o *order) told() int64 { return o.grants }
+func (c *fifoChecker) grantCount() int64 { return c.grants }
 
-// missed is told that events were missed: what holds the name or waits is not known any more.
-func (o *order) missed() { o.queue, o.grant, o.known = nil, 0, false }
+func (c *fifoChecker) handleGap() { c.queue, c.grant, c.complete = nil, 0, false }
 
-// leave takes a request out of the queue. With a grant it must be the first; one that never waited
-// may only be granted while nobody waits.
-func (o *order) leave(w waiter, granted bool) {
-	for i, other := range o.queue {
+// dequeue removes a request from the queue. A granted request must be at the head or, if it never
+// queued, must find the queue empty.
+func (c *fifoChecker) dequeue(w waiter, granted bool) {
+	for i, other := range c.queue {
 		if other != w {
 			continue
 		}
 		if granted && i > 0 {
-			o.bad.add("%s was granted to request %d of session %d, which %d had been waiting longer than",
-				o.text, w.request, w.session, i)
+			c.violations.add("%s was granted to request %d of session %d ahead of %d earlier waiters",
+				c.name, w.request, w.session, i)
 		}
 		if i == 0 {
-			o.queue = o.queue[1:]
+			c.queue = c.queue[1:]
 		} else {
-			o.queue = slices.Delete(o.queue, i, i+1)
+			c.queue = slices.Delete(c.queue, i, i+1)
 		}
 		return
 	}
-	if granted && len(o.queue) > 0 && o.known {
-		o.bad.add("%s was granted to request %d of session %d at once while %d waited",
-			o.text, w.request, w.session, len(o.queue))
+	if granted && len(c.queue) > 0 && c.complete {
+		c.violations.add("%s was granted to request %d of session %d, bypassing a queue of %d",
+			c.name, w.request, w.session, len(c.queue))
 	}
 }

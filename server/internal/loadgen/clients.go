@@ -21,85 +21,85 @@ import (
 )
 
 const (
-	openAtOnce = 512 // sessions that are opened or closed at the same time: enough to share entries of the log
-	fillAtOnce = 64  // clients that acquire or release the locks they hold at the same time
-	closeLimit = 30 * time.Second
-	// dialTimeout is that of the SDK.
+	sessionConcurrency = 512 // sessions opened or closed at a time; enough to batch log entries
+	fillConcurrency    = 64  // clients that acquire or release their held locks at a time
+	closeTimeout       = 30 * time.Second
+	// dialTimeout matches the SDK's default.
 	dialTimeout = 12 * time.Second
 )
 
-// clients are those of a run, each with its session, and one that only looks.
-type clients struct {
-	all      []*holdfast.Client
-	observer *holdfast.Client
-	pools    []*pool       // that they share; none if each has connections of its own
-	ids      []uint64      // of their sessions
-	took     time.Duration // until all sessions were open
+// clientSet holds the clients of a run, plus an observer that is used only for reads and watches.
+type clientSet struct {
+	all        []*holdfast.Client
+	observer   *holdfast.Client
+	pools      []*connPool   // shared connection pools; empty if clients do not share
+	sessionIDs []uint64      // initial session ID of each client
+	openTime   time.Duration // time taken to open all sessions
 }
 
-// openClients makes the clients and opens their sessions.
-func openClients(ctx context.Context, c Config) (*clients, error) {
-	if err := enoughFiles(c, openFilesLimit()); err != nil {
+// openClients creates the clients and opens their sessions.
+func openClients(ctx context.Context, c Config) (*clientSet, error) {
+	if err := checkFileLimit(c, openFilesLimit()); err != nil {
 		return nil, err
 	}
-	cs := &clients{}
-	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.Stay))
+	clients := &clientSet{}
+	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.NoFollowLeader))
 	if err != nil {
 		return nil, err
 	}
-	cs.observer = observer
+	clients.observer = observer
 	leader, err := leaderURL(ctx, observer, c.Timeout)
 	if err != nil {
-		cs.close()
+		clients.close()
 		return nil, err
 	}
-	cs.pools = newPools(c.Connections, c)
+	clients.pools = newPools(c.Connections, c)
 	for i := range c.Clients {
-		opts := []holdfast.Option{holdfast.WithTTL(c.TTL), holdfast.WithLeaderFollowing(!c.Stay)}
-		if leader != "" && !c.Stay {
+		opts := []holdfast.Option{holdfast.WithTTL(c.TTL), holdfast.WithLeaderFollowing(!c.NoFollowLeader)}
+		if leader != "" && !c.NoFollowLeader {
 			opts = append(opts, holdfast.Endpoints(leader))
 		}
-		if len(cs.pools) > 0 {
-			shared := cs.pools[i%len(cs.pools)]
+		if len(clients.pools) > 0 {
+			shared := clients.pools[i%len(clients.pools)]
 			opts = append(opts, holdfast.WithTransport(func() http.RoundTripper { return shared }))
 		}
 		client, err := c.Connect(opts...)
 		if err != nil {
-			cs.close()
+			clients.close()
 			return nil, err
 		}
-		cs.all = append(cs.all, client)
+		clients.all = append(clients.all, client)
 	}
-	began := time.Now()
-	cs.ids = make([]uint64, len(cs.all))
-	err = each(ctx, len(cs.all), openAtOnce, func(ctx context.Context, i int) (err error) {
-		cs.ids[i], err = cs.all[i].SessionID(ctx)
+	start := time.Now()
+	clients.sessionIDs = make([]uint64, len(clients.all))
+	err = forEach(ctx, len(clients.all), sessionConcurrency, func(ctx context.Context, i int) (err error) {
+		clients.sessionIDs[i], err = clients.all[i].SessionID(ctx)
 		return err
 	})
 	if err != nil {
-		cs.close()
+		clients.close()
 		return nil, err
 	}
-	cs.took = time.Since(began)
-	return cs, nil
+	clients.openTime = time.Since(start)
+	return clients, nil
 }
 
-// lost is how many sessions have ended by themselves: a client whose session has opens another one.
-func (cs *clients) lost(ctx context.Context) (n int64) {
-	for i, client := range cs.all {
-		if now, err := client.SessionID(ctx); err != nil || now != cs.ids[i] {
+// lostSessions counts the clients whose initial session has ended. The SDK replaces an ended
+// session, so a changed ID indicates a loss.
+func (clients *clientSet) lostSessions(ctx context.Context) (n int64) {
+	for i, client := range clients.all {
+		if id, err := client.SessionID(ctx); err != nil || id != clients.sessionIDs[i] {
 			n++
 		}
 	}
 	return n
 }
 
-// leaderURL is where the leader is, or empty if nobody leads just now. Clients are told to ask there
-// first. They would find it by themselves, but each would keep the connection on which it asked
-// somebody else, and ten thousand of those are in the way.
+// leaderURL returns the leader's client URL, or "" if there is no leader. Clients could discover
+// the leader themselves, but each would then keep an idle connection to a follower.
 func leaderURL(ctx context.Context, observer *holdfast.Client, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
-		&holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no answer within " + timeout.String()})
+		&holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no response within " + timeout.String()})
 	defer cancel()
 	status, err := observer.Admin().Status(ctx)
 	if err != nil {
@@ -113,32 +113,32 @@ func leaderURL(ctx context.Context, observer *holdfast.Client, timeout time.Dura
 	return "", nil
 }
 
-// filesBeside is how many files are open beside the connections of the clients.
-const filesBeside = 100
+// reservedFiles is the allowance for file descriptors other than client connections.
+const reservedFiles = 100
 
-// enoughFiles says so if the connections would be too many for this process.
-func enoughFiles(c Config, limit uint64) error {
-	batches := c.Clients * min(2, c.Outstanding) // under way at the same time
-	connections, way := 2*c.Clients+batches, "share them with --connections"
+// checkFileLimit returns an error if the run needs more than limit file descriptors.
+func checkFileLimit(c Config, limit uint64) error {
+	batches := c.Clients * min(2, c.Outstanding) // maximum in flight
+	connections, advice := 2*c.Clients+batches, "share them with --connections"
 	switch {
-	case c.Scenario == Unary && c.version() == 2:
-		return nil // all share a few
+	case c.Scenario == Unary && c.httpVersion() == 2:
+		return nil // HTTP/2 multiplexes all calls over a few connections
 	case c.Scenario == Unary:
-		connections, way = c.Clients*c.Outstanding, "have fewer clients"
-	case c.Scenario == Hold && c.Connections > 0: // few fill at the same time, and leave their connections to the next
-		connections, way = 2*c.Connections+min(batches, 2*fillAtOnce), "share fewer"
+		connections, advice = c.Clients*c.Outstanding, "reduce --clients"
+	case c.Scenario == Hold && c.Connections > 0: // only fillConcurrency clients are active at a time
+		connections, advice = 2*c.Connections+min(batches, 2*fillConcurrency), "reduce --connections"
 	case c.Connections > 0:
-		connections, way = 2*min(c.Clients, c.Connections)+batches, "have fewer clients"
+		connections, advice = 2*min(c.Clients, c.Connections)+batches, "reduce --clients"
 	}
-	if need := uint64(connections + filesBeside); need > limit {
-		return fmt.Errorf("%d connections need %d open files, and the limit is %d: raise ulimit -n, or %s",
-			connections, need, limit, way)
+	if need := uint64(connections + reservedFiles); need > limit {
+		return fmt.Errorf("%d connections need %d open files, but the limit is %d: raise ulimit -n, or %s",
+			connections, need, limit, advice)
 	}
 	return nil
 }
 
-// openFilesLimit is how many files this process may have open; the Go runtime raises the soft limit
-// to the hard one when it starts.
+// openFilesLimit returns the soft RLIMIT_NOFILE, which the Go runtime raises to the hard limit at
+// startup.
 func openFilesLimit() uint64 {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
@@ -147,37 +147,38 @@ func openFilesLimit() uint64 {
 	return limit.Cur
 }
 
-// leave closes all clients but the observer at the same time, which ends what they wait for.
-func (cs *clients) leave() {
-	var all sync.WaitGroup
-	for _, client := range cs.all {
-		all.Go(func() { _ = client.Close(context.Background()) }) // what it cannot tell ends with its ttl
+// abort closes all clients except the observer concurrently, which fails their pending operations.
+func (clients *clientSet) abort() {
+	var wg sync.WaitGroup
+	for _, client := range clients.all {
+		wg.Go(func() { _ = client.Close(context.Background()) }) // on failure, the session expires
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// close ends the sessions. What cannot be told to the service in time ends with its ttl.
-func (cs *clients) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+// close closes all sessions. Any that remain after closeTimeout expire with their TTL.
+func (clients *clientSet) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	everyone := append(cs.all, cs.observer)
-	_ = each(ctx, len(everyone), openAtOnce, func(ctx context.Context, i int) error {
-		_ = everyone[i].Close(ctx)
+	all := append(clients.all, clients.observer)
+	_ = forEach(ctx, len(all), sessionConcurrency, func(ctx context.Context, i int) error {
+		_ = all[i].Close(ctx)
 		return nil
 	})
-	for _, p := range cs.pools {
+	for _, p := range clients.pools {
 		p.close()
 	}
 }
 
-// each does something for 0 to n-1, so many at the same time, until all is done or one fails.
-func each(ctx context.Context, n, atOnce int, do func(context.Context, int) error) error {
+// forEach calls do for 0 to n-1 with bounded concurrency. It stops at the first error and returns
+// it.
+func forEach(ctx context.Context, n, concurrency int, do func(context.Context, int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
-	var all sync.WaitGroup
-	for range min(n, atOnce) {
-		all.Go(func() {
+	var wg sync.WaitGroup
+	for range min(n, concurrency) {
+		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(n) && ctx.Err() == nil; i = next.Add(1) - 1 {
 				if err := do(ctx, int(i)); err != nil {
 					cancel(err)
@@ -186,19 +187,19 @@ func each(ctx context.Context, n, atOnce int, do func(context.Context, int) erro
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return context.Cause(ctx)
 }
 
-// pool is a set of HTTP transports that several clients share, as they would behind one proxy. It
-// keeps apart what the SDK keeps apart: renewals, which nothing may block; streams and reads; and
-// batches, which go over HTTP/1.1, so that those under way have a connection each.
-type pool struct{ control, data, batches *http.Transport }
+// connPool is a set of HTTP transports shared by several clients, as behind a proxy. Like the SDK,
+// it separates three kinds of traffic: session control, which must never be blocked; streams and
+// reads; and batches, which use HTTP/1.1 and so need one connection per request in flight.
+type connPool struct{ control, data, batches *http.Transport }
 
-func newPools(n int, c Config) []*pool {
-	pools := make([]*pool, n)
+func newPools(n int, c Config) []*connPool {
+	pools := make([]*connPool, n)
 	for i := range pools {
-		pools[i] = &pool{newTransport(2, c), newTransport(2, c), newTransport(1, c)}
+		pools[i] = &connPool{newTransport(2, c), newTransport(2, c), newTransport(1, c)}
 		for _, t := range []*http.Transport{pools[i].control, pools[i].data, pools[i].batches} {
 			t.DialContext = dialFrom(i)
 		}
@@ -206,14 +207,14 @@ func newPools(n int, c Config) []*pool {
 	return pools
 }
 
-// RoundTrip sends a call over the connection for its kind.
-func (p *pool) RoundTrip(req *http.Request) (*http.Response, error) {
-	return p.of(req.URL.Path).RoundTrip(req)
+// RoundTrip implements http.RoundTripper.
+func (p *connPool) RoundTrip(req *http.Request) (*http.Response, error) {
+	return p.transportFor(req.URL.Path).RoundTrip(req)
 }
 
-// of finds the transport of a call, by the path of its URL.
-func (p *pool) of(call string) *http.Transport {
-	switch path.Base(call) {
+// transportFor selects the transport for an RPC by its URL path.
+func (p *connPool) transportFor(procedure string) *http.Transport {
+	switch path.Base(procedure) {
 	case "OpenSession", "RenewSession", "CloseSession":
 		return p.control
 	case "Execute":
@@ -222,43 +223,43 @@ func (p *pool) of(call string) *http.Transport {
 	return p.data
 }
 
-func (p *pool) close() {
+func (p *connPool) close() {
 	for _, t := range []*http.Transport{p.control, p.data, p.batches} {
 		t.CloseIdleConnections()
 	}
 }
 
-// sources is from how many addresses of this machine the clients call.
-const sources = 64
+// sourceAddresses is the number of loopback addresses that the pools dial from.
+const sourceAddresses = 64
 
-// dialFrom calls a node on this machine from the ith address of the loopback network, as clients on
-// other machines call from theirs. From one address there are 28,000 ports to call one node from, and
-// once half of them are taken Linux searches through the other half for every connection.
+// dialFrom returns a dialer that reaches loopback servers from the i-th address in 127.0.1.0/24.
+// One source address has only about 28,000 ephemeral ports per destination, and Linux's port search
+// becomes slow once half of them are in use.
 func dialFrom(i int) func(ctx context.Context, network, address string) (net.Conn, error) {
-	anywhere := &net.Dialer{Timeout: dialTimeout}
-	here := &net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i%sources))},
-		Control: choosePortLate}
+	remote := &net.Dialer{Timeout: dialTimeout}
+	loopback := &net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i%sourceAddresses))},
+		Control: deferPortSelection}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		node, err := netip.ParseAddrPort(address)
 		if runtime.GOOS == "linux" && err == nil && node.Addr().Is4() && node.Addr().IsLoopback() {
-			return here.DialContext(ctx, network, address)
+			return loopback.DialContext(ctx, network, address)
 		}
-		return anywhere.DialContext(ctx, network, address)
+		return remote.DialContext(ctx, network, address)
 	}
 }
 
-// choosePortLate lets Linux choose the port when it knows whom we call, and not before, when it would look for one
-// that nobody uses for any call: that takes long once thousands are in use.
-func choosePortLate(_, _ string, c syscall.RawConn) error {
-	const bindAddressNoPort = 24 // IP_BIND_ADDRESS_NO_PORT, which other systems lack
-	var failed error
+// deferPortSelection makes Linux choose the source port at connect instead of bind. At bind it must
+// find a port that is unused for all destinations, which is slow with thousands of connections.
+func deferPortSelection(_, _ string, c syscall.RawConn) error {
+	const bindAddressNoPort = 24 // IP_BIND_ADDRESS_NO_PORT, defined only on Linux
+	var sockErr error
 	err := c.Control(func(fd uintptr) {
-		failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, bindAddressNoPort, 1)
+		sockErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, bindAddressNoPort, 1)
 	})
-	return errors.Join(err, failed)
+	return errors.Join(err, sockErr)
 }
 
-// newTransport speaks one version of HTTP, without TLS or, to https endpoints, with it.
+// newTransport returns a transport restricted to one HTTP version, with or without TLS.
 func newTransport(version int, c Config) *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(version == 1)

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-func TestTooManyConnectionsAreRefusedBeforeTheyAreMade(t *testing.T) {
+func TestCheckFileLimit(t *testing.T) {
 	for _, c := range []struct {
 		config Config
 		enough bool
@@ -26,52 +26,52 @@ func TestTooManyConnectionsAreRefusedBeforeTheyAreMade(t *testing.T) {
 		{Config{Scenario: Unary, Clients: 200, Outstanding: 100, HTTP: 2}, true},
 		{Config{Scenario: Hold, Clients: 10_000, Outstanding: 100, Connections: 100}, true},
 	} {
-		err := enoughFiles(c.config, 20_000)
+		err := checkFileLimit(c.config, 20_000)
 		if c.enough != (err == nil) {
 			t.Errorf("%+v with 20000 files: %v", c.config, err)
 		}
-		if err != nil && !strings.Contains(err.Error(), "and the limit is 20000: ") {
-			t.Errorf("message %q", err)
+		if err != nil && !strings.Contains(err.Error(), "but the limit is 20000: ") {
+			t.Errorf("unexpected error message %q", err)
 		}
 	}
 	if limit := openFilesLimit(); limit < 100 {
-		t.Errorf("limit of open files %d", limit)
+		t.Errorf("openFilesLimit() = %d, want at least 100", limit)
 	}
 }
 
-func TestEachStopsAtTheFirstError(t *testing.T) {
+func TestForEachStopsAtFirstError(t *testing.T) {
 	var done atomic.Int64
-	if err := each(t.Context(), 1000, 64, func(context.Context, int) error { done.Add(1); return nil }); err != nil || done.Load() != 1000 {
-		t.Errorf("%d of 1000 were done: %v", done.Load(), err)
+	if err := forEach(t.Context(), 1000, 64, func(context.Context, int) error { done.Add(1); return nil }); err != nil || done.Load() != 1000 {
+		t.Errorf("completed %d of 1000 calls: %v", done.Load(), err)
 	}
-	bad := errors.New("bad")
-	err := each(t.Context(), 1000, 64, func(ctx context.Context, i int) error {
+	errBad := errors.New("bad")
+	err := forEach(t.Context(), 1000, 64, func(ctx context.Context, i int) error {
 		if i == 500 {
-			return bad
+			return errBad
 		}
 		return nil
 	})
-	if !errors.Is(err, bad) {
-		t.Errorf("error %v, want the first", err)
+	if !errors.Is(err, errBad) {
+		t.Errorf("got %v, want the callback's error", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := each(ctx, 10, 64, func(context.Context, int) error { return nil }); !errors.Is(err, context.Canceled) {
-		t.Errorf("error %v after the end of the context", err)
+	if err := forEach(ctx, 10, 64, func(context.Context, int) error { return nil }); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }
 
-func TestAPoolKeepsApartWhatTheSDKKeepsApart(t *testing.T) {
+func TestPoolSeparatesTraffic(t *testing.T) {
 	p := newPools(1, Config{})[0]
-	for call, want := range map[string]*http.Transport{
+	for procedure, want := range map[string]*http.Transport{
 		"/holdfast.v1.SessionService/RenewSession":      p.control,
 		"/holdfast.v1.SessionService/OpenSession":       p.control,
 		"/holdfast.v1.SessionService/Events":            p.data,
 		"/behind/proxy/holdfast.v1.LockService/Execute": p.batches,
 		"/holdfast.v1.LockService/GetLock":              p.data,
 	} {
-		if p.of(call) != want {
-			t.Errorf("%s goes over another connection", call)
+		if p.transportFor(procedure) != want {
+			t.Errorf("%s uses the wrong transport", procedure)
 		}
 	}
 	if !p.batches.Protocols.HTTP1() || p.batches.Protocols.HTTP2() || !p.data.Protocols.UnencryptedHTTP2() {
@@ -79,7 +79,7 @@ func TestAPoolKeepsApartWhatTheSDKKeepsApart(t *testing.T) {
 	}
 }
 
-func TestPoolsCallFromAddressesOfTheirOwn(t *testing.T) {
+func TestPoolsUseDistinctSourceAddresses(t *testing.T) {
 	callers := make(chan string, 2)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
@@ -98,7 +98,7 @@ func TestPoolsCallFromAddressesOfTheirOwn(t *testing.T) {
 			want = fmt.Sprintf("127.0.1.%d", 1+i)
 		}
 		if got := <-callers; got != want {
-			t.Errorf("pool %d calls from %s, want %s", i, got, want)
+			t.Errorf("pool %d dials from %s, want %s", i, got, want)
 		}
 	}
 }

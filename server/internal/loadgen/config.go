@@ -12,81 +12,81 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// Scenario is a kind of load.
+// Scenario names a workload.
 type Scenario string
 
-// Scenarios.
+// The supported scenarios.
 const (
-	Uncontended  Scenario = "uncontended"  // every worker has a name of its own
-	Hot          Scenario = "hot"          // the workers queue for a few names
-	ManyHot      Scenario = "many-hot"     // ... for many names
+	Uncontended  Scenario = "uncontended"  // each worker has its own lock
+	Hot          Scenario = "hot"          // workers contend for a few locks
+	ManyHot      Scenario = "many-hot"     // workers contend for many locks
 	One          Scenario = "one"          // one client with one operation outstanding
 	Unary        Scenario = "unary"        // one call per operation, without the SDK
 	Sessions     Scenario = "sessions"     // many sessions with one worker each, or idle
-	Hold         Scenario = "hold"         // many locks are held, and nothing else
-	Turnover     Scenario = "turnover"     // many locks are held, and give way to others
-	Deadlock     Scenario = "deadlock"     // cycles of waiting owners
-	Transactions Scenario = "transactions" // owners take rows of a table in turn, or all of it
-	Depth        Scenario = "depth"        // uncontended, one depth of names after the other
-	Failover     Scenario = "failover"     // uncontended, and every gap in service is noted
+	Hold         Scenario = "hold"         // many locks are acquired and kept
+	Turnover     Scenario = "turnover"     // many held locks are continuously replaced
+	Deadlock     Scenario = "deadlock"     // deliberate wait cycles
+	Transactions Scenario = "transactions" // random row and table locks
+	Depth        Scenario = "depth"        // Uncontended at each name depth
+	Failover     Scenario = "failover"     // Uncontended, recording gaps in availability
 )
 
-// What Hold does with its locks in the end.
+// Values of Config.AtEnd.
 const (
-	EndRelease = "release" // gives them back
-	EndAbandon = "abandon" // leaves them to expire with their sessions
+	EndRelease = "release" // release the locks
+	EndAbandon = "abandon" // let the locks expire with their sessions
 )
 
-// OpenOutstanding is how many workers a client may have in an open loop unless told otherwise: more
-// than the SDK lets be under way, so that the load is not bounded here.
-const OpenOutstanding = 1024
+// OpenLoopOutstanding is the default worker limit per client in an open loop. It is enough to fill
+// one of the SDK's largest batches.
+const OpenLoopOutstanding = 1024
 
-// depthMost is how deep names may be here; the service allows more.
-const depthMost = 8
+// maxDepth is the largest name depth that is benchmarked. The server allows deeper names.
+const maxDepth = 8
 
-// Config is what to do. Values that a scenario has no use for are ignored.
+// Config describes a run. Fields that do not apply to the scenario are ignored.
 type Config struct {
-	Scenario    Scenario
-	Clients     int           // sessions
-	Outstanding int           // workers of each client; in an open loop at most so many
-	Duration    time.Duration // how long to measure; Hold holds for so long, 0 until it is told to stop
-	WarmUp      time.Duration // how long to run before that
-	Rate        float64       // operations per second, acquires and releases; 0 means a closed loop
-	Prefix      string        // names are PREFIX-RUN/..., where RUN is another one each time
-	TTL         time.Duration // of the sessions
-	Timeout     time.Duration // for the first answer of the service
-	Connections int           // sets of connections that the clients share; 0: each has its own
-	Stay        bool          // calls go to the endpoints, and not to the leader's own address
-	Locks       int           // names to queue for (Hot, ManyHot), locks to hold (Hold, Turnover), rows (Transactions)
-	Watch       int           // names whose order of grants is checked (Hot, ManyHot)
-	Depth       int           // levels of the names
-	Protocol    string        // Unary: json, connect or grpc
-	HTTP        int           // Unary: 1 or 2
-	Idle        bool          // Sessions: only keep them alive
-	AtEnd       string        // Hold: EndRelease or EndAbandon
-	Shortest    int           // Deadlock: owners of the shortest cycle
-	Longest     int           // Deadlock: owners of the longest cycle
-	Owners      int           // Deadlock: owners of all cycles
-	Whole       float64       // Transactions: the share of them, 0 to 1, that take the whole table
+	Scenario       Scenario
+	Clients        int           // number of clients, each with one session
+	Outstanding    int           // workers per client; an upper limit in an open loop
+	Duration       time.Duration // measurement time; for Hold, 0 means until cancelled
+	WarmUp         time.Duration // unmeasured time before the measurement
+	Rate           float64       // target acquires plus releases per second; 0 for a closed loop
+	Prefix         string        // lock names start with Prefix and a random run ID
+	TTL            time.Duration // session TTL
+	Timeout        time.Duration // timeout for the first request to the cluster
+	Connections    int           // number of shared connection pools; 0 disables sharing
+	NoFollowLeader bool          // use the endpoints instead of the leader's own address
+	Locks          int           // number of contended locks, held locks or table rows
+	Watch          int           // Hot, ManyHot: number of locks checked for FIFO order
+	Depth          int           // segments per lock name
+	Protocol       string        // Unary: json, connect or grpc
+	HTTP           int           // Unary: HTTP version 1 or 2; 0 for the protocol's default
+	Idle           bool          // Sessions: send only keepalives
+	AtEnd          string        // Hold: EndRelease or EndAbandon
+	Shortest       int           // Deadlock: minimum cycle length
+	Longest        int           // Deadlock: maximum cycle length
+	Owners         int           // Deadlock: total number of owners
+	TableRatio     float64       // Transactions: fraction that locks the whole table
 
 	// Endpoints are the base URLs of the nodes, for calls without the SDK.
 	Endpoints []string
-	// TLS is for those of them that have it; nil means what the system trusts.
+	// TLS configures https endpoints. Nil uses the system roots.
 	TLS *tls.Config
 	// Proxy selects a proxy for each request, as in http.Transport. Nil means none.
 	Proxy func(*http.Request) (*url.URL, error)
-	// Namespace is that of the names, for calls without the SDK; empty means the default one.
+	// Namespace applies to calls made without the SDK. Empty selects the default namespace.
 	Namespace string
-	// Connect makes a client of the SDK.
+	// Connect creates an SDK client.
 	Connect func(...holdfast.Option) (*holdfast.Client, error)
-	// Ready, if set, is told when what must be there before the measurement is there: the sessions
-	// are open, the locks are held.
+	// Ready, if set, is called when setup is complete: sessions are open and any initial locks are
+	// held.
 	Ready func(Ready)
-	// Progress, if set, is told every second how it goes.
+	// Progress, if set, is called after each second of the measurement.
 	Progress func(Second)
 }
 
-// Ready tells what is there before the measurement begins.
+// Ready describes the completed setup phase.
 type Ready struct {
 	Event       string  `json:"event"` // open or held
 	Sessions    int     `json:"sessions"`
@@ -95,7 +95,7 @@ type Ready struct {
 	FillSeconds float64 `json:"fill_seconds,omitempty"`
 }
 
-// Default is what a scenario does unless told otherwise.
+// Default returns a scenario's default configuration.
 func Default(s Scenario) Config {
 	c := Config{Scenario: s, Clients: 4, Outstanding: 16, Duration: 10 * time.Second, WarmUp: time.Second,
 		Prefix: "bench", TTL: 30 * time.Second, Timeout: 10 * time.Second, Depth: 2}
@@ -119,7 +119,7 @@ func Default(s Scenario) Config {
 	case Deadlock:
 		c.Clients, c.Owners, c.Shortest, c.Longest = 50, 1000, 2, 32
 	case Transactions:
-		c.Clients, c.Outstanding, c.Locks, c.Whole = 10, 100, 3000, 0.01
+		c.Clients, c.Outstanding, c.Locks, c.TableRatio = 10, 100, 3000, 0.01
 	case Depth:
 		c.Duration = 16 * time.Second
 	case Failover:
@@ -128,8 +128,8 @@ func Default(s Scenario) Config {
 	return c
 }
 
-// Check says what is wrong with a configuration, in words for the command line.
-func (c Config) Check() error {
+// Validate checks the configuration. Its errors refer to the flags of `holdfast bench`.
+func (c Config) Validate() error {
 	atLeastOne := map[string]int{"--clients": c.Clients, "--outstanding": c.Outstanding}
 	switch c.Scenario {
 	case Hot, ManyHot, Hold:
@@ -148,57 +148,57 @@ func (c Config) Check() error {
 	case c.Rate < 0:
 		return fmt.Errorf("--rate must not be negative")
 	case c.Rate > 0 && (c.Scenario == Hold || c.Scenario == Deadlock || c.Scenario == Transactions || c.Idle):
-		return fmt.Errorf("--rate has no meaning here")
+		return fmt.Errorf("--rate is not supported in this scenario")
 	case c.Connections < 0 || c.Watch < 0:
 		return fmt.Errorf("--connections and --watch must not be negative")
-	case c.Depth < 1 || c.Depth > depthMost:
-		return fmt.Errorf("--depth must be 1 to %d", depthMost)
+	case c.Depth < 1 || c.Depth > maxDepth:
+		return fmt.Errorf("--depth must be between 1 and %d", maxDepth)
 	case c.Prefix == "":
 		return fmt.Errorf("--prefix must not be empty")
 	}
-	return c.checkScenario()
+	return c.validateScenario()
 }
 
-func (c Config) checkScenario() error {
+func (c Config) validateScenario() error {
 	switch c.Scenario {
 	case Hold:
 		if c.AtEnd != EndRelease && c.AtEnd != EndAbandon {
-			return fmt.Errorf("--at-end %q is neither %s nor %s", c.AtEnd, EndRelease, EndAbandon)
+			return fmt.Errorf("--at-end %q: must be %s or %s", c.AtEnd, EndRelease, EndAbandon)
 		}
 	case Turnover:
 		if c.Locks < c.Clients {
-			return fmt.Errorf("--locks must be at least as many as --clients, %d", c.Clients)
+			return fmt.Errorf("--locks must be at least --clients (%d)", c.Clients)
 		}
 	case Transactions:
-		if c.Locks < rowsTaken {
-			return fmt.Errorf("--locks must be at least %d", rowsTaken)
+		if c.Locks < rowsPerTransaction {
+			return fmt.Errorf("--locks must be at least %d", rowsPerTransaction)
 		}
-		if c.Whole < 0 || c.Whole > 1 {
-			return fmt.Errorf("--whole must be 0 to 1")
+		if c.TableRatio < 0 || c.TableRatio > 1 {
+			return fmt.Errorf("--table-ratio must be between 0 and 1")
 		}
 	case Unary:
 		if !slices.Contains([]string{ProtocolJSON, ProtocolConnect, ProtocolGRPC}, c.Protocol) {
-			return fmt.Errorf("--protocol %q is none of %s, %s, %s", c.Protocol, ProtocolJSON, ProtocolConnect, ProtocolGRPC)
+			return fmt.Errorf("--protocol %q: must be %s, %s or %s", c.Protocol, ProtocolJSON, ProtocolConnect, ProtocolGRPC)
 		}
 		if c.HTTP < 0 || c.HTTP > 2 {
 			return fmt.Errorf("--http must be 1 or 2")
 		}
 		if c.Protocol == ProtocolGRPC && c.HTTP == 1 {
-			return fmt.Errorf("gRPC needs --http 2")
+			return fmt.Errorf("gRPC requires --http 2")
 		}
 	case Deadlock:
 		if c.Shortest < 2 || c.Longest < c.Shortest || c.Owners < c.Longest {
-			return fmt.Errorf("--shortest must be at least 2, --longest no less, and --owners no less than that")
+			return fmt.Errorf("flags must satisfy 2 <= --shortest <= --longest <= --owners")
 		}
 	}
 	return nil
 }
 
-// Run makes the load and reports on it. When ctx ends it stops, gives back what it holds and
-// reports on what was measured until then. The error says why there is nothing to report, or nothing
-// whole; failed checks are in the report.
+// Run executes a scenario. If ctx is done during the run, it cleans up and returns a partial
+// report. It returns an error only if validation or setup fails; failed operations and checks are
+// recorded in the report.
 func Run(ctx context.Context, c Config) (*Report, error) {
-	if err := c.Check(); err != nil {
+	if err := c.Validate(); err != nil {
 		return nil, err
 	}
 	switch c.Scenario {

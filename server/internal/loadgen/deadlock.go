@@ -11,12 +11,12 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// DeadlockReport is of cycles of owners that wait for each other.
+// DeadlockReport holds the results of the Deadlock scenario.
 type DeadlockReport struct {
 	Cycles    int64         `json:"cycles"`
 	Victims   int64         `json:"victims"`
 	PerSecond float64       `json:"cycles_per_second"`
-	Resolve   *Latency      `json:"resolve"` // from the last wait's beginning until the victim was told
+	Resolve   *Latency      `json:"resolve"` // from the start of the last wait until the victim's error
 	ByLength  []CycleLength `json:"by_length"`
 }
 
@@ -27,29 +27,28 @@ type CycleLength struct {
 	Victims int64 `json:"victims"`
 }
 
-// rings is a storm of cycles that are made on purpose.
-type rings struct {
-	*storm
-	owned []*name // by owner
+// deadlockRun is the state of the Deadlock scenario.
+type deadlockRun struct {
+	*multiLockRun
+	owned []*lockChecker // the lock that each owner acquires first
 
 	mu       sync.Mutex
 	byLength map[int]*CycleLength
 	resolve  *hdrhistogram.Histogram
 }
 
-// runDeadlock has groups of owners close cycles again and again. Each owner holds a name and waits
-// for the next one's; exactly one of them must be told that it is the victim, and all others must be
-// granted what they wait for.
+// runDeadlock repeatedly creates wait cycles. Each owner holds one lock and waits for the next
+// owner's. Exactly one owner per cycle must be the victim, and all others must be granted.
 func runDeadlock(ctx context.Context, c Config) (*Report, error) {
-	return runStorm(ctx, c, nil, func(storm *storm) func(*Report) {
-		s := &rings{storm: storm, byLength: make(map[int]*CycleLength), resolve: newHistogram(digits)}
+	return runMultiLock(ctx, c, nil, func(base *multiLockRun) func(*Report) {
+		s := &deadlockRun{multiLockRun: base, byLength: make(map[int]*CycleLength), resolve: newHistogram(precision)}
 		for owner := range c.Owners {
-			s.owned = append(s.owned, s.ns.lock(s.ns.own(owner, 0)))
+			s.owned = append(s.owned, s.keys.newChecker(s.keys.workerLock(owner, 0)))
 		}
 		var running sync.WaitGroup
 		first := 0
 		for _, length := range cycleLengths(c) {
-			group := &ring{s: s, length: length, first: first}
+			group := &ring{scenario: s, length: length, first: first}
 			first += length
 			running.Go(group.run)
 		}
@@ -60,8 +59,8 @@ func runDeadlock(ctx context.Context, c Config) (*Report, error) {
 	})
 }
 
-// cycleLengths splits the owners into cycles of all lengths in turn. What is left in the end and is
-// too few for a cycle has no part.
+// cycleLengths partitions the owners into cycles, rotating through the lengths from Shortest to
+// Longest. A remainder smaller than Shortest is unused.
 func cycleLengths(c Config) []int {
 	var lengths []int
 	next := c.Shortest
@@ -75,7 +74,7 @@ func cycleLengths(c Config) []int {
 	return lengths
 }
 
-func (s *rings) report() *DeadlockReport {
+func (s *deadlockRun) report() *DeadlockReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := &DeadlockReport{Resolve: latencyOf(s.resolve)}
@@ -91,57 +90,57 @@ func (s *rings) report() *DeadlockReport {
 
 // ring is a group of owners that form one cycle at a time.
 type ring struct {
-	s      *rings
-	length int
-	first  int // number of its first owner
+	scenario *deadlockRun
+	length   int
+	first    int // index of the ring's first owner
 }
 
-// outcome is what came of one owner's part in a cycle.
-type outcome struct {
+// ownerResult is the outcome of one owner's second acquire, which is part of the cycle.
+type ownerResult struct {
 	victim bool
-	began  time.Time // of its second acquire
-	told   time.Time
-	err    error // other than having been the victim
+	start  time.Time
+	end    time.Time
+	err    error // any error other than ErrDeadlockVictim
 }
 
 func (g *ring) run() {
-	for g.s.goesOn() {
+	for g.scenario.active() {
 		g.cycle()
 	}
 }
 
-// cycle closes one cycle and looks what comes of it.
+// cycle creates one deadlock and checks how it is resolved.
 func (g *ring) cycle() {
-	results := make([]outcome, g.length)
+	results := make([]ownerResult, g.length)
 	var holding, done sync.WaitGroup
 	holding.Add(g.length)
 	for i := range g.length {
-		done.Go(func() { results[i] = g.owner(i, &holding) })
+		done.Go(func() { results[i] = g.runOwner(i, &holding) })
 	}
 	done.Wait()
 	victims := 0
-	var last, told time.Time
+	var lastWait, resolvedAt time.Time
 	for _, o := range results {
 		if o.err != nil {
-			time.Sleep(rest)
-			return // counted where it happened; this is no cycle then
+			time.Sleep(errorBackoff)
+			return // the error is already recorded, and the cycle may not have formed
 		}
-		if o.began.After(last) {
-			last = o.began
+		if o.start.After(lastWait) {
+			lastWait = o.start
 		}
 		if o.victim {
 			victims++
-			told = o.told
+			resolvedAt = o.end
 		}
 	}
 	if victims != 1 {
-		g.s.ns.bad.add("a cycle of %d owners had %d victims", g.length, victims)
+		g.scenario.keys.violations.add("a cycle of %d owners had %d victims", g.length, victims)
 	}
-	g.s.count(g.length, victims, last, told)
+	g.scenario.recordCycle(g.length, victims, lastWait, resolvedAt)
 }
 
-func (s *rings) count(length, victims int, last, told time.Time) {
-	if !s.window.has(told) {
+func (s *deadlockRun) recordCycle(length, victims int, lastWait, resolvedAt time.Time) {
+	if !s.window.contains(resolvedAt) {
 		return
 	}
 	s.mu.Lock()
@@ -153,26 +152,27 @@ func (s *rings) count(length, victims int, last, told time.Time) {
 	}
 	n.Cycles++
 	n.Victims += int64(victims)
-	put(s.resolve, told.Sub(last))
+	recordDuration(s.resolve, resolvedAt.Sub(lastWait))
 }
 
-// owner acquires its own name, waits until all of the ring have theirs, and acquires the next one's.
-func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
-	own, next := g.s.owned[g.first+i], g.s.owned[g.first+(i+1)%g.length]
-	client := (g.first + i) % len(g.s.cs.all)
-	h, err := g.acquire(g.s.ops, client, own)
+// runOwner acquires owner i's lock, waits until the whole ring holds theirs, and then acquires the
+// next owner's lock.
+func (g *ring) runOwner(i int, holding *sync.WaitGroup) (o ownerResult) {
+	own, next := g.scenario.owned[g.first+i], g.scenario.owned[g.first+(i+1)%g.length]
+	client := (g.first + i) % len(g.scenario.clients.all)
+	h, err := g.acquire(g.scenario.opCtx, client, own)
 	holding.Done()
 	if err != nil {
-		return outcome{err: err}
+		return ownerResult{err: err}
 	}
 	defer func() { o.err = errors.Join(o.err, g.release(client, own, h)) }()
 	holding.Wait()
 
-	ctx, cancel := h.Bind(g.s.ops)
+	ctx, cancel := h.Bind(g.scenario.opCtx)
 	defer cancel()
-	o.began = time.Now()
+	o.start = time.Now()
 	second, err := g.acquire(ctx, client, next, holdfast.WithOwner(h.Owner()))
-	o.told = time.Now()
+	o.end = time.Now()
 	switch {
 	case errors.Is(err, holdfast.ErrDeadlockVictim):
 		o.victim = true
@@ -184,15 +184,15 @@ func (g *ring) owner(i int, holding *sync.WaitGroup) (o outcome) {
 	return o
 }
 
-func (g *ring) acquire(ctx context.Context, client int, n *name, opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
-	h, err := g.s.acquire(ctx, client, n.text, holdfast.Exclusive, opts...)
+func (g *ring) acquire(ctx context.Context, client int, checker *lockChecker, opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
+	h, err := g.scenario.acquire(ctx, client, checker.name, holdfast.Exclusive, opts...)
 	if err == nil {
-		n.granted(h)
+		checker.granted(h)
 	}
 	return h, err
 }
 
-func (g *ring) release(client int, n *name, h *holdfast.Handle) error {
-	n.releasing(h)
-	return g.s.release(client, h)
+func (g *ring) release(client int, checker *lockChecker, h *holdfast.Handle) error {
+	checker.releasing(h)
+	return g.scenario.release(client, h)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Level is what was measured with names of one depth.
+// Level holds the results for one name depth.
 type Level struct {
 	Depth     int      `json:"depth"`
 	PerSecond float64  `json:"operations_per_second"`
@@ -15,37 +15,37 @@ type Level struct {
 	Release   *Latency `json:"release"`
 }
 
-// runDepth is a steady load with names of one level, then of two, and so on. Each depth has the same
-// share of the time and a warm-up of its own.
+// runDepth runs the uncontended workload at each depth from 1 to maxDepth. The duration and the
+// warm-up are split evenly between the depths.
 func runDepth(ctx context.Context, c Config) (*Report, error) {
-	cs, err := openClients(ctx, c)
+	clients, err := openClients(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer cs.close()
-	c.tell(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(cs.took.Seconds())})
-	bad := &violations{}
-	whole := newReport(c)
+	defer clients.close()
+	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(clients.openTime.Seconds())})
+	violations := &violationLog{}
+	total := newReport(c)
 	part := c
-	part.Duration, part.WarmUp = c.Duration/depthMost, c.WarmUp/depthMost
-	for depth := 1; depth <= depthMost && ctx.Err() == nil && whole.Unfinished == 0; depth++ {
+	part.Duration, part.WarmUp = c.Duration/maxDepth, c.WarmUp/maxDepth
+	for depth := 1; depth <= maxDepth && ctx.Err() == nil && total.Unfinished == 0; depth++ {
 		part.Depth = depth
-		r := measureOwn(ctx, part, cs, newNames(part, bad))
-		whole.add(r)
-		whole.Levels = append(whole.Levels, Level{Depth: depth, PerSecond: r.PerSecond, Started: r.Started,
+		r := runUncontended(ctx, part, clients, newKeyspace(part, violations))
+		total.merge(r)
+		total.Levels = append(total.Levels, Level{Depth: depth, PerSecond: r.PerSecond, Started: r.Started,
 			Seconds: r.Seconds, Acquire: r.Acquire, Release: r.Release})
 	}
-	whole.PerSecond = perSecond(whole.Operations, whole.Seconds)
-	whole.Generator.CPUPerOperation = 0
-	if whole.Operations > 0 {
-		whole.Generator.CPUPerOperation = round3(1e6 * whole.Generator.CPUSeconds / float64(whole.Operations))
+	total.PerSecond = perSecond(total.Operations, total.Seconds)
+	total.Generator.CPUPerOperation = 0
+	if total.Operations > 0 {
+		total.Generator.CPUPerOperation = round3(1e6 * total.Generator.CPUSeconds / float64(total.Operations))
 	}
-	whole.judged(bad)
-	return whole, nil
+	total.setViolations(violations)
+	return total, nil
 }
 
-// add takes the counts of one part of a run.
-func (r *Report) add(part *Report) {
+// merge adds the counters of a partial run to r.
+func (r *Report) merge(part *Report) {
 	if r.Started == 0 {
 		r.Started = part.Started
 	}
@@ -55,8 +55,8 @@ func (r *Report) add(part *Report) {
 	r.NotStarted += part.NotStarted
 	r.Unfinished += part.Unfinished
 	r.Saturated = r.Saturated || part.Saturated
-	for _, why := range part.SaturatedWhy {
-		r.SaturatedWhy = append(r.SaturatedWhy, fmt.Sprintf("depth %d: %s", part.Depth, why))
+	for _, reason := range part.SaturationReasons {
+		r.SaturationReasons = append(r.SaturationReasons, fmt.Sprintf("depth %d: %s", part.Depth, reason))
 	}
 	for reason, n := range part.Errors {
 		r.Errors[reason] += n

@@ -8,66 +8,66 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// HoldReport is of many locks that are held.
+// HoldReport holds the results of the Hold scenario.
 type HoldReport struct {
 	FillSeconds float64 `json:"fill_seconds"`
-	PerSecond   float64 `json:"acquires_per_second"` // while they were acquired
-	HeldSeconds float64 `json:"held_seconds"`        // all of them
+	PerSecond   float64 `json:"acquires_per_second"` // during the fill phase
+	HeldSeconds float64 `json:"held_seconds"`        // measured from the end of the fill phase
 	AtEnd       string  `json:"at_end"`
-	EndSeconds  float64 `json:"end_seconds"` // until all were given back
+	EndSeconds  float64 `json:"end_seconds"` // time taken to release all locks
 	Lost        int64   `json:"lost"`
 }
 
-// runHold acquires many locks, keeps them for a while, and gives them back or leaves them behind.
+// runHold acquires many locks, holds them for c.Duration, and then releases or abandons them.
 func runHold(ctx context.Context, c Config) (*Report, error) {
-	cs, err := openClients(ctx, c)
+	clients, err := openClients(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	bad := &violations{}
-	ns := newNames(c, bad)
-	f := newFilling(c, cs, ns, ns.own)
-	started := cpuTime()
-	took, err := f.fill(ctx)
+	violations := &violationLog{}
+	keys := newKeyspace(c, violations)
+	locks := newLockSet(c, clients, keys, keys.workerLock)
+	startCPU := cpuTime()
+	elapsed, err := locks.fill(ctx)
 	if err != nil && ctx.Err() == nil {
-		cs.close()
+		clients.close()
 		return nil, err
 	}
-	h := &HoldReport{FillSeconds: round3(took.Seconds()), AtEnd: c.AtEnd, PerSecond: perSecond(f.count.Load(), took.Seconds())}
+	h := &HoldReport{FillSeconds: round3(elapsed.Seconds()), AtEnd: c.AtEnd, PerSecond: perSecond(locks.count.Load(), elapsed.Seconds())}
 	filled := time.Now()
-	holding := c.Duration
-	if holding == 0 {
-		holding = 365 * 24 * time.Hour
+	holdTime := c.Duration
+	if holdTime == 0 {
+		holdTime = 365 * 24 * time.Hour
 	}
-	held := sleepUntil(ctx, filled.Add(holding))
+	completed := sleepUntil(ctx, filled.Add(holdTime))
 	h.HeldSeconds = round3(time.Since(filled).Seconds())
-	h.Lost = f.lost()
+	h.Lost = locks.lost()
 
 	r := newReport(c)
 	r.Depth, r.Hold = c.Depth, h
 	if c.AtEnd == EndRelease {
-		ending := time.Now()
-		f.release()
-		h.EndSeconds = round3(time.Since(ending).Seconds())
+		releaseStart := time.Now()
+		locks.release()
+		h.EndSeconds = round3(time.Since(releaseStart).Seconds())
 	}
-	f.window.cut(time.Now())
-	r.Generator.measure(cpuTime() - started)
-	r.fill(f.rec.totals(), f.window)
-	r.PerSecond, r.Interrupted = h.PerSecond, !held && c.Duration > 0
+	locks.window.truncate(time.Now())
+	r.Generator.measure(cpuTime() - startCPU)
+	r.setTotals(locks.rec.totals(), locks.window)
+	r.PerSecond, r.Interrupted = h.PerSecond, !completed && c.Duration > 0
 	r.Checks.Lost = h.Lost
 	if c.AtEnd == EndRelease {
-		ns.leftHeld(r, cs.observer)
-		cs.close()
+		keys.checkLeaks(r, clients.observer)
+		clients.close()
 	}
-	r.judged(bad)
+	r.setViolations(violations)
 	return r, nil
 }
 
-// filling acquires the locks, client by client.
-type filling struct {
-	c       Config
-	cs      *clients
-	ns      *names
+// lockSet is the large set of locks held by the Hold and Turnover scenarios.
+type lockSet struct {
+	config  Config
+	clients *clientSet
+	keys    *keyspace
 	name    func(client, number int) string
 	window  *window
 	rec     *recorder
@@ -75,50 +75,50 @@ type filling struct {
 	count   atomic.Int64
 }
 
-func newFilling(c Config, cs *clients, ns *names, name func(client, number int) string) *filling {
+func newLockSet(c Config, clients *clientSet, keys *keyspace, name func(client, number int) string) *lockSet {
 	w := &window{from: time.Now()}
 	w.until = w.from.Add(24 * time.Hour)
-	return &filling{c: c, cs: cs, ns: ns, name: name, window: w, rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
+	return &lockSet{config: c, clients: clients, keys: keys, name: name, window: w, rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
 }
 
-// share is how many of all locks a client holds.
-func (f *filling) share(client int) int {
-	return (f.c.Locks + f.c.Clients - 1 - client) / f.c.Clients
+// locksFor returns the number of locks assigned to a client.
+func (locks *lockSet) locksFor(client int) int {
+	return (locks.config.Locks + locks.config.Clients - 1 - client) / locks.config.Clients
 }
 
-// fill acquires all, and tells that they are held.
-func (f *filling) fill(ctx context.Context) (took time.Duration, err error) {
-	err = each(ctx, f.c.Clients, fillAtOnce, func(ctx context.Context, client int) error {
-		own := make([]*holdfast.Handle, f.share(client))
-		f.handles[client] = own
-		return each(ctx, len(own), f.c.Outstanding, func(_ context.Context, i int) error {
-			n := f.ns.lock(f.name(client, i))
-			began := time.Now()
-			h, err := f.cs.all[client].Lock(n.text).Acquire(ctx)
+// fill acquires all locks and then calls Config.Ready.
+func (locks *lockSet) fill(ctx context.Context) (elapsed time.Duration, err error) {
+	err = forEach(ctx, locks.config.Clients, fillConcurrency, func(ctx context.Context, client int) error {
+		handles := make([]*holdfast.Handle, locks.locksFor(client))
+		locks.handles[client] = handles
+		return forEach(ctx, len(handles), locks.config.Outstanding, func(_ context.Context, i int) error {
+			checker := locks.keys.newChecker(locks.name(client, i))
+			start := time.Now()
+			h, err := locks.clients.all[client].Lock(checker.name).Acquire(ctx)
 			if err != nil {
-				if ctx.Err() == nil { // else it was given up
-					f.rec.of(client).failed(err)
+				if ctx.Err() == nil { // cancellation is not a failure
+					locks.rec.shardFor(client).recordError(err)
 				}
 				return err
 			}
-			f.rec.of(client).done(acquire, client, began, time.Now())
-			n.granted(h)
-			own[i] = h
-			f.count.Add(1)
+			locks.rec.shardFor(client).recordSuccess(opAcquire, client, start, time.Now())
+			checker.granted(h)
+			handles[i] = h
+			locks.count.Add(1)
 			return nil
 		})
 	})
-	if took = time.Since(f.window.from); err == nil {
-		f.c.tell(Ready{Event: "held", Sessions: f.c.Clients, OpenSeconds: round3(f.cs.took.Seconds()),
-			Locks: int(f.count.Load()), FillSeconds: round3(took.Seconds())})
+	if elapsed = time.Since(locks.window.from); err == nil {
+		locks.config.notifyReady(Ready{Event: "held", Sessions: locks.config.Clients, OpenSeconds: round3(locks.clients.openTime.Seconds()),
+			Locks: int(locks.count.Load()), FillSeconds: round3(elapsed.Seconds())})
 	}
-	return took, err
+	return elapsed, err
 }
 
-// lost counts the locks that were acquired and cannot be relied on any more.
-func (f *filling) lost() (n int64) {
-	for _, own := range f.handles {
-		for _, h := range own {
+// lost counts the locks that were acquired and later lost.
+func (locks *lockSet) lost() (n int64) {
+	for _, handles := range locks.handles {
+		for _, h := range handles {
 			if h != nil && h.Check() != nil {
 				n++
 			}
@@ -127,20 +127,20 @@ func (f *filling) lost() (n int64) {
 	return n
 }
 
-// release gives back what is held. Errors are counted, and what they leave ends with its session.
-func (f *filling) release() {
-	_ = each(context.Background(), f.c.Clients, fillAtOnce, func(ctx context.Context, client int) error {
-		own := f.handles[client]
-		return each(ctx, len(own), f.c.Outstanding, func(_ context.Context, i int) error {
-			if own[i] == nil {
+// release releases all locks. Failures are recorded, and those locks end with their sessions.
+func (locks *lockSet) release() {
+	_ = forEach(context.Background(), locks.config.Clients, fillConcurrency, func(ctx context.Context, client int) error {
+		handles := locks.handles[client]
+		return forEach(ctx, len(handles), locks.config.Outstanding, func(_ context.Context, i int) error {
+			if handles[i] == nil {
 				return nil
 			}
-			began := time.Now()
-			if err := own[i].Release(ctx); err != nil {
-				f.rec.of(client).failed(err)
+			start := time.Now()
+			if err := handles[i].Release(ctx); err != nil {
+				locks.rec.shardFor(client).recordError(err)
 				return nil
 			}
-			f.rec.of(client).done(release, client, began, time.Now())
+			locks.rec.shardFor(client).recordSuccess(opRelease, client, start, time.Now())
 			return nil
 		})
 	})

@@ -9,162 +9,164 @@ import (
 )
 
 const (
-	lead      = 20 * time.Millisecond // from the plan to the first arrival
-	drainMost = 30 * time.Second      // for operations that are under way in the end
-	drainLate = 2 * time.Second       // for arrivals that nobody has begun to serve by then
-	rest      = 10 * time.Millisecond // after a failure, so that a service that is down is not hammered
+	leadTime       = 20 * time.Millisecond // between building the schedule and the first arrival
+	drainTimeout   = 30 * time.Second      // wait for in-flight operations after the run
+	backlogTimeout = 2 * time.Second       // wait for overdue arrivals to start after the run
+	errorBackoff   = 10 * time.Millisecond // keeps workers from spinning while the cluster is down
 
-	lateMost  = 5 * time.Millisecond // a generator that begins later than this does not measure the service
-	shareMost = 0.99                 // of the rate that was asked for
+	// An open-loop run that crosses either threshold is reported as saturated.
+	maxStartDelay   = 5 * time.Millisecond // at the 99th percentile
+	minRateFraction = 0.99                 // achieved rate divided by target rate
 )
 
-// worker does one pair of operations after the other.
+// worker performs one acquire and release at a time.
 type worker struct {
 	client  int
-	name    *name
-	acquire func(context.Context) (held, error)
+	checker *lockChecker
+	acquire func(context.Context) (handle, error)
 }
 
-// load is a steady load: workers that acquire and release until the time is up.
-type load struct {
-	c      Config
-	window *window
-	rec    *recorder
-	bad    *violations
-	worker func(client, number int) *worker // makes one
+// runner drives workers in a closed or open loop until the measurement window ends.
+type runner struct {
+	config     Config
+	window     *window
+	rec        *recorder
+	violations *violationLog
+	newWorker  func(client, number int) *worker
 
-	ops        context.Context // of the operations
-	giveUp     func()          // ends those under way
-	givenUp    atomic.Bool
+	opCtx      context.Context // passed to acquires and releases
+	abort      func()          // fails all in-flight operations
+	aborted    atomic.Bool
 	running    sync.WaitGroup
-	arrivals   []*arrivals // open loop, by client
+	arrivals   []*arrivalQueue // one per client; open loop only
 	unfinished atomic.Int64
 }
 
-func newLoad(ctx context.Context, c Config, bad *violations, worker func(client, number int) *worker) *load {
-	begin := time.Now().Add(lead)
+func newRunner(ctx context.Context, c Config, violations *violationLog, newWorker func(client, number int) *worker) *runner {
+	begin := time.Now().Add(leadTime)
 	w := &window{from: begin.Add(c.WarmUp)}
 	w.until = w.from.Add(c.Duration)
-	l := &load{c: c, window: w, rec: newRecorder(w, c.Clients), bad: bad, worker: worker}
-	l.ops, l.giveUp = context.WithCancel(context.WithoutCancel(ctx))
-	return l
+	rn := &runner{config: c, window: w, rec: newRecorder(w, c.Clients), violations: violations, newWorker: newWorker}
+	rn.opCtx, rn.abort = context.WithCancel(context.WithoutCancel(ctx))
+	return rn
 }
 
-// run makes the load and returns the report, without what only the scenario knows.
-func (l *load) run(ctx context.Context) *Report {
-	r := newReport(l.c)
-	begin := l.window.from.Add(-l.c.WarmUp)
+// run generates the load and returns a report without the scenario-specific fields.
+func (rn *runner) run(ctx context.Context) *Report {
+	r := newReport(rn.config)
+	begin := rn.window.from.Add(-rn.config.WarmUp)
 	stop := make(chan struct{})
 	var scheduler sync.WaitGroup
-	if l.c.Rate > 0 {
-		plan := newSchedule(begin, l.c.Rate, l.c.Clients, l.c.WarmUp+l.c.Duration)
-		for i := range l.c.Clients {
-			l.arrivals = append(l.arrivals, newArrivals(i, plan))
+	if rn.config.Rate > 0 {
+		plan := newSchedule(begin, rn.config.Rate, rn.config.Clients, rn.config.WarmUp+rn.config.Duration)
+		for i := range rn.config.Clients {
+			rn.arrivals = append(rn.arrivals, newArrivalQueue(i, plan))
 		}
-		scheduler.Go(func() { l.arrive(plan, stop) })
+		scheduler.Go(func() { rn.dispatch(plan, stop) })
 	} else {
-		scheduler.Go(func() { l.ramp(begin, stop) })
+		scheduler.Go(func() { rn.rampUp(begin, stop) })
 	}
-	cpu := l.watchTime(ctx, r)
+	cpu := rn.sampleWindow(ctx, r)
 	close(stop)
 	scheduler.Wait()
-	l.drain(r)
+	rn.drain(r)
 	r.Generator.measure(cpu)
-	r.fill(l.rec.totals(), l.window)
-	if l.rec.line != nil {
-		r.Failover = l.rec.line.report(l.window.end())
+	r.setTotals(rn.rec.totals(), rn.window)
+	if rn.rec.timeline != nil {
+		r.Failover = rn.rec.timeline.report(rn.window.end())
 	}
-	r.Unfinished = l.unfinished.Load()
-	if l.c.Rate > 0 {
-		r.judgeRate()
+	r.Unfinished = rn.unfinished.Load()
+	if rn.config.Rate > 0 {
+		r.checkSaturation()
 	}
 	return r
 }
 
-// ramp starts the workers of a closed loop one after the other, over half of the warm-up: ten thousand
-// that begin at once are a load of its own, which goes through the service as a wave.
-func (l *load) ramp(begin time.Time, stop <-chan struct{}) {
+// rampUp starts closed-loop workers gradually over the first half of the warm-up. Workers that
+// start together stay synchronized and reach the server in bursts.
+func (rn *runner) rampUp(begin time.Time, stop <-chan struct{}) {
 	ticks := time.NewTicker(tick)
 	defer ticks.Stop()
-	all := l.c.Clients * l.c.Outstanding
-	for started := 0; started < all; {
+	total := rn.config.Clients * rn.config.Outstanding
+	for started := 0; started < total; {
 		select {
 		case <-stop:
 			return
 		case <-ticks.C:
 		}
-		due := all
-		if since, whole := time.Since(begin), l.c.WarmUp/2; since < whole {
-			due = int(float64(all) * max(0, since.Seconds()) / whole.Seconds())
+		due := total
+		if since, rampTime := time.Since(begin), rn.config.WarmUp/2; since < rampTime {
+			due = int(float64(total) * max(0, since.Seconds()) / rampTime.Seconds())
 		}
 		for ; started < due; started++ {
-			client, number := started%l.c.Clients, started/l.c.Clients
-			l.running.Go(func() { l.loop(l.worker(client, number)) })
+			client, number := started%rn.config.Clients, started/rn.config.Clients
+			rn.running.Go(func() { rn.runClosedLoop(rn.newWorker(client, number)) })
 		}
 	}
 }
 
-// loop is a worker of a closed loop.
-func (l *load) loop(w *worker) {
-	for now := time.Now(); now.Before(l.window.end()); {
-		now = l.pair(w, now)
+// runClosedLoop runs w back to back until the window ends.
+func (rn *runner) runClosedLoop(w *worker) {
+	for now := time.Now(); now.Before(rn.window.end()); {
+		now = rn.acquireAndRelease(w, now)
 	}
 }
 
-// serve is a worker of an open loop.
-func (l *load) serve(w *worker, a *arrivals) {
+// runOpenLoop runs w once for each arrival that it takes from a.
+func (rn *runner) runOpenLoop(w *worker, a *arrivalQueue) {
 	for {
 		intended, ok := a.next()
 		if !ok {
 			return
 		}
-		l.rec.of(w.client).began(intended, time.Now())
-		l.pair(w, intended)
+		rn.rec.shardFor(w.client).recordStart(intended, time.Now())
+		rn.acquireAndRelease(w, intended)
 	}
 }
 
-// pair acquires and releases once, and says when that was done. The acquire counts from when it was to
-// begin, the release from the grant.
-func (l *load) pair(w *worker, intended time.Time) (ended time.Time) {
-	s := l.rec.of(w.client)
-	h, err := w.acquire(l.ops)
+// acquireAndRelease performs one iteration and returns its end time. Acquire latency is measured
+// from the intended start, and release latency from the grant.
+func (rn *runner) acquireAndRelease(w *worker, intended time.Time) (ended time.Time) {
+	s := rn.rec.shardFor(w.client)
+	h, err := w.acquire(rn.opCtx)
 	if err != nil {
-		l.failed(s, err)
+		rn.handleError(s, err)
 		return time.Now()
 	}
-	got := time.Now()
-	w.name.granted(h)
-	s.done(acquire, w.client, intended, got)
+	grantedAt := time.Now()
+	w.checker.granted(h)
+	s.recordSuccess(opAcquire, w.client, intended, grantedAt)
 	if err := h.Check(); err != nil {
-		s.gone()
-		s.failed(err)
+		s.recordLost()
+		s.recordError(err)
 	}
-	w.name.releasing(h)
-	if err := h.Release(l.ops); err != nil {
-		l.failed(s, err)
+	w.checker.releasing(h)
+	if err := h.Release(rn.opCtx); err != nil {
+		rn.handleError(s, err)
 		return time.Now()
 	}
 	ended = time.Now()
-	s.done(release, w.client, got, ended)
+	s.recordSuccess(opRelease, w.client, grantedAt, ended)
 	return ended
 }
 
-// failed counts a failure and rests a little; what was given up in the end is no failure.
-func (l *load) failed(s *shard, err error) {
-	if l.givenUp.Load() {
-		l.unfinished.Add(1)
+// handleError records a failure and backs off. Operations aborted by drain count as unfinished
+// instead.
+func (rn *runner) handleError(s *shard, err error) {
+	if rn.aborted.Load() {
+		rn.unfinished.Add(1)
 		return
 	}
-	s.failed(err)
-	time.Sleep(rest)
+	s.recordError(err)
+	time.Sleep(errorBackoff)
 }
 
-// arrive hands out arrivals as they fall due, to workers that wait for them or to new ones, until it
-// is told to stop.
-func (l *load) arrive(plan schedule, stop <-chan struct{}) {
+// dispatch offers arrivals to idle workers as they become due, and starts more workers when needed,
+// until stop is closed.
+func (rn *runner) dispatch(plan schedule, stop <-chan struct{}) {
 	ticks := time.NewTicker(tick)
 	defer ticks.Stop()
-	number := make([]int, l.c.Clients) // of the next worker of each client
+	number := make([]int, rn.config.Clients) // index of each client's next worker
 	for offered := int64(0); ; {
 		select {
 		case <-stop:
@@ -172,41 +174,41 @@ func (l *load) arrive(plan schedule, stop <-chan struct{}) {
 		case <-ticks.C:
 		}
 		due := min(plan.dueAt(time.Now()), plan.total)
-		for i := max(offered, due-int64(l.c.Clients)); i < due; i++ {
-			client := int(i % int64(l.c.Clients))
-			a := l.arrivals[client]
-			for range a.offer(due, l.c.Outstanding) {
-				w := l.worker(client, number[client])
+		for i := max(offered, due-int64(rn.config.Clients)); i < due; i++ {
+			client := int(i % int64(rn.config.Clients))
+			a := rn.arrivals[client]
+			for range a.offer(due, rn.config.Outstanding) {
+				w := rn.newWorker(client, number[client])
 				number[client]++
-				l.running.Go(func() { l.serve(w, a) })
+				rn.running.Go(func() { rn.runOpenLoop(w, a) })
 			}
 		}
 		offered = due
 	}
 }
 
-// watchTime waits until the window has passed or ctx ends, writes the series, and returns the
-// processor time of the window.
-func (l *load) watchTime(ctx context.Context, r *Report) (cpu time.Duration) {
-	if !sleepUntil(ctx, l.window.from) {
-		l.window.cut(time.Now())
+// sampleWindow appends to r.Series every second until the window ends or ctx is done. It returns
+// the CPU time that this process used during the window.
+func (rn *runner) sampleWindow(ctx context.Context, r *Report) (cpu time.Duration) {
+	if !sleepUntil(ctx, rn.window.from) {
+		rn.window.truncate(time.Now())
 		return 0
 	}
 	before := cpuTime()
 	for number := 1; ; number++ {
-		next := l.window.from.Add(time.Duration(number) * time.Second)
-		last := !next.Before(l.window.until)
+		next := rn.window.from.Add(time.Duration(number) * time.Second)
+		last := !next.Before(rn.window.until)
 		if last {
-			next = l.window.until
+			next = rn.window.until
 		}
 		if !sleepUntil(ctx, next) {
-			l.window.cut(time.Now())
+			rn.window.truncate(time.Now())
 			last = true
 		}
-		s := l.rec.cut().report(number)
+		s := rn.rec.takeSample().report(number)
 		r.Series = append(r.Series, s)
-		if l.c.Progress != nil {
-			l.c.Progress(s)
+		if rn.config.Progress != nil {
+			rn.config.Progress(s)
 		}
 		if last {
 			return cpuTime() - before
@@ -214,51 +216,52 @@ func (l *load) watchTime(ctx context.Context, r *Report) (cpu time.Duration) {
 	}
 }
 
-// drain lets what is under way end, and gives up what takes too long.
-func (l *load) drain(r *Report) {
-	for _, a := range l.arrivals {
+// drain waits for the workers to finish. It drops overdue arrivals after backlogTimeout, and aborts
+// in-flight operations after a further drainTimeout.
+func (rn *runner) drain(r *Report) {
+	for _, a := range rn.arrivals {
 		a.finish(false)
 	}
 	ended := make(chan struct{})
 	go func() {
-		l.running.Wait()
+		rn.running.Wait()
 		close(ended)
 	}()
 	select {
 	case <-ended:
-	case <-time.After(drainLate):
-		for _, a := range l.arrivals {
+	case <-time.After(backlogTimeout):
+		for _, a := range rn.arrivals {
 			r.NotStarted += a.finish(true)
 		}
 	}
 	select {
 	case <-ended:
-	case <-time.After(drainMost):
-		l.givenUp.Store(true)
-		l.giveUp()
+	case <-time.After(drainTimeout):
+		rn.aborted.Store(true)
+		rn.abort()
 		<-ended
 	}
-	for _, a := range l.arrivals {
-		r.Backlog += a.most
+	for _, a := range rn.arrivals {
+		r.MaxBacklog += a.maxBacklog
 	}
 }
 
-// judgeRate says whether the load was the one that was asked for.
-func (r *Report) judgeRate() {
-	if r.PerSecond < shareMost*r.Asked {
-		r.SaturatedWhy = append(r.SaturatedWhy, fmt.Sprintf("%.0f of %.0f operations/s were completed", r.PerSecond, r.Asked))
+// checkSaturation marks an open-loop run as saturated if it did not sustain the target rate.
+func (r *Report) checkSaturation() {
+	if r.PerSecond < minRateFraction*r.TargetRate {
+		r.SaturationReasons = append(r.SaturationReasons, fmt.Sprintf("%.0f of %.0f operations/s were completed", r.PerSecond, r.TargetRate))
 	}
 	if r.NotStarted > 0 {
-		r.SaturatedWhy = append(r.SaturatedWhy, fmt.Sprintf("%d arrivals were never served, and are in no percentile", r.NotStarted))
+		r.SaturationReasons = append(r.SaturationReasons, fmt.Sprintf("%d scheduled operations never started and are excluded from the percentiles", r.NotStarted))
 	}
-	if p99 := time.Duration(r.StartDelay.P99) * time.Microsecond; p99 > lateMost {
-		r.SaturatedWhy = append(r.SaturatedWhy,
-			fmt.Sprintf("1 %% of the operations began more than %v late: the generator, or its workers, had no room", p99))
+	if p99 := time.Duration(r.StartDelay.P99) * time.Microsecond; p99 > maxStartDelay {
+		r.SaturationReasons = append(r.SaturationReasons,
+			fmt.Sprintf("p99 start delay is %v: the load generator is short of CPU or workers", p99))
 	}
-	r.Saturated = len(r.SaturatedWhy) > 0
+	r.Saturated = len(r.SaturationReasons) > 0
 }
 
-// sleepUntil waits for a time; false means that ctx ended first.
+// sleepUntil sleeps until at. It returns false if ctx is done first.
 func sleepUntil(ctx context.Context, at time.Time) bool {
 	timer := time.NewTimer(time.Until(at))
 	defer timer.Stop()

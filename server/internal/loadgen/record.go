@@ -11,156 +11,154 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// kind is what an operation is.
-type kind int
+// opKind indexes the per-operation counters and histograms.
+type opKind int
 
 const (
-	acquire kind = iota
-	release
-	kinds
+	opAcquire opKind = iota
+	opRelease
+	numOpKinds
 )
 
 const (
-	shardsMost   = 4                // a histogram is 170 KB: they must not push the rest out of the cache
-	latencyMost  = 10 * time.Minute // longer ones count as this
-	digits       = 3
-	digitsSeries = 2
+	maxShards       = 4                // each histogram takes 170 KB of CPU cache
+	maxLatency      = 10 * time.Minute // longer latencies are clamped
+	precision       = 3                // significant digits of the final histograms
+	samplePrecision = 2                // significant digits of the per-second histograms
 )
 
 func newHistogram(digits int) *hdrhistogram.Histogram {
-	return hdrhistogram.New(1, latencyMost.Microseconds(), digits)
+	return hdrhistogram.New(1, maxLatency.Microseconds(), digits)
 }
 
-// put counts one duration.
-func put(h *hdrhistogram.Histogram, d time.Duration) {
-	_ = h.RecordValue(max(0, min(d, latencyMost)).Microseconds()) // always within its range
+// recordDuration adds d to h, in microseconds.
+func recordDuration(h *hdrhistogram.Histogram, d time.Duration) {
+	_ = h.RecordValue(max(0, min(d, maxLatency)).Microseconds()) // cannot fail after clamping
 }
 
-// window is the time that is measured: warm-up and what comes after are not. An interrupt moves its
-// end to an earlier time.
+// window is the measured interval, which excludes warm-up and drain. An interrupt truncates it.
 type window struct {
-	from  time.Time
-	until time.Time
-	early atomic.Pointer[time.Time]
+	from        time.Time
+	until       time.Time
+	truncatedAt atomic.Pointer[time.Time]
 }
 
 func (w *window) end() time.Time {
-	if early := w.early.Load(); early != nil {
+	if early := w.truncatedAt.Load(); early != nil {
 		return *early
 	}
 	return w.until
 }
 
-func (w *window) cut(now time.Time) {
+func (w *window) truncate(now time.Time) {
 	if now.Before(w.until) {
-		w.early.CompareAndSwap(nil, &now)
+		w.truncatedAt.CompareAndSwap(nil, &now)
 	}
 }
 
-func (w *window) has(t time.Time) bool { return !t.Before(w.from) && t.Before(w.end()) }
+func (w *window) contains(t time.Time) bool { return !t.Before(w.from) && t.Before(w.end()) }
 
-// recorder counts what happened, in shards so that workers seldom wait for each other.
+// recorder collects counters and latencies. It is sharded by client to reduce mutex contention.
 type recorder struct {
-	window *window
-	shards []*shard
-	line   *timeline // nil if none is wanted
+	window   *window
+	shards   []*shard
+	timeline *timeline // nil except in the Failover scenario
 }
 
-// shard is what some of the clients count together.
+// shard holds the measurements of a subset of the clients.
 type shard struct {
 	r *recorder
 
 	mu        sync.Mutex
-	latency   [kinds]*hdrhistogram.Histogram // of those that were to begin in the window
-	delay     *hdrhistogram.Histogram        // open loop: how much later than intended they began
-	completed [kinds]int64                   // within the window
-	granted   int64                          // always, warm-up and the end included
+	latency   [numOpKinds]*hdrhistogram.Histogram // operations scheduled to start in the window
+	delay     *hdrhistogram.Histogram             // open loop: actual minus intended start time
+	completed [numOpKinds]int64                   // operations completed in the window
+	granted   int64                               // includes warm-up and drain, as do the counters below
 	released  int64
 	lost      int64
 	errors    map[string]int64
-	first     error
-	second    second
+	firstErr  error
+	sample    sample
 }
 
-// second is what happened since the series was written last.
-type second struct {
-	completed [kinds]int64
+// sample holds the measurements since the last call to takeSample.
+type sample struct {
+	completed [numOpKinds]int64
 	errors    int64
 	acquire   *hdrhistogram.Histogram
 }
 
 func newRecorder(w *window, clients int) *recorder {
 	r := &recorder{window: w}
-	for range min(clients, shardsMost) {
-		s := &shard{r: r, delay: newHistogram(digits), errors: make(map[string]int64)}
-		s.second.acquire = newHistogram(digitsSeries)
+	for range min(clients, maxShards) {
+		s := &shard{r: r, delay: newHistogram(precision), errors: make(map[string]int64)}
+		s.sample.acquire = newHistogram(samplePrecision)
 		for k := range s.latency {
-			s.latency[k] = newHistogram(digits)
+			s.latency[k] = newHistogram(precision)
 		}
 		r.shards = append(r.shards, s)
 	}
 	return r
 }
 
-// of is the shard of a client.
-func (r *recorder) of(client int) *shard { return r.shards[client%len(r.shards)] }
+func (r *recorder) shardFor(client int) *shard { return r.shards[client%len(r.shards)] }
 
-// done counts an operation that succeeded. It was to begin at one time and ended at another.
-func (s *shard) done(k kind, client int, intended, ended time.Time) {
-	took := ended.Sub(intended)
-	within := s.r.window.has(ended)
+// recordSuccess records an operation with its intended start time and actual end time.
+func (s *shard) recordSuccess(k opKind, client int, intended, ended time.Time) {
+	elapsed := ended.Sub(intended)
+	within := s.r.window.contains(ended)
 	s.mu.Lock()
-	if k == acquire {
+	if k == opAcquire {
 		s.granted++
 	} else {
 		s.released++
 	}
-	if s.r.window.has(intended) {
-		put(s.latency[k], took)
+	if s.r.window.contains(intended) {
+		recordDuration(s.latency[k], elapsed)
 	}
 	if within {
 		s.completed[k]++
-		s.second.completed[k]++
-		if k == acquire {
-			put(s.second.acquire, took)
+		s.sample.completed[k]++
+		if k == opAcquire {
+			recordDuration(s.sample.acquire, elapsed)
 		}
 	}
 	s.mu.Unlock()
-	if s.r.line != nil && within {
-		s.r.line.completed(client, ended)
+	if s.r.timeline != nil && within {
+		s.r.timeline.recordCompletion(client, ended)
 	}
 }
 
-// began counts how late an arrival of an open loop began.
-func (s *shard) began(intended, began time.Time) {
-	if !s.r.window.has(intended) {
+// recordStart records the start delay of an open-loop arrival.
+func (s *shard) recordStart(intended, start time.Time) {
+	if !s.r.window.contains(intended) {
 		return
 	}
 	s.mu.Lock()
-	put(s.delay, began.Sub(intended))
+	recordDuration(s.delay, start.Sub(intended))
 	s.mu.Unlock()
 }
 
-// failed counts an operation that did not succeed, under its reason.
-func (s *shard) failed(err error) {
+// recordError counts a failed operation by reason.
+func (s *shard) recordError(err error) {
 	reason := reasonOf(err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.errors[reason]++
-	s.second.errors++
-	if s.first == nil {
-		s.first = err
+	s.sample.errors++
+	if s.firstErr == nil {
+		s.firstErr = err
 	}
 }
 
-// gone counts a lock that was lost before it was given back.
-func (s *shard) gone() {
+// recordLost counts a lock that was lost before its release.
+func (s *shard) recordLost() {
 	s.mu.Lock()
 	s.lost++
 	s.mu.Unlock()
 }
 
-// reasonOf is the name under which an error is counted.
+// reasonOf returns the key for err in Report.Errors.
 func reasonOf(err error) string {
 	var e *holdfast.Error
 	var lost *holdfast.LostError
@@ -176,21 +174,21 @@ func reasonOf(err error) string {
 	return "OTHER"
 }
 
-// totals are the shards taken together.
+// totals is the sum of all shards.
 type totals struct {
-	latency           [kinds]*hdrhistogram.Histogram
+	latency           [numOpKinds]*hdrhistogram.Histogram
 	delay             *hdrhistogram.Histogram
-	completed         [kinds]int64
+	completed         [numOpKinds]int64
 	granted, released int64
 	lost              int64
 	errors            map[string]int64
-	first             error
+	firstErr          error
 }
 
 func (r *recorder) totals() totals {
-	t := totals{delay: newHistogram(digits), errors: make(map[string]int64)}
+	t := totals{delay: newHistogram(precision), errors: make(map[string]int64)}
 	for k := range t.latency {
-		t.latency[k] = newHistogram(digits)
+		t.latency[k] = newHistogram(precision)
 	}
 	for _, s := range r.shards {
 		s.mu.Lock()
@@ -205,26 +203,26 @@ func (r *recorder) totals() totals {
 		for reason, n := range s.errors {
 			t.errors[reason] += n
 		}
-		if t.first == nil {
-			t.first = s.first
+		if t.firstErr == nil {
+			t.firstErr = s.firstErr
 		}
 		s.mu.Unlock()
 	}
 	return t
 }
 
-// cut takes what happened since it was called last.
-func (r *recorder) cut() second {
-	sum := second{acquire: newHistogram(digitsSeries)}
+// takeSample returns and resets the per-second measurements.
+func (r *recorder) takeSample() sample {
+	sum := sample{acquire: newHistogram(samplePrecision)}
 	for _, s := range r.shards {
 		s.mu.Lock()
-		for k, n := range s.second.completed {
+		for k, n := range s.sample.completed {
 			sum.completed[k] += n
 		}
-		sum.errors += s.second.errors
-		sum.acquire.Merge(s.second.acquire)
-		s.second.acquire.Reset()
-		s.second = second{acquire: s.second.acquire}
+		sum.errors += s.sample.errors
+		sum.acquire.Merge(s.sample.acquire)
+		s.sample.acquire.Reset()
+		s.sample = sample{acquire: s.sample.acquire}
 		s.mu.Unlock()
 	}
 	return sum

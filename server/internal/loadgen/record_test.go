@@ -16,7 +16,7 @@ func testWindow() *window {
 	return &window{from: from, until: from.Add(10 * time.Second)}
 }
 
-func TestShardsTakenTogetherAreOneHistogram(t *testing.T) {
+func TestRecorderMergesShards(t *testing.T) {
 	w := testWindow()
 	r := newRecorder(w, 50)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -24,10 +24,10 @@ func TestShardsTakenTogetherAreOneHistogram(t *testing.T) {
 	for i := range 20_000 {
 		us := random.Int64N(5000) + 1
 		all = append(all, us)
-		r.of(i%50).done(acquire, i%50, w.from, w.from.Add(time.Duration(us)*time.Microsecond))
+		r.shardFor(i%50).recordSuccess(opAcquire, i%50, w.from, w.from.Add(time.Duration(us)*time.Microsecond))
 	}
 	slices.Sort(all)
-	l := latencyOf(r.totals().latency[acquire])
+	l := latencyOf(r.totals().latency[opAcquire])
 	if l.Count != 20_000 || l.Min != all[0] {
 		t.Errorf("count %d, min %d, want 20000 and %d", l.Count, l.Min, all[0])
 	}
@@ -41,39 +41,39 @@ func TestShardsTakenTogetherAreOneHistogram(t *testing.T) {
 	}
 }
 
-func TestOnlyTheWindowCounts(t *testing.T) {
+func TestRecorderAppliesWindow(t *testing.T) {
 	w := testWindow()
 	r := newRecorder(w, 1)
 	at := func(ms int) time.Time { return w.from.Add(time.Duration(ms) * time.Millisecond) }
-	s := r.of(0)
-	s.done(acquire, 0, at(-20), at(-10))     // warm-up
-	s.done(acquire, 0, at(-5), at(5))        // completed within, begun before
-	s.done(acquire, 0, at(10), at(20))       // within
-	s.done(acquire, 0, at(9990), at(10_400)) // begun within: its latency must not be left out
-	s.done(acquire, 0, at(10_001), at(10_002))
+	s := r.shardFor(0)
+	s.recordSuccess(opAcquire, 0, at(-20), at(-10))     // warm-up
+	s.recordSuccess(opAcquire, 0, at(-5), at(5))        // starts before the window and ends inside it
+	s.recordSuccess(opAcquire, 0, at(10), at(20))       // inside the window
+	s.recordSuccess(opAcquire, 0, at(9990), at(10_400)) // ends after the window, but its latency counts
+	s.recordSuccess(opAcquire, 0, at(10_001), at(10_002))
 	got := r.totals()
-	if n := got.completed[acquire]; n != 2 {
+	if n := got.completed[opAcquire]; n != 2 {
 		t.Errorf("%d completed within the window, want 2", n)
 	}
-	if l := latencyOf(got.latency[acquire]); l.Count != 2 || l.Max < 400_000 {
-		t.Errorf("latencies %+v, want the 10 ms and the 410 ms", l)
+	if l := latencyOf(got.latency[opAcquire]); l.Count != 2 || l.Max < 400_000 {
+		t.Errorf("latencies %+v, want 10 ms and 410 ms", l)
 	}
 	if got.granted != 5 {
-		t.Errorf("%d grants, want all 5: checks leave nothing out", got.granted)
+		t.Errorf("%d grants, want 5 including those outside the window", got.granted)
 	}
-	if second := r.cut().report(1); second.Acquires != 2 {
+	if second := r.takeSample().report(1); second.Acquires != 2 {
 		t.Errorf("the series has %d acquires, want 2", second.Acquires)
 	}
-	if second := r.cut().report(2); second.Acquires != 0 || second.AcquireMax != 0 {
-		t.Errorf("the next second begins with %+v", second)
+	if second := r.takeSample().report(2); second.Acquires != 0 || second.AcquireMax != 0 {
+		t.Errorf("next sample is %+v, want it empty", second)
 	}
 }
 
-func TestAnInterruptEndsTheWindow(t *testing.T) {
+func TestWindowKeepsFirstTruncation(t *testing.T) {
 	w := testWindow()
-	w.cut(w.from.Add(time.Second))
-	w.cut(w.from.Add(2 * time.Second))
-	if !w.has(w.from) || w.has(w.from.Add(1500*time.Millisecond)) {
+	w.truncate(w.from.Add(time.Second))
+	w.truncate(w.from.Add(2 * time.Second))
+	if !w.contains(w.from) || w.contains(w.from.Add(1500*time.Millisecond)) {
 		t.Error("the window does not end with the first interrupt")
 	}
 }
@@ -83,20 +83,20 @@ func TestErrorsAreCountedByReason(t *testing.T) {
 	first := &holdfast.Error{Reason: holdfast.ReasonQueueFull}
 	for _, err := range []error{first, first, &holdfast.LostError{Reason: holdfast.LostExpired},
 		unaryError{errors.New("?")}, errors.New("?")} {
-		r.of(0).failed(err)
+		r.shardFor(0).recordError(err)
 	}
 	got := r.totals()
 	want := map[string]int64{"QUEUE_FULL": 2, "LOST_expired": 1, "OTHER": 2}
-	if !reflect.DeepEqual(got.errors, want) || !errors.Is(got.first, first) {
-		t.Errorf("errors %v, first %v, want %v", got.errors, got.first, want)
+	if !reflect.DeepEqual(got.errors, want) || !errors.Is(got.firstErr, first) {
+		t.Errorf("errors %v, first %v, want %v", got.errors, got.firstErr, want)
 	}
 }
 
-func TestLatenciesOutOfRangeCountAsTheLongest(t *testing.T) {
-	h := newHistogram(digits)
-	put(h, time.Hour)
-	put(h, -time.Second)
-	if h.TotalCount() != 2 || h.Max() < latencyMost.Microseconds() {
+func TestRecordDurationClamps(t *testing.T) {
+	h := newHistogram(precision)
+	recordDuration(h, time.Hour)
+	recordDuration(h, -time.Second)
+	if h.TotalCount() != 2 || h.Max() < maxLatency.Microseconds() {
 		t.Errorf("count %d, max %d us", h.TotalCount(), h.Max())
 	}
 }

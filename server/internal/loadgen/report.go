@@ -12,34 +12,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Report is what came of a run, and its JSON form. Fields are added, never changed.
+// Report is the result of a run and the schema of `holdfast bench --output json`. Scripts depend on
+// the JSON field names.
 type Report struct {
 	Scenario    Scenario `json:"scenario"`
 	Loop        string   `json:"loop"`            // open or closed
-	Started     int64    `json:"started_unix_ms"` // of the measured window
+	Started     int64    `json:"started_unix_ms"` // start of the measurement window
 	WarmUp      float64  `json:"warm_up_seconds"`
 	Seconds     float64  `json:"seconds"`
 	Interrupted bool     `json:"interrupted"`
 	Clients     int      `json:"clients"`
 	Outstanding int      `json:"outstanding"`
-	Connections int      `json:"connections"` // sets that the clients shared; 0: each had its own
+	Connections int      `json:"connections"` // shared connection pools; 0 if not shared
 	Locks       int      `json:"locks,omitempty"`
 	Depth       int      `json:"depth,omitempty"`
 
-	Asked      float64 `json:"asked_operations_per_second,omitempty"`
-	PerSecond  float64 `json:"operations_per_second"` // completed within the window: acquires and releases
+	TargetRate float64 `json:"target_operations_per_second,omitempty"`
+	PerSecond  float64 `json:"operations_per_second"` // acquires plus releases completed in the window
 	Operations int64   `json:"operations"`
 
-	// Latencies are of the operations that began, or in an open loop were to begin, in the window.
+	// Latencies cover the operations that started, or were scheduled to start, in the window.
 	Acquire    *Latency `json:"acquire,omitempty"`
 	Release    *Latency `json:"release,omitempty"`
-	StartDelay *Latency `json:"start_delay,omitempty"` // open loop: how much later than intended they began
+	StartDelay *Latency `json:"start_delay,omitempty"` // open loop: actual minus intended start time
 
-	Backlog      int64    `json:"backlog_most,omitempty"` // arrivals that were late at the same time
-	NotStarted   int64    `json:"not_started,omitempty"`  // arrivals that were given up in the end
-	Unfinished   int64    `json:"unfinished,omitempty"`   // operations that were given up in the end
-	Saturated    bool     `json:"saturated"`
-	SaturatedWhy []string `json:"saturated_why,omitempty"`
+	MaxBacklog        int64    `json:"max_backlog,omitempty"` // sum of each client's peak of overdue arrivals
+	NotStarted        int64    `json:"not_started,omitempty"`  // arrivals dropped after the run
+	Unfinished        int64    `json:"unfinished,omitempty"`   // in-flight operations aborted after the run
+	Saturated         bool     `json:"saturated"`
+	SaturationReasons []string `json:"saturation_reasons,omitempty"`
 
 	Errors     map[string]int64 `json:"errors"`
 	FirstError string           `json:"first_error,omitempty"`
@@ -59,20 +60,20 @@ type Report struct {
 	firstError error
 }
 
-// Checks tells what was checked. Counts are of the whole run, warm-up and end included.
+// Checks summarizes the correctness checks. The counts include warm-up and drain.
 type Checks struct {
 	Grants     int64    `json:"grants"`
 	Releases   int64    `json:"releases"`
-	Lost       int64    `json:"lost"`      // locks that ended before they were given back
-	LeftHeld   int64    `json:"left_held"` // names still held or waited for when all was given back
+	Lost       int64    `json:"lost"`      // locks lost before their release
+	LeftHeld   int64    `json:"left_held"` // locks that still had holders or waiters after the run
 	FIFONames  int      `json:"fifo_names"`
 	FIFOGrants int64    `json:"fifo_grants"` // grants whose order was checked
-	FIFOGaps   int      `json:"fifo_gaps"`   // times at which events were missed, so that what they tell went unchecked
+	FIFOGaps   int      `json:"fifo_gaps"`   // gaps in the event stream, which went unchecked
 	Violations int64    `json:"violations"`
 	Examples   []string `json:"violation_examples,omitempty"`
 }
 
-// Generator is what the load itself cost, within the window.
+// Generator is the load generator's own resource usage during the window.
 type Generator struct {
 	CPUSeconds      float64 `json:"cpu_seconds"`
 	CPUPerOperation float64 `json:"cpu_us_per_operation"`
@@ -82,7 +83,7 @@ type Generator struct {
 
 // Second is one second of the measured window.
 type Second struct {
-	Second     int   `json:"second"` // 1 is the first
+	Second     int   `json:"second"` // starts at 1
 	Acquires   int64 `json:"acquires"`
 	Releases   int64 `json:"releases"`
 	Errors     int64 `json:"errors"`
@@ -91,39 +92,39 @@ type Second struct {
 	AcquireMax int64 `json:"acquire_max_us"`
 }
 
-// HotReport is of locks that were queued for.
+// HotReport holds the results of the Hot and ManyHot scenarios.
 type HotReport struct {
 	Handoffs  int64   `json:"handoffs"`
 	PerSecond float64 `json:"handoffs_per_second"`
 }
 
-// FirstError is the first error of an operation, or nil.
+// FirstErr returns the first operation error, or nil.
 func (r *Report) FirstErr() error { return r.firstError }
 
-// newReport is what is known before the run.
+// newReport returns a report with the configuration fields set.
 func newReport(c Config) *Report {
 	r := &Report{Scenario: c.Scenario, Loop: "closed", WarmUp: c.WarmUp.Seconds(), Clients: c.Clients,
 		Outstanding: c.Outstanding, Connections: c.Connections, Locks: c.Locks, Errors: map[string]int64{}}
 	if c.Rate > 0 {
-		r.Loop, r.Asked = "open", c.Rate
+		r.Loop, r.TargetRate = "open", c.Rate
 	}
 	return r
 }
 
-// fill takes the counts of a run.
-func (r *Report) fill(t totals, w *window) {
+// setTotals copies the measurements into r. Call r.Generator.measure first.
+func (r *Report) setTotals(t totals, w *window) {
 	r.Started = w.from.UnixMilli()
 	r.Seconds = max(0, round3(w.end().Sub(w.from).Seconds()))
-	r.Interrupted = w.early.Load() != nil
-	r.Operations = t.completed[acquire] + t.completed[release]
+	r.Interrupted = w.truncatedAt.Load() != nil
+	r.Operations = t.completed[opAcquire] + t.completed[opRelease]
 	r.PerSecond = perSecond(r.Operations, r.Seconds)
-	r.Acquire, r.Release = latencyOf(t.latency[acquire]), latencyOf(t.latency[release])
-	if r.Asked > 0 {
+	r.Acquire, r.Release = latencyOf(t.latency[opAcquire]), latencyOf(t.latency[opRelease])
+	if r.TargetRate > 0 {
 		r.StartDelay = latencyOf(t.delay)
 	}
 	r.Errors = t.errors
-	if t.first != nil {
-		r.firstError, r.FirstError = t.first, t.first.Error()
+	if t.firstErr != nil {
+		r.firstError, r.FirstError = t.firstErr, t.firstErr.Error()
 	}
 	r.Checks.Grants, r.Checks.Releases, r.Checks.Lost = t.granted, t.released, t.lost
 	if r.Operations > 0 {
@@ -131,25 +132,26 @@ func (r *Report) fill(t totals, w *window) {
 	}
 }
 
-// failed counts a failure that came after the load.
-func (r *Report) failed(err error) {
+// recordError counts an error that occurred during cleanup.
+func (r *Report) recordError(err error) {
 	r.Errors[reasonOf(err)]++
 	if r.firstError == nil {
 		r.firstError, r.FirstError = err, err.Error()
 	}
 }
 
-// clean says whether every operation came to its end.
-func (r *Report) clean() bool { return len(r.Errors) == 0 && r.Unfinished == 0 && r.Checks.Lost == 0 }
+// errorFree reports whether every operation succeeded and no lock was lost.
+func (r *Report) errorFree() bool {
+	return len(r.Errors) == 0 && r.Unfinished == 0 && r.Checks.Lost == 0
+}
 
-// judged takes what the checks found.
-func (r *Report) judged(v *violations) {
+func (r *Report) setViolations(v *violationLog) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	r.Checks.Violations, r.Checks.Examples = v.count, v.examples
 }
 
-// cpuTime is the processor time that this process has used.
+// cpuTime returns the user and system CPU time used by this process.
 func cpuTime() time.Duration {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &u) != nil {
@@ -165,8 +167,8 @@ func (g *Generator) measure(cpu time.Duration) {
 	g.HeapBytes = sample[0].Value.Uint64()
 }
 
-func (s second) report(number int) Second {
-	return Second{Second: number, Acquires: s.completed[acquire], Releases: s.completed[release], Errors: s.errors,
+func (s sample) report(number int) Second {
+	return Second{Second: number, Acquires: s.completed[opAcquire], Releases: s.completed[opRelease], Errors: s.errors,
 		AcquireP50: s.acquire.ValueAtQuantile(50), AcquireP99: s.acquire.ValueAtQuantile(99), AcquireMax: s.acquire.Max()}
 }
 

@@ -5,82 +5,86 @@ import (
 	"time"
 )
 
-// tick is how often the scheduler looks what is due. Latencies count from the intended start, so a
-// tick shows as latency, not as an operation that was asked for later than planned.
+// tick is how often the scheduler checks for due arrivals. Latency is measured from the intended
+// start, so this granularity adds up to one tick to it.
 const tick = 500 * time.Microsecond
 
-// schedule is the plan of an open loop: arrivals at a fixed distance, spread over the clients in
-// turn. It is fixed before the load begins and does not bend to what the service does.
+// schedule assigns evenly spaced arrivals to clients round-robin, regardless of how fast the server
+// responds. An arrival is one acquire and its release.
+//
+// For example, at 2,000 operations/s with 4 clients there is one arrival per millisecond. Client 0
+// starts at 0, 4, 8, ... ms and client 3 at 3, 7, 11, ... ms.
 type schedule struct {
 	begin    time.Time
-	distance float64 // between two arrivals of all clients, ns
+	interval float64 // nanoseconds between consecutive arrivals
 	clients  int
-	total    int64 // arrivals of all clients until the end
+	total    int64 // number of arrivals in the whole run
 }
 
-// newSchedule plans arrivals, each an acquire and a release, for so many operations per second.
+// newSchedule returns a schedule for rate operations, or rate/2 arrivals, per second.
 func newSchedule(begin time.Time, rate float64, clients int, length time.Duration) schedule {
-	s := schedule{begin: begin, distance: 2 * float64(time.Second) / rate, clients: clients}
+	s := schedule{begin: begin, interval: 2 * float64(time.Second) / rate, clients: clients}
 	s.total = s.dueAt(begin.Add(length - 1))
 	return s
 }
 
-// dueAt is how many arrivals of all clients are due at a time.
+// dueAt returns the number of arrivals scheduled at or before now.
 func (s schedule) dueAt(now time.Time) int64 {
 	since := now.Sub(s.begin)
 	if since < 0 {
 		return 0
 	}
-	return int64(float64(since)/s.distance) + 1
+	return int64(float64(since)/s.interval) + 1
 }
 
-// dueOf is how many of the first n arrivals are those of a client.
-func (s schedule) dueOf(client int, n int64) int64 {
+// dueFor returns how many of the first n arrivals belong to client.
+func (s schedule) dueFor(client int, n int64) int64 {
 	return (n + int64(s.clients) - 1 - int64(client)) / int64(s.clients)
 }
 
-// intended is when the k-th arrival of a client is to begin.
+// intended returns the scheduled start of a client's k-th arrival, counting from 0.
 func (s schedule) intended(client int, k int64) time.Time {
 	i := k*int64(s.clients) + int64(client)
-	return s.begin.Add(time.Duration(float64(i) * s.distance))
+	return s.begin.Add(time.Duration(float64(i) * s.interval))
 }
 
-// arrivals are those of one client. What is late needs no memory: arrivals are numbers, and the
-// plan knows the time of each.
-type arrivals struct {
+// arrivalQueue is one client's queue of due arrivals. It consists of two counters, with taken <=
+// due, so a backlog needs no memory.
+type arrivalQueue struct {
 	client int
 	plan   schedule
 
-	mu      sync.Mutex
-	wake    sync.Cond
-	due     int64
-	taken   int64
-	idle    int
-	workers int
-	most    int64 // that were due and not taken, at any time
-	closed  bool
+	mu         sync.Mutex
+	wake       sync.Cond
+	due        int64
+	taken      int64
+	idle       int
+	workers    int
+	maxBacklog int64 // peak number of overdue arrivals
+	closed     bool
 }
 
-func newArrivals(client int, plan schedule) *arrivals {
-	a := &arrivals{client: client, plan: plan}
+func newArrivalQueue(client int, plan schedule) *arrivalQueue {
+	a := &arrivalQueue{client: client, plan: plan}
 	a.wake.L = &a.mu
 	return a
 }
 
-// offer notes how many of all arrivals are due. It wakes as many workers as there are new ones, and
-// returns how many more workers it could use: there is more to do than workers are idle.
-func (a *arrivals) offer(due int64, limit int) (more int) {
+// offer advances the queue, given the number of due arrivals across all clients, and wakes one idle
+// worker per new arrival. It returns the number of workers to start, keeping the total within
+// limit.
+func (a *arrivalQueue) offer(due int64, limit int) (more int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	due = a.plan.dueOf(a.client, due)
+	due = a.plan.dueFor(a.client, due)
 	fresh := due - a.due
 	a.due = due
-	late := a.due - a.taken
-	a.most = max(a.most, late-fresh) // the fresh ones are not late yet
+	pending := a.due - a.taken
+	a.maxBacklog = max(a.maxBacklog, pending-fresh) // new arrivals are not overdue yet
 	for range min(fresh, int64(a.idle)) {
 		a.wake.Signal()
 	}
-	more = min(int(late)-a.idle, limit-a.workers)
+	more = min(int(pending)-a.idle, limit-a.workers)
 	if more <= 0 {
 		return 0
 	}
@@ -88,8 +92,9 @@ func (a *arrivals) offer(due int64, limit int) (more int) {
 	return more
 }
 
-// next waits for an arrival and returns when it was to begin; ok is false when there are no more.
-func (a *arrivals) next() (intended time.Time, ok bool) {
+// next blocks until an arrival is due and returns its intended start. It returns false once the
+// queue is closed and empty.
+func (a *arrivalQueue) next() (intended time.Time, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for a.taken == a.due && !a.closed {
@@ -104,16 +109,16 @@ func (a *arrivals) next() (intended time.Time, ok bool) {
 	return a.plan.intended(a.client, a.taken-1), true
 }
 
-// finish lets the workers go when all that is due was taken; with drop what was not taken is given
-// up. It returns how many those are.
-func (a *arrivals) finish(drop bool) (late int64) {
+// finish closes the queue and returns the number of pending arrivals. If drop is set, they are
+// discarded.
+func (a *arrivalQueue) finish(drop bool) (pending int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	late = a.due - a.taken
+	pending = a.due - a.taken
 	if drop {
 		a.due = a.taken
 	}
 	a.closed = true
 	a.wake.Broadcast()
-	return late
+	return pending
 }

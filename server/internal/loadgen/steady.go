@@ -10,40 +10,42 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// names makes those of a run: no other run has them, so that what we know of a name is all there is
-// to know.
-type names struct {
-	root  string
-	depth int
-	bad   *violations
-	wait  time.Duration // for what is still under way at the end
+// keyspace generates lock names under a random root. No other process uses these names, so the
+// checkers see every grant.
+type keyspace struct {
+	root        string
+	depth       int
+	violations  *violationLog
+	leakTimeout time.Duration // how long checkLeaks waits for pending releases
 }
 
-func newNames(c Config, bad *violations) *names {
-	return &names{root: c.Prefix + "-" + strings.ToLower(rand.Text()[:8]), depth: c.Depth, bad: bad,
-		wait: catchUp}
+func newKeyspace(c Config, violations *violationLog) *keyspace {
+	return &keyspace{root: c.Prefix + "-" + strings.ToLower(rand.Text()[:8]), depth: c.Depth, violations: violations,
+		leakTimeout: catchUpTimeout}
 }
 
-func (n *names) lock(text string) *name { return &name{text: text, bad: n.bad} }
+func (k *keyspace) newChecker(name string) *lockChecker {
+	return &lockChecker{name: name, violations: k.violations}
+}
 
-// own is the name of a worker, with as many levels as the run's depth. From three levels on those of
-// a client have a parent of their own.
-func (n *names) own(client, number int) string {
-	switch n.depth {
+// workerLock returns a worker's private lock name at the configured depth. At depth 3 and above,
+// each client's names have their own parent.
+func (k *keyspace) workerLock(client, number int) string {
+	switch k.depth {
 	case 1:
-		return fmt.Sprintf("%s-%d-%d", n.root, client, number)
+		return fmt.Sprintf("%s-%d-%d", k.root, client, number)
 	case 2:
-		return fmt.Sprintf("%s/%d-%d", n.root, client, number)
+		return fmt.Sprintf("%s/%d-%d", k.root, client, number)
 	}
-	return fmt.Sprintf("%s/%d%s/%d", n.root, client, strings.Repeat("/in", n.depth-3), number)
+	return fmt.Sprintf("%s/%d%s/%d", k.root, client, strings.Repeat("/in", k.depth-3), number)
 }
 
-// shared is one of the names that all queue for.
-func (n *names) shared(i int) string { return fmt.Sprintf("%s/hot-%d", n.root, i) }
+// hotLock returns the name of the i-th contended lock.
+func (k *keyspace) hotLock(i int) string { return fmt.Sprintf("%s/hot-%d", k.root, i) }
 
-// sdkAcquire acquires through the SDK.
-func sdkAcquire(lock *holdfast.Lock) func(context.Context) (held, error) {
-	return func(ctx context.Context) (held, error) {
+// sdkAcquire adapts lock.Acquire to the signature of worker.acquire.
+func sdkAcquire(lock *holdfast.Lock) func(context.Context) (handle, error) {
+	return func(ctx context.Context) (handle, error) {
 		h, err := lock.Acquire(ctx)
 		if err != nil {
 			return nil, err
@@ -52,95 +54,95 @@ func sdkAcquire(lock *holdfast.Lock) func(context.Context) (held, error) {
 	}
 }
 
-// newLoad is a load through the SDK. Thousands of workers that wait for the end of one context are in each other's
-// way, so that of the operations never ends, and they are given up with their clients.
-func (cs *clients) newLoad(ctx context.Context, c Config, bad *violations, worker func(client, number int) *worker) *load {
-	l := newLoad(ctx, c, bad, worker)
-	l.ops, l.giveUp = context.Background(), cs.leave
-	return l
+// newRunner returns a runner for SDK clients. Thousands of workers would contend on the Done
+// channel of a shared context, so operations use context.Background and are aborted by closing the
+// clients.
+func (clients *clientSet) newRunner(ctx context.Context, c Config, violations *violationLog, newWorker func(client, number int) *worker) *runner {
+	rn := newRunner(ctx, c, violations, newWorker)
+	rn.opCtx, rn.abort = context.Background(), clients.abort
+	return rn
 }
 
-// runSteady is every scenario in which workers acquire and release through the SDK until the time is
-// up.
+// runSteady runs the scenarios in which each worker acquires and releases one lock through the SDK.
 func runSteady(ctx context.Context, c Config) (*Report, error) {
-	cs, err := openClients(ctx, c)
+	clients, err := openClients(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer cs.close()
-	c.tell(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(cs.took.Seconds())})
-	bad := &violations{}
-	ns := newNames(c, bad)
+	defer clients.close()
+	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(clients.openTime.Seconds())})
+	violations := &violationLog{}
+	keys := newKeyspace(c, violations)
 	if c.Scenario == Hot || c.Scenario == ManyHot {
-		return runHot(ctx, c, cs, ns)
+		return runHot(ctx, c, clients, keys)
 	}
-	r := measureOwn(ctx, c, cs, ns)
+	r := runUncontended(ctx, c, clients, keys)
 	if c.Scenario == Sessions {
-		r.Sessions = cs.report(ctx, false)
+		r.Sessions = clients.report(ctx, false)
 	}
 	return r, nil
 }
 
-// measureOwn is a steady load in which every worker has a name of its own.
-func measureOwn(ctx context.Context, c Config, cs *clients, ns *names) *Report {
-	l := cs.newLoad(ctx, c, ns.bad, func(client, number int) *worker {
-		n := ns.lock(ns.own(client, number))
-		return &worker{client: client, name: n, acquire: sdkAcquire(cs.all[client].Lock(n.text))}
+// runUncontended runs a workload in which each worker has its own lock.
+func runUncontended(ctx context.Context, c Config, clients *clientSet, keys *keyspace) *Report {
+	rn := clients.newRunner(ctx, c, keys.violations, func(client, number int) *worker {
+		checker := keys.newChecker(keys.workerLock(client, number))
+		return &worker{client: client, checker: checker, acquire: sdkAcquire(clients.all[client].Lock(checker.name))}
 	})
 	if c.Scenario == Failover {
-		l.rec.line = newTimeline(l.window.from, c.Duration, c.Clients)
+		rn.rec.timeline = newTimeline(rn.window.from, c.Duration, c.Clients)
 	}
-	r := l.run(ctx)
+	r := rn.run(ctx)
 	r.Depth = c.Depth
-	ns.leftHeld(r, cs.observer)
-	r.judged(ns.bad)
+	keys.checkLeaks(r, clients.observer)
+	r.setViolations(keys.violations)
 	return r
 }
 
-// runHot is a steady load in which the workers queue for names.
-func runHot(ctx context.Context, c Config, cs *clients, ns *names) (*Report, error) {
-	shared := make([]*name, c.Locks)
+// runHot runs a workload in which the workers contend for c.Locks locks.
+func runHot(ctx context.Context, c Config, clients *clientSet, keys *keyspace) (*Report, error) {
+	shared := make([]*lockChecker, c.Locks)
 	for i := range shared {
-		shared[i] = ns.lock(ns.shared(i))
+		shared[i] = keys.newChecker(keys.hotLock(i))
 	}
 	watched := shared[:min(c.Watch, c.Locks)]
-	orders := map[string]eventCheck{}
-	for _, n := range watched {
-		orders[n.text] = &order{text: n.text, bad: ns.bad, known: true}
+	checkers := map[string]eventChecker{}
+	for _, checker := range watched {
+		checkers[checker.name] = &fifoChecker{name: checker.name, violations: keys.violations, complete: true}
 	}
-	w, err := watch(ctx, cs.observer, orders)
+	w, err := startWatcher(ctx, clients.observer, checkers)
 	if err != nil {
 		return nil, err
 	}
 	defer w.stop()
-	l := cs.newLoad(ctx, c, ns.bad, func(client, number int) *worker {
-		n := shared[(client*c.Outstanding+number)%c.Locks]
-		return &worker{client: client, name: n, acquire: sdkAcquire(cs.all[client].Lock(n.text))}
+	rn := clients.newRunner(ctx, c, keys.violations, func(client, number int) *worker {
+		checker := shared[(client*c.Outstanding+number)%c.Locks]
+		return &worker{client: client, checker: checker, acquire: sdkAcquire(clients.all[client].Lock(checker.name))}
 	})
-	r := l.run(ctx)
-	r.Hot = &HotReport{Handoffs: l.rec.totals().completed[acquire]}
+	r := rn.run(ctx)
+	r.Hot = &HotReport{Handoffs: rn.rec.totals().completed[opAcquire]}
 	r.Hot.PerSecond = perSecond(r.Hot.Handoffs, r.Seconds)
-	var holders int64
-	for _, n := range watched {
-		holders += n.grants
+	var acquired int64
+	for _, checker := range watched {
+		acquired += checker.grants
 	}
-	r.Checks.FIFONames, r.Checks.FIFOGrants = len(watched), w.conclude(r, holders, ns.bad)
-	ns.leftHeld(r, cs.observer)
-	r.judged(ns.bad)
+	r.Checks.FIFONames, r.Checks.FIFOGrants = len(watched), w.verifyGrantCount(r, acquired, keys.violations)
+	keys.checkLeaks(r, clients.observer)
+	r.setViolations(keys.violations)
 	return r, nil
 }
 
-// leftHeld looks whether anything is still held or waited for when all was given back. After
-// failures that may be so for a while: what they did not give back ends with the sessions. A service
-// that cannot be asked is one more failure, and no reason to report nothing.
-func (n *names) leftHeld(r *Report, observer *holdfast.Client) {
-	if n.depth == 1 {
-		return // these names have no common prefix; the holder table has seen to them
+// checkLeaks verifies that no holders or waiters remain after the run. Leftovers are a violation
+// only if the run had no errors, because a failed release leaves its lock until the session ends.
+// If the locks cannot be listed, the error is recorded in r.
+func (k *keyspace) checkLeaks(r *Report, observer *holdfast.Client) {
+	if k.depth == 1 {
+		return // single-segment names have no common parent to list
 	}
-	for deadline := time.Now().Add(n.wait); ; time.Sleep(20 * time.Millisecond) {
-		left, err := n.countHeld(observer)
+	for deadline := time.Now().Add(k.leakTimeout); ; time.Sleep(20 * time.Millisecond) {
+		left, err := k.countHeld(observer)
 		if err != nil {
-			r.failed(fmt.Errorf("what is left held could not be read: %w", err))
+			r.recordError(fmt.Errorf("check for leaked locks: %w", err))
 			return
 		}
 		r.Checks.LeftHeld = left
@@ -148,14 +150,14 @@ func (n *names) leftHeld(r *Report, observer *holdfast.Client) {
 			break
 		}
 	}
-	if r.Checks.LeftHeld > 0 && r.clean() {
-		n.bad.add("%d names below %s are held or waited for, although all was given back", r.Checks.LeftHeld, n.root)
+	if r.Checks.LeftHeld > 0 && r.errorFree() {
+		k.violations.add("%d locks under %s still have holders or waiters after the run", r.Checks.LeftHeld, k.root)
 	}
 }
 
-// countHeld counts the names of the run that are held or waited for.
-func (n *names) countHeld(observer *holdfast.Client) (held int64, err error) {
-	for lock, err := range observer.ListLocks(context.Background(), n.root, holdfast.PageSize(1000)) {
+// countHeld counts the run's locks that have holders or waiters.
+func (k *keyspace) countHeld(observer *holdfast.Client) (held int64, err error) {
+	for lock, err := range observer.ListLocks(context.Background(), k.root, holdfast.PageSize(1000)) {
 		if err != nil {
 			return 0, err
 		}
@@ -164,8 +166,7 @@ func (n *names) countHeld(observer *holdfast.Client) (held int64, err error) {
 	return held, nil
 }
 
-// tell tells that all is ready.
-func (c Config) tell(r Ready) {
+func (c Config) notifyReady(r Ready) {
 	if c.Ready != nil {
 		c.Ready(r)
 	}

@@ -10,31 +10,31 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-func TestWhatIsLeftHeldIsFound(t *testing.T) {
+func TestCheckLeaks(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()), holdfast.WithCallTimeout(time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := &violations{}
-	ns := newNames(Config{Prefix: "bench", Depth: 2}, v)
-	ns.wait = 50 * time.Millisecond
-	ns.leftHeld(newReport(Config{}), client)
+	v := &violationLog{}
+	keys := newKeyspace(Config{Prefix: "bench", Depth: 2}, v)
+	keys.leakTimeout = 50 * time.Millisecond
+	keys.checkLeaks(newReport(Config{}), client)
 	wantViolations(t, v)
 
-	h, err := client.Lock(ns.own(0, 0)).Acquire(t.Context())
+	h, err := client.Lock(keys.workerLock(0, 0)).Acquire(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := newReport(Config{})
-	ns.leftHeld(r, client)
-	wantViolations(t, v, "are held or waited for, although all was given back")
+	keys.checkLeaks(r, client)
+	wantViolations(t, v, "still have holders or waiters after the run")
 	if r.Checks.LeftHeld == 0 {
 		t.Errorf("checks %+v", r.Checks)
 	}
 	after := newReport(Config{})
-	after.Unfinished = 1 // after a failure it may be so
-	ns.leftHeld(after, client)
+	after.Unfinished = 1 // leftovers are expected after a failure
+	keys.checkLeaks(after, client)
 	if v.count != 1 || after.Checks.LeftHeld == 0 {
 		t.Errorf("%d violations, checks %+v", v.count, after.Checks)
 	}
@@ -44,33 +44,32 @@ func TestWhatIsLeftHeldIsFound(t *testing.T) {
 
 	srv.Kill()
 	gone := newReport(Config{})
-	ns.leftHeld(gone, client)
+	keys.checkLeaks(gone, client)
 	if len(gone.Errors) != 1 || gone.FirstErr() == nil || v.count != 1 {
-		t.Errorf("errors %v, %d violations; a service that is gone is a failure", gone.Errors, v.count)
+		t.Errorf("errors %v, %d violations; want one error and no new violation", gone.Errors, v.count)
 	}
 }
 
-// A service whose events tell of fewer grants than holders had is wrong.
-func TestEventsThatAreMissingAreNoticed(t *testing.T) {
+func TestWatcherDetectsMissingEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &order{bad: &violations{}, known: true}
-		w := &watcher{checks: map[string]eventCheck{"a": o}}
-		told(o, "g1 r1 g2 r2")
-		if !w.settle(2) {
-			t.Error("all was told")
+		o := &fifoChecker{violations: &violationLog{}, complete: true}
+		w := &watcher{checkers: map[string]eventChecker{"a": o}}
+		feedEvents(o, "g1 r1 g2 r2")
+		if !w.catchUp(2) {
+			t.Error("catchUp(2) = false after two grant events")
 		}
-		if w.settle(3) {
-			t.Error("one grant was not told")
+		if w.catchUp(3) {
+			t.Error("catchUp(3) = true with a grant event missing")
 		}
 		w.gaps = 1
-		if !w.settle(3) {
-			t.Error("events that are known to be missing prove nothing")
+		if !w.catchUp(3) {
+			t.Error("catchUp(3) = false after a known gap")
 		}
 	})
 }
 
-// Operations of the SDK have no context that ends: those that hang in the end are given up with their clients.
-func TestAcquireThatHangsIsGivenUp(t *testing.T) {
+// SDK operations run without a cancellable context, so abort must end them by closing the clients.
+func TestAbortEndsBlockedAcquire(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()))
 	if err != nil {
@@ -79,15 +78,15 @@ func TestAcquireThatHangsIsGivenUp(t *testing.T) {
 	if _, err := client.Lock("a").Acquire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	cs := &clients{all: []*holdfast.Client{client}}
-	l := cs.newLoad(t.Context(), Config{Clients: 1}, &violations{}, nil)
+	clients := &clientSet{all: []*holdfast.Client{client}}
+	rn := clients.newRunner(t.Context(), Config{Clients: 1}, &violationLog{}, nil)
 	ended := make(chan error)
 	go func() {
-		_, err := sdkAcquire(client.Lock("a"))(l.ops)
+		_, err := sdkAcquire(client.Lock("a"))(rn.opCtx)
 		ended <- err
 	}()
-	l.giveUp()
+	rn.abort()
 	if err := <-ended; !errors.Is(err, holdfast.ErrClosed) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want ErrClosed", err)
 	}
 }

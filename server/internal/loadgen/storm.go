@@ -9,84 +9,86 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// storm is a load in which owners wait while they hold, so that there are deadlocks.
-type storm struct {
-	cs     *clients
-	ns     *names
-	window *window
-	rec    *recorder
-	ops    context.Context
+// multiLockRun is the state shared by the Deadlock and Transactions scenarios, whose owners wait
+// for one lock while holding another.
+type multiLockRun struct {
+	clients *clientSet
+	keys    *keyspace
+	window  *window
+	rec     *recorder
+	opCtx   context.Context
 
-	holders atomic.Int64 // so far
+	acquired atomic.Int64 // number of successful acquires
 }
 
-// runStorm has owners at work until the time is up. Wait returns when all have done, and adds to the report what only they know.
-// If there is a check of events, it gets those of all names.
-func runStorm(
-	ctx context.Context, c Config, events func(*names) eventCheck, start func(*storm) (wait func(*Report)),
+// runMultiLock sets up and measures a multi-lock scenario. start launches the workers and returns a
+// function that waits for them and adds their results to the report. If newChecker is not nil, its
+// checker receives the events of all the run's locks.
+func runMultiLock(
+	ctx context.Context, c Config, newChecker func(*keyspace) eventChecker, start func(*multiLockRun) (wait func(*Report)),
 ) (*Report, error) {
-	cs, err := openClients(ctx, c)
+	clients, err := openClients(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer cs.close()
-	ns, checks := newNames(c, &violations{}), map[string]eventCheck{}
-	if events != nil {
-		checks[ns.root] = events(ns)
+	defer clients.close()
+	keys, checkers := newKeyspace(c, &violationLog{}), map[string]eventChecker{}
+	if newChecker != nil {
+		checkers[keys.root] = newChecker(keys)
 	}
-	watcher, err := watch(ctx, cs.observer, checks)
+	watcher, err := startWatcher(ctx, clients.observer, checkers)
 	if err != nil {
 		return nil, err
 	}
 	defer watcher.stop()
-	c.tell(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(cs.took.Seconds())})
-	w := &window{from: time.Now().Add(lead + c.WarmUp)}
+	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(clients.openTime.Seconds())})
+	w := &window{from: time.Now().Add(leadTime + c.WarmUp)}
 	w.until = w.from.Add(c.Duration)
-	ops, giveUp := context.WithTimeout(context.WithoutCancel(ctx), lead+c.WarmUp+c.Duration+drainMost)
-	defer giveUp()
-	s := &storm{cs: cs, ns: ns, window: w, rec: newRecorder(w, c.Clients), ops: ops}
+	opCtx, abort := context.WithTimeout(context.WithoutCancel(ctx), leadTime+c.WarmUp+c.Duration+drainTimeout)
+	defer abort()
+	s := &multiLockRun{clients: clients, keys: keys, window: w, rec: newRecorder(w, c.Clients), opCtx: opCtx}
 	wait := start(s)
 	r := newReport(c)
-	cpu := (&load{c: c, window: w, rec: s.rec}).watchTime(ctx, r)
+	cpu := (&runner{config: c, window: w, rec: s.rec}).sampleWindow(ctx, r)
 	wait(r)
 	r.Generator.measure(cpu)
-	r.fill(s.rec.totals(), w)
-	if events != nil {
-		watcher.conclude(r, s.holders.Load(), ns.bad)
+	r.setTotals(s.rec.totals(), w)
+	if newChecker != nil {
+		watcher.verifyGrantCount(r, s.acquired.Load(), keys.violations)
 	}
-	s.ns.leftHeld(r, cs.observer)
-	r.judged(s.ns.bad)
+	s.keys.checkLeaks(r, clients.observer)
+	r.setViolations(s.keys.violations)
 	return r, nil
 }
 
-func (s *storm) goesOn() bool { return time.Now().Before(s.window.end()) }
+func (s *multiLockRun) active() bool { return time.Now().Before(s.window.end()) }
 
-// perSecond is the rate of what was counted in the window, which has passed.
-func (s *storm) perSecond(n int64) float64 {
+// perSecond converts a count to a rate. Call it after the window has ended.
+func (s *multiLockRun) perSecond(n int64) float64 {
 	return perSecond(n, s.window.end().Sub(s.window.from).Seconds())
 }
 
-// acquire acquires a name and counts that. To be the victim is no failure here.
-func (s *storm) acquire(ctx context.Context, client int, name string, mode holdfast.Mode,
+// acquire acquires a lock and records the result. ErrDeadlockVictim is not counted as a failure.
+func (s *multiLockRun) acquire(ctx context.Context, client int, name string, mode holdfast.Mode,
 	opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
-	began := time.Now()
-	h, err := s.cs.all[client].Lock(name).Mode(mode).Acquire(ctx, opts...)
+	start := time.Now()
+	h, err := s.clients.all[client].Lock(name).Mode(mode).Acquire(ctx, opts...)
 	switch {
 	case err == nil:
-		s.holders.Add(1)
-		s.rec.of(client).done(acquire, client, began, time.Now())
+		s.acquired.Add(1)
+		s.rec.shardFor(client).recordSuccess(opAcquire, client, start, time.Now())
 	case !errors.Is(err, holdfast.ErrDeadlockVictim):
-		s.rec.of(client).failed(err)
+		s.rec.shardFor(client).recordError(err)
 	}
 	return h, err
 }
 
-func (s *storm) release(client int, h *holdfast.Handle) error {
-	began := time.Now()
-	if err := h.Release(s.ops); err != nil {
-		s.rec.of(client).failed(err)
+func (s *multiLockRun) release(client int, h *holdfast.Handle) error {
+	start := time.Now()
+	if err := h.Release(s.opCtx); err != nil {
+		s.rec.shardFor(client).recordError(err)
 		return err
 	}
-	s.rec.of(client).done(release, client, began, time.Now())
+	s.rec.shardFor(client).recordSuccess(opRelease, client, start, time.Now())
 	return nil
 }

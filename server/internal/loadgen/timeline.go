@@ -10,25 +10,25 @@ import (
 
 const (
 	bucketWidth = 10 * time.Millisecond
-	gapLeast    = 50 * time.Millisecond
-	gapsMost    = 100_000 // of single clients that are kept
+	minGap      = 50 * time.Millisecond
+	maxGaps     = 100_000 // limit on the length of each list of gaps
 )
 
-// timeline notes when operations completed, and the gaps in which none did: as a whole, and for each
-// client. It is for kills: what a client sees of one is its gap.
+// timeline records completions over time and the gaps between them, overall and per client. When a
+// node is killed, a client's gap is the failover time that it observed.
 type timeline struct {
 	begin   time.Time
 	buckets []atomic.Uint32
-	last    atomic.Int64 // when an operation of any client completed last, ns since begin
+	last    atomic.Int64 // time of the latest completion, in nanoseconds since begin
 	clients []atomic.Int64
 
-	mu      sync.Mutex
-	gaps    []gap // of the service as a whole
-	perHead []gap // of clients
-	dropped int   // of those
+	mu         sync.Mutex
+	gaps       []gap // no client completed an operation
+	clientGaps []gap // one client completed no operation
+	dropped    int   // gaps discarded because of maxGaps
 }
 
-// gap is a time without a completed operation, in ns since the beginning.
+// gap is an interval without completions, in nanoseconds since timeline.begin.
 type gap struct {
 	from, to int64
 	client   int
@@ -39,55 +39,55 @@ func newTimeline(begin time.Time, length time.Duration, clients int) *timeline {
 		clients: make([]atomic.Int64, clients)}
 }
 
-// completed notes an operation of a client.
-func (t *timeline) completed(client int, at time.Time) {
+func (t *timeline) recordCompletion(client int, at time.Time) {
 	now := at.Sub(t.begin).Nanoseconds()
 	if i := now / bucketWidth.Nanoseconds(); i >= 0 && int(i) < len(t.buckets) {
 		t.buckets[i].Add(1)
 	}
-	t.noted(&t.last, now, &t.gaps, 0)
-	t.noted(&t.clients[client], now, &t.perHead, client)
+	t.advance(&t.last, now, &t.gaps, 0)
+	t.advance(&t.clients[client], now, &t.clientGaps, client)
 }
 
-// noted moves the time of the last completion on. Workers that overtake each other here have done
-// so by less than a gap.
-func (t *timeline) noted(last *atomic.Int64, now int64, gaps *[]gap, client int) {
+// advance moves *last to now, and records a gap if they are at least minGap apart. Concurrent
+// workers may call it out of order, but by much less than minGap.
+func (t *timeline) advance(last *atomic.Int64, now int64, gaps *[]gap, client int) {
 	before := last.Load()
 	if now <= before || !last.CompareAndSwap(before, now) {
-		return // another has moved it on, to about the same time
+		return // another worker advanced it to about the same time
 	}
-	if now-before < gapLeast.Nanoseconds() {
+	if now-before < minGap.Nanoseconds() {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(*gaps) < gapsMost {
+	if len(*gaps) < maxGaps {
 		*gaps = append(*gaps, gap{before, now, client})
 	} else {
 		t.dropped++
 	}
 }
 
-// Timeline is what was completed when. Times are ms since the beginning of the measured window.
+// Timeline holds the results of the Failover scenario. Times are in milliseconds since the start of
+// the measurement window.
 type Timeline struct {
 	BucketMs  int      `json:"bucket_ms"`
 	Completed []uint32 `json:"completed_per_bucket"`
 	Gaps      []Gap    `json:"gaps"`
-	// ClientGaps are those of single clients, whether or not others were served meanwhile.
+	// ClientGaps lists each client's gaps, even if other clients made progress during them.
 	ClientGaps []ClientGap `json:"client_gaps"`
 	LongestGap float64     `json:"longest_gap_ms"`
-	Dropped    int         `json:"client_gaps_dropped"` // of clients, beyond the 100,000 that are kept
+	Dropped    int         `json:"client_gaps_dropped"` // gaps beyond the limit of 100,000
 }
 
-// ClientGap is a time in which no operation of one client completed.
+// ClientGap is an interval in which one client completed no operation.
 type ClientGap struct {
 	Client int     `json:"client"`
 	Start  float64 `json:"start_ms"`
 	Length float64 `json:"length_ms"`
 }
 
-// Gap is a time in which no operation of any client completed, and how long the clients were without
-// one: of each the longest gap of its own that overlaps this one.
+// Gap is an interval in which no client completed an operation. A client's resume time is the
+// length of its longest ClientGap that overlaps the interval.
 type Gap struct {
 	Start     float64 `json:"start_ms"`
 	Length    float64 `json:"length_ms"`
@@ -96,15 +96,15 @@ type Gap struct {
 	ResumeP99 float64 `json:"resume_p99_ms"`
 	ResumeMax float64 `json:"resume_max_ms"`
 
-	Resume []float64 `json:"resume_ms"` // of each of these clients, the shortest first
+	Resume []float64 `json:"resume_ms"` // one per client, in ascending order
 }
 
-// report closes the timeline at the end of the window: a gap that is still open then counts.
+// report summarizes the timeline up to end, including any gap that is still open.
 func (t *timeline) report(end time.Time) *Timeline {
 	until := end.Sub(t.begin).Nanoseconds()
-	t.noted(&t.last, until, &t.gaps, 0)
+	t.advance(&t.last, until, &t.gaps, 0)
 	for i := range t.clients {
-		t.noted(&t.clients[i], until, &t.perHead, i)
+		t.advance(&t.clients[i], until, &t.clientGaps, i)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,29 +112,29 @@ func (t *timeline) report(end time.Time) *Timeline {
 	for i := range min(int64(len(t.buckets)), until/bucketWidth.Nanoseconds()+1) {
 		out.Completed = append(out.Completed, t.buckets[i].Load())
 	}
-	for _, own := range t.perHead {
-		out.ClientGaps = append(out.ClientGaps, ClientGap{own.client, millis(own.from), millis(own.to - own.from)})
+	for _, cg := range t.clientGaps {
+		out.ClientGaps = append(out.ClientGaps, ClientGap{cg.client, millis(cg.from), millis(cg.to - cg.from)})
 	}
 	slices.SortFunc(t.gaps, func(a, b gap) int { return int(a.from - b.from) })
 	for _, g := range t.gaps {
-		shown := t.shown(g)
-		out.LongestGap = max(out.LongestGap, shown.Length)
-		out.Gaps = append(out.Gaps, shown)
+		summary := t.summarize(g)
+		out.LongestGap = max(out.LongestGap, summary.Length)
+		out.Gaps = append(out.Gaps, summary)
 	}
 	return out
 }
 
-// shown is a gap of the service with those of its clients that overlap it, of each the longest.
-func (t *timeline) shown(g gap) Gap {
+// summarize computes the clients' resume times for a cluster-wide gap.
+func (t *timeline) summarize(g gap) Gap {
 	out := Gap{Start: millis(g.from), Length: millis(g.to - g.from)}
 	longest := make(map[int]int64)
-	for _, own := range t.perHead {
-		if own.from < g.to && g.from < own.to {
-			longest[own.client] = max(longest[own.client], own.to-own.from)
+	for _, cg := range t.clientGaps {
+		if cg.from < g.to && g.from < cg.to {
+			longest[cg.client] = max(longest[cg.client], cg.to-cg.from)
 		}
 	}
-	for _, ns := range slices.Sorted(maps.Values(longest)) {
-		out.Resume = append(out.Resume, millis(ns))
+	for _, keys := range slices.Sorted(maps.Values(longest)) {
+		out.Resume = append(out.Resume, millis(keys))
 	}
 	if n := len(out.Resume); n > 0 {
 		out.Resumed = n
@@ -143,5 +143,5 @@ func (t *timeline) shown(g gap) Gap {
 	return out
 }
 
-// millis is ns in ms, to the microsecond.
-func millis(ns int64) float64 { return float64(ns/1000) / 1000 }
+// millis converts nanoseconds to milliseconds with microsecond precision.
+func millis(keys int64) float64 { return float64(keys/1000) / 1000 }

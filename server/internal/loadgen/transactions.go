@@ -13,32 +13,33 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// TransactionsReport is of owners that take some rows of a table, or all of it.
+// TransactionsReport holds the results of the Transactions scenario.
 type TransactionsReport struct {
 	Done      int64   `json:"done"`
-	Victims   int64   `json:"victims"` // of deadlocks; these are not done
+	Victims   int64   `json:"victims"` // aborted by deadlock detection; not included in Done
 	PerSecond float64 `json:"done_per_second"`
 }
 
 const (
-	rowsTaken = 3                    // by a transaction
-	tableKept = 5 * time.Millisecond // else a row that is granted meanwhile would hardly meet its holder here
+	rowsPerTransaction = 3
+	tableHoldTime      = 5 * time.Millisecond // long enough to observe a conflicting row grant
 )
 
-// transactions is a storm that nobody has arranged.
-type transactions struct {
-	*storm
-	c             Config
-	table         *table
+// transactionRun is the state of the Transactions scenario.
+type transactionRun struct {
+	*multiLockRun
+	config        Config
+	table         *tableChecker
 	done, victims atomic.Int64
 }
 
-// runTransactions has each worker take rows in turn, in no order and to read or to write, and then give them back; now and
-// then it takes the whole table instead. A victim gives back what it has.
+// runTransactions has each worker lock random rows in random modes, or occasionally the whole
+// table, and then release them. The random order causes deadlocks, whose victims release their
+// locks.
 func runTransactions(ctx context.Context, c Config) (*Report, error) {
-	events := func(ns *names) eventCheck { return &toldTable{table: newTable(ns)} }
-	return runStorm(ctx, c, events, func(s *storm) func(*Report) {
-		ts := &transactions{storm: s, c: c, table: newTable(s.ns)}
+	newChecker := func(keys *keyspace) eventChecker { return &tableEventChecker{tableChecker: newTableChecker(keys)} }
+	return runMultiLock(ctx, c, newChecker, func(s *multiLockRun) func(*Report) {
+		ts := &transactionRun{multiLockRun: s, config: c, table: newTableChecker(s.keys)}
 		var running sync.WaitGroup
 		for i := range c.Clients * c.Outstanding {
 			running.Go(func() { ts.work(i % c.Clients) })
@@ -50,13 +51,13 @@ func runTransactions(ctx context.Context, c Config) (*Report, error) {
 	})
 }
 
-func (ts *transactions) work(client int) {
-	for ts.goesOn() {
-		err := ts.take(ts.ops, client, ts.plan())
+func (ts *transactionRun) work(client int) {
+	for ts.active() {
+		err := ts.lockAll(ts.opCtx, client, ts.randomClaims())
 		switch victim := errors.Is(err, holdfast.ErrDeadlockVictim); {
-		case err != nil && !victim: // it was counted where it happened
-			time.Sleep(rest)
-		case !ts.window.has(time.Now()):
+		case err != nil && !victim: // already recorded
+			time.Sleep(errorBackoff)
+		case !ts.window.contains(time.Now()):
 		case victim:
 			ts.victims.Add(1)
 		default:
@@ -65,14 +66,14 @@ func (ts *transactions) work(client int) {
 	}
 }
 
-//nolint:gosec // no secret
-func (ts *transactions) plan() (claims []holdfast.Claim) {
+// randomClaims returns the locks for one transaction.
+func (ts *transactionRun) randomClaims() (claims []holdfast.Claim) {
 	mode := func() holdfast.Mode { return []holdfast.Mode{holdfast.Shared, holdfast.Exclusive}[rand.IntN(2)] }
-	if rand.Float64() < ts.c.Whole {
+	if rand.Float64() < ts.config.TableRatio {
 		return []holdfast.Claim{{Name: ts.table.name, Mode: mode()}}
 	}
-	for len(claims) < rowsTaken {
-		row := fmt.Sprintf("%s/%d", ts.table.name, rand.IntN(ts.c.Locks))
+	for len(claims) < rowsPerTransaction {
+		row := fmt.Sprintf("%s/%d", ts.table.name, rand.IntN(ts.config.Locks))
 		if !slices.ContainsFunc(claims, func(c holdfast.Claim) bool { return c.Name == row }) {
 			claims = append(claims, holdfast.Claim{Name: row, Mode: mode()})
 		}
@@ -80,38 +81,40 @@ func (ts *transactions) plan() (claims []holdfast.Claim) {
 	return claims
 }
 
-// take acquires the first of some claims, and while it holds that the others, unless the time is up.
-func (ts *transactions) take(ctx context.Context, client int, claims []holdfast.Claim, opts ...holdfast.AcquireOption) error {
-	if len(claims) == 0 || !ts.goesOn() {
+// lockAll acquires claims in order as one owner and releases them in reverse. It stops acquiring
+// when the window ends.
+func (ts *transactionRun) lockAll(ctx context.Context, client int, claims []holdfast.Claim, opts ...holdfast.AcquireOption) error {
+	if len(claims) == 0 || !ts.active() {
 		return nil
 	}
 	h, err := ts.acquire(ctx, client, claims[0].Name, claims[0].Mode, opts...)
 	if err != nil {
 		return err
 	}
-	it := holder{h, claims[0]}
-	ts.table.granted(it)
-	if it.Name == ts.table.name {
-		time.Sleep(tableKept)
+	entry := holder{h, claims[0]}
+	ts.table.granted(entry)
+	if entry.Name == ts.table.name {
+		time.Sleep(tableHoldTime)
 	}
 	ctx, cancel := h.Bind(ctx)
 	defer cancel()
-	err = ts.take(ctx, client, claims[1:], holdfast.WithOwner(h.Owner()))
-	ts.table.releasing(it)
+	err = ts.lockAll(ctx, client, claims[1:], holdfast.WithOwner(h.Owner()))
+	ts.table.releasing(entry)
 	return errors.Join(err, ts.release(client, h))
 }
 
-// table is who of us holds a table or its rows, as a name is for one exclusive lock. No owner has two claims that overlap.
-type table struct {
-	name string
-	bad  *violations
+// tableChecker is like lockChecker, for shared and exclusive locks on a table and its rows. It
+// assumes that one owner's claims never overlap.
+type tableChecker struct {
+	name       string
+	violations *violationLog
 
 	mu   sync.Mutex
-	rows map[string][]holder // by name; those of the table too
+	rows map[string][]holder // keyed by lock name, including the table's
 }
 
-func newTable(ns *names) *table {
-	return &table{name: ns.root + "/table", bad: ns.bad, rows: map[string][]holder{}}
+func newTableChecker(keys *keyspace) *tableChecker {
+	return &tableChecker{name: keys.root + "/table", violations: keys.violations, rows: map[string][]holder{}}
 }
 
 type holder struct {
@@ -119,30 +122,30 @@ type holder struct {
 	holdfast.Claim
 }
 
-// granted notes a new holder.
-func (t *table) granted(h holder) {
+// granted records a new holder and checks it for conflicts.
+func (t *tableChecker) granted(h holder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	beside := func(others []holder) {
+	checkConflicts := func(others []holder) {
 		for _, other := range others {
 			if (h.Mode == holdfast.Exclusive || other.Mode == holdfast.Exclusive) && other.grant.Check() == nil {
-				t.bad.add("%s was granted (%s) while %s is still held (%s)", h.Name, h.Mode, other.Name, other.Mode)
+				t.violations.add("%s was granted (%s) while %s is still held (%s)", h.Name, h.Mode, other.Name, other.Mode)
 			}
 		}
 	}
 	if h.Name == t.name {
 		for _, others := range t.rows {
-			beside(others)
+			checkConflicts(others)
 		}
 	} else {
-		beside(t.rows[h.Name])
-		beside(t.rows[t.name])
+		checkConflicts(t.rows[h.Name])
+		checkConflicts(t.rows[t.name])
 	}
 	t.rows[h.Name] = append(t.rows[h.Name], h)
 }
 
-// releasing notes that a holder is about to give back.
-func (t *table) releasing(h holder) {
+// releasing must be called before h is released.
+func (t *tableChecker) releasing(h holder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.rows[h.Name] = slices.DeleteFunc(t.rows[h.Name], func(other holder) bool { return other == h }); len(t.rows[h.Name]) == 0 {
@@ -150,21 +153,21 @@ func (t *table) releasing(h holder) {
 	}
 }
 
-// toldTable is the same by the events of the service. Our own holders meet only if both have had their answers before either
-// gives back; the events show an overlap however short it was.
-type toldTable struct {
-	*table
+// tableEventChecker applies tableChecker to the server's events. Clients observe an overlap only if
+// both receive their grants before either releases, whereas events reveal even the shortest one.
+type tableEventChecker struct {
+	*tableChecker
 	grants int64
 }
 
-// toldGrant is the id of a grant, which is held until an event tells of its end.
-type toldGrant int64
+// eventGrant is a grant ID taken from an event. The grant is valid until another event ends it.
+type eventGrant int64
 
-func (toldGrant) Check() error { return nil }
+func (eventGrant) Check() error { return nil }
 
-func (t *toldTable) event(e holdfast.LockEvent) {
+func (t *tableEventChecker) observe(e holdfast.LockEvent) {
 	for _, claim := range e.Claims {
-		switch h := (holder{toldGrant(e.GrantID), claim}); e.Kind {
+		switch h := (holder{eventGrant(e.GrantID), claim}); e.Kind {
 		case holdfast.EventGranted:
 			t.grants++
 			t.granted(h)
@@ -174,6 +177,6 @@ func (t *toldTable) event(e holdfast.LockEvent) {
 	}
 }
 
-func (t *toldTable) missed() { clear(t.rows) }
+func (t *tableEventChecker) handleGap() { clear(t.rows) }
 
-func (t *toldTable) told() int64 { return t.grants }
+func (t *tableEventChecker) grantCount() int64 { return t.grants }

@@ -10,83 +10,84 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// scatteredParents is how many names there are between the root and the scattered ones.
-const scatteredParents = 100
+// randomLockParents is the number of parent names that random locks are spread across.
+const randomLockParents = 100
 
-// scattered is a name that has nothing to do with the one before, like that of a row with a random id.
-func (n *names) scattered() string {
-	id := rand.Uint64() //nolint:gosec // no secret
-	return fmt.Sprintf("%s/%d/%x", n.root, id%scatteredParents, id)
+// randomLock returns a name with no locality, like that of a row with a random ID.
+func (k *keyspace) randomLock() string {
+	id := rand.Uint64()
+	return fmt.Sprintf("%s/%d/%x", k.root, id%randomLockParents, id)
 }
 
-// runTurnover is a steady load on many locks that are held: for each one that a worker acquires, it releases any of its client's.
+// runTurnover acquires c.Locks locks and then continuously replaces random ones.
 func runTurnover(ctx context.Context, c Config) (*Report, error) {
-	cs, err := openClients(ctx, c)
+	clients, err := openClients(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer cs.close()
-	ns := newNames(c, &violations{})
-	f := newFilling(c, cs, ns, func(int, int) string { return ns.scattered() })
-	r, started := newReport(c), cpuTime()
-	switch _, err := f.fill(ctx); {
+	defer clients.close()
+	keys := newKeyspace(c, &violationLog{})
+	locks := newLockSet(c, clients, keys, func(int, int) string { return keys.randomLock() })
+	r, startCPU := newReport(c), cpuTime()
+	switch _, err := locks.fill(ctx); {
 	case err == nil:
-		r = turnOver(ctx, f)
+		r = replaceLocks(ctx, locks)
 	case ctx.Err() != nil:
-		f.window.cut(time.Now())
-		r.Generator.measure(cpuTime() - started)
-		r.fill(f.rec.totals(), f.window)
+		locks.window.truncate(time.Now())
+		r.Generator.measure(cpuTime() - startCPU)
+		r.setTotals(locks.rec.totals(), locks.window)
 	default:
 		return nil, err
 	}
-	r.Checks.Lost += f.lost()
-	f.release()
-	if err := f.rec.totals().first; err != nil {
-		r.failed(err)
+	r.Checks.Lost += locks.lost()
+	locks.release()
+	if err := locks.rec.totals().firstErr; err != nil {
+		r.recordError(err)
 	}
-	ns.leftHeld(r, cs.observer)
-	r.judged(ns.bad)
+	keys.checkLeaks(r, clients.observer)
+	r.setViolations(keys.violations)
 	return r, nil
 }
 
-// turnOver is the load, once all locks are held.
-func turnOver(ctx context.Context, f *filling) *Report {
-	stocks := make([]stock, f.c.Clients)
-	for client := range stocks {
-		stocks[client].handles = f.handles[client]
+// replaceLocks runs the measured phase, after all initial locks are held.
+func replaceLocks(ctx context.Context, locks *lockSet) *Report {
+	held := make([]heldLocks, locks.config.Clients)
+	for client := range held {
+		held[client].handles = locks.handles[client]
 	}
-	return f.cs.newLoad(ctx, f.c, f.ns.bad, func(client, number int) *worker {
-		its := f.ns.lock(fmt.Sprintf("a lock of worker %d of client %d", number, client)) // tokens rise over all names
-		return &worker{client: client, name: its, acquire: func(ctx context.Context) (held, error) {
-			h, err := f.cs.all[client].Lock(f.ns.scattered()).Acquire(ctx)
+	return locks.clients.newRunner(ctx, locks.config, locks.keys.violations, func(client, number int) *worker {
+		// Each name is used once, so check tokens per worker. They increase across all names.
+		checker := locks.keys.newChecker(fmt.Sprintf("a lock of worker %d of client %d", number, client))
+		return &worker{client: client, checker: checker, acquire: func(ctx context.Context) (handle, error) {
+			h, err := locks.clients.all[client].Lock(locks.keys.randomLock()).Acquire(ctx)
 			if err != nil {
 				return nil, err
 			}
-			return stocks[client].exchange(h), nil
+			return held[client].swap(h), nil
 		}}
 	}).run(ctx)
 }
 
-// stock is the locks that a client holds.
-type stock struct {
+// heldLocks holds one client's handles.
+type heldLocks struct {
 	mu      sync.Mutex
 	handles []*holdfast.Handle
 }
 
-// exchange puts a lock in the place of any other.
-func (s *stock) exchange(h *holdfast.Handle) exchanged {
-	place := &s.handles[rand.IntN(len(s.handles))] //nolint:gosec // no secret
+// swap stores h in place of a random handle.
+func (s *heldLocks) swap(h *holdfast.Handle) swappedHandle {
+	slot := &s.handles[rand.IntN(len(s.handles))]
 	s.mu.Lock()
-	old := *place
-	*place = h
+	old := *slot
+	*slot = h
 	s.mu.Unlock()
-	return exchanged{old, h.Token()}
+	return swappedHandle{old, h.Token()}
 }
 
-// exchanged is the lock that is to be released, with the token of the one that was granted.
-type exchanged struct {
+// swappedHandle releases the evicted lock but reports the new lock's token.
+type swappedHandle struct {
 	*holdfast.Handle
-	granted int64
+	newToken int64
 }
 
-func (e exchanged) Token() int64 { return e.granted }
+func (e swappedHandle) Token() int64 { return e.newToken }

@@ -16,22 +16,22 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// Protocols of Unary.
+// Values of Config.Protocol.
 const (
-	ProtocolJSON    = "json"    // Connect with JSON, as curl would
+	ProtocolJSON    = "json"    // Connect with JSON
 	ProtocolConnect = "connect" // Connect with protobuf
 	ProtocolGRPC    = "grpc"
 )
 
-// UnaryReport is of one call per operation.
+// UnaryReport holds the results of the Unary scenario.
 type UnaryReport struct {
 	Protocol  string  `json:"protocol"`
 	HTTP      int     `json:"http"`
 	PerSecond float64 `json:"calls_per_second"`
 }
 
-// version is the version of HTTP to use: HTTP/1.1, but for gRPC, which has no choice.
-func (c Config) version() int {
+// httpVersion returns c.HTTP, which defaults to 2 for gRPC and 1 otherwise.
+func (c Config) httpVersion() int {
 	if c.HTTP != 0 {
 		return c.HTTP
 	}
@@ -41,13 +41,13 @@ func (c Config) version() int {
 	return 1
 }
 
-// plain are the clients of a node without the SDK.
-type plain struct {
+// stubs holds the generated API clients for one node.
+type stubs struct {
 	locks    holdfastv1connect.LockServiceClient
 	sessions holdfastv1connect.SessionServiceClient
 }
 
-func newPlain(c Config, rt http.RoundTripper, endpoint string) plain {
+func newStubs(c Config, rt http.RoundTripper, endpoint string) stubs {
 	h := &http.Client{Transport: rt}
 	opts := []connect.ClientOption{connect.WithAcceptCompression("gzip", nil, nil)}
 	switch c.Protocol {
@@ -57,69 +57,69 @@ func newPlain(c Config, rt http.RoundTripper, endpoint string) plain {
 		opts = append(opts, connect.WithGRPC())
 	}
 	endpoint = strings.TrimRight(endpoint, "/")
-	return plain{holdfastv1connect.NewLockServiceClient(h, endpoint, opts...),
+	return stubs{holdfastv1connect.NewLockServiceClient(h, endpoint, opts...),
 		holdfastv1connect.NewSessionServiceClient(h, endpoint, opts...)}
 }
 
-// unarySession is a session without the SDK. Its one worker makes one call at a time, so that request
-// ids need no bookkeeping: what went before has its answer.
+// unarySession is a session managed without the SDK. It has one call in flight at a time, so each
+// request can acknowledge all earlier ones.
 type unarySession struct {
-	plain
+	stubs
 	id      uint64
 	request uint64
 	name    string
 }
 
-// runUnary is a steady load of single calls, each worker with a session of its own. The calls go to
-// the leader, as those of a client do that has been told where it is, unless they are to stay.
+// runUnary sends one RPC per operation, with one session per worker. Calls go directly to the
+// leader unless c.NoFollowLeader is set.
 func runUnary(ctx context.Context, c Config) (*Report, error) {
-	if err := enoughFiles(c, openFilesLimit()); err != nil {
+	if err := checkFileLimit(c, openFilesLimit()); err != nil {
 		return nil, err
 	}
-	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.Stay))
+	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.NoFollowLeader))
 	if err != nil {
 		return nil, err
 	}
-	cs := &clients{observer: observer}
-	defer cs.close()
-	rt := newTransport(c.version(), c)
+	clients := &clientSet{observer: observer}
+	defer clients.close()
+	rt := newTransport(c.httpVersion(), c)
 	defer rt.CloseIdleConnections()
 	leader, err := leaderURL(ctx, observer, c.Timeout)
 	if err != nil {
 		return nil, err
 	}
-	if leader == "" || c.Stay {
-		leader = c.Endpoints[0] // which forwards
+	if leader == "" || c.NoFollowLeader {
+		leader = c.Endpoints[0] // any node forwards to the leader
 	}
-	bad := &violations{}
+	violations := &violationLog{}
 	c.Clients, c.Outstanding = c.Clients*c.Outstanding, 1
-	ns := newNames(c, bad)
+	keys := newKeyspace(c, violations)
 	all := make([]*unarySession, c.Clients)
-	began := time.Now()
-	err = each(ctx, len(all), openAtOnce, func(ctx context.Context, i int) error {
-		all[i] = &unarySession{plain: newPlain(c, rt, leader), name: ns.own(i, 0)}
+	start := time.Now()
+	err = forEach(ctx, len(all), sessionConcurrency, func(ctx context.Context, i int) error {
+		all[i] = &unarySession{stubs: newStubs(c, rt, leader), name: keys.workerLock(i, 0)}
 		return all[i].open(ctx, c)
 	})
 	defer closeUnary(all)
 	if err != nil {
 		return nil, err
 	}
-	c.tell(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(time.Since(began).Seconds())})
-	r := newLoad(ctx, c, bad, func(client, _ int) *worker {
+	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(time.Since(start).Seconds())})
+	r := newRunner(ctx, c, violations, func(client, _ int) *worker {
 		s := all[client]
-		return &worker{client: client, name: ns.lock(s.name), acquire: s.acquire}
+		return &worker{client: client, checker: keys.newChecker(s.name), acquire: s.acquire}
 	}).run(ctx)
 	r.Depth = c.Depth
-	r.Unary = &UnaryReport{Protocol: c.Protocol, HTTP: c.version(), PerSecond: r.PerSecond}
-	ns.leftHeld(r, observer)
-	r.judged(bad)
+	r.Unary = &UnaryReport{Protocol: c.Protocol, HTTP: c.httpVersion(), PerSecond: r.PerSecond}
+	keys.checkLeaks(r, observer)
+	r.setViolations(violations)
 	return r, nil
 }
 
-// open opens a session that outlives the run: its calls renew it, but nothing else does.
+// open opens a session whose TTL outlasts the run, so that it needs no keepalives.
 func (s *unarySession) open(ctx context.Context, c Config) error {
 	res, err := s.sessions.OpenSession(ctx, &v1.OpenSessionRequest{Namespace: c.Namespace,
-		Ttl: durationpb.New(c.TTL + c.WarmUp + c.Duration + drainMost), Metadata: "holdfast bench unary"})
+		Ttl: durationpb.New(c.TTL + c.WarmUp + c.Duration + drainTimeout), Metadata: "holdfast bench unary"})
 	if err != nil {
 		return err
 	}
@@ -128,17 +128,17 @@ func (s *unarySession) open(ctx context.Context, c Config) error {
 }
 
 func closeUnary(all []*unarySession) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	_ = each(ctx, len(all), openAtOnce, func(ctx context.Context, i int) error {
+	_ = forEach(ctx, len(all), sessionConcurrency, func(ctx context.Context, i int) error {
 		if all[i] != nil && all[i].id != 0 {
-			_, _ = all[i].sessions.CloseSession(ctx, &v1.CloseSessionRequest{SessionId: all[i].id}) // or it ends with its ttl
+			_, _ = all[i].sessions.CloseSession(ctx, &v1.CloseSessionRequest{SessionId: all[i].id}) // on failure, the session expires
 		}
 		return nil
 	})
 }
 
-func (s *unarySession) acquire(ctx context.Context) (held, error) {
+func (s *unarySession) acquire(ctx context.Context) (handle, error) {
 	s.request++
 	res, err := s.locks.Acquire(ctx, &v1.AcquireRequest{Name: s.name, SessionId: s.id, RequestId: s.request, Acked: s.request - 1})
 	if err != nil {
@@ -150,7 +150,7 @@ func (s *unarySession) acquire(ctx context.Context) (held, error) {
 	return &unaryGrant{s: s, id: res.GetGrant().GetId(), token: res.GetGrant().GetToken()}, nil
 }
 
-// unaryGrant is a lock that was acquired with a call of its own.
+// unaryGrant is the handle of a lock acquired by a unarySession.
 type unaryGrant struct {
 	s     *unarySession
 	id    int64
@@ -159,7 +159,7 @@ type unaryGrant struct {
 
 func (g *unaryGrant) Token() int64 { return g.token }
 
-// Check is always nil: the session outlives the run.
+// Check always returns nil, because the session outlives the run.
 func (g *unaryGrant) Check() error { return nil }
 
 func (g *unaryGrant) Release(ctx context.Context) error {
@@ -172,12 +172,12 @@ func (g *unaryGrant) Release(ctx context.Context) error {
 	return nil
 }
 
-// unaryError names the reason of a failed call.
+// unaryError wraps an RPC error so that reasonOf can classify it.
 type unaryError struct{ error }
 
 func (e unaryError) Unwrap() error { return e.error }
 
-// ReasonName is the name in the catalogue of errors, or else the code of the call.
+// ReasonName returns the Holdfast error reason, or else the Connect code.
 func (e unaryError) ReasonName() string {
 	var ce *connect.Error
 	if !errors.As(e.error, &ce) {

@@ -10,90 +10,93 @@ import (
 )
 
 const (
-	watchBegin = 10 * time.Second // for the first word of a stream
-	catchUp    = 5 * time.Second  // for what is still under way at the end
+	watchStartTimeout = 10 * time.Second // wait for a stream's first message
+	catchUpTimeout    = 5 * time.Second  // wait for trailing events and releases after the run
 )
 
-// eventCheck judges the events of a name, and of those below it.
-type eventCheck interface {
-	event(holdfast.LockEvent)
-	missed()     // some events
-	told() int64 // so many grants
+// eventChecker verifies the events of a lock and its descendants.
+type eventChecker interface {
+	// observe processes the next event.
+	observe(holdfast.LockEvent)
+	// handleGap discards the state that missed events may have invalidated.
+	handleGap()
+	// grantCount returns the number of grant events observed.
+	grantCount() int64
 }
 
-// watcher feeds the events of some names to their checks.
+// watcher streams lock events to their checkers.
 type watcher struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
-	mu     sync.Mutex
-	checks map[string]eventCheck // by name
-	gaps   int                   // times at which events were missed
+	mu       sync.Mutex
+	checkers map[string]eventChecker // keyed by watched prefix
+	gaps     int                     // number of times events were missed
 }
 
-// watch begins to watch the names; when it returns nothing that happens to them is missed.
-func watch(ctx context.Context, client *holdfast.Client, checks map[string]eventCheck) (*watcher, error) {
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	w := &watcher{cancel: cancel, checks: checks}
-	begun := make(chan struct{}, len(checks))
-	for name := range checks {
-		w.done.Go(func() { w.read(running, client, name, begun) })
+// startWatcher opens one stream per checker and returns once all streams are established.
+func startWatcher(ctx context.Context, client *holdfast.Client, checkers map[string]eventChecker) (*watcher, error) {
+	watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	w := &watcher{cancel: cancel, checkers: checkers}
+	established := make(chan struct{}, len(checkers))
+	for name := range checkers {
+		w.done.Go(func() { w.read(watchCtx, client, name, established) })
 	}
-	late := time.NewTimer(watchBegin)
-	defer late.Stop()
-	for range checks {
+	timeout := time.NewTimer(watchStartTimeout)
+	defer timeout.Stop()
+	for range checkers {
 		select {
-		case <-begun:
+		case <-established:
 		case <-ctx.Done():
 			w.stop()
 			return nil, ctx.Err()
-		case <-late.C:
+		case <-timeout.C:
 			w.stop()
-			return nil, &holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no events of locks came in time"}
+			return nil, &holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "timed out starting the lock watch"}
 		}
 	}
 	return w, nil
 }
 
-func (w *watcher) read(ctx context.Context, client *holdfast.Client, name string, begun chan<- struct{}) {
-	check, first := w.checks[name], true
+func (w *watcher) read(ctx context.Context, client *holdfast.Client, name string, established chan<- struct{}) {
+	checker, first := w.checkers[name], true
 	for e, err := range client.WatchLocks(ctx, name) {
 		if ctx.Err() != nil {
 			return
 		}
 		if first && err == nil {
 			first = false
-			begun <- struct{}{}
+			established <- struct{}{}
 		}
 		w.mu.Lock()
 		switch {
 		case errors.Is(err, holdfast.ErrCompacted):
 			w.gaps++
-			check.missed()
+			checker.handleGap()
 		case err != nil:
 			w.gaps++
 		default:
-			check.event(e)
+			checker.observe(e)
 		}
 		w.mu.Unlock()
 	}
 }
 
-// told is how many grants the events have told of.
-func (w *watcher) told() (grants int64, gaps int) {
+// counts returns the number of grant events and stream gaps so far.
+func (w *watcher) counts() (grants int64, gaps int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, check := range w.checks {
-		grants += check.told()
+	for _, checker := range w.checkers {
+		grants += checker.grantCount()
 	}
 	return grants, w.gaps
 }
 
-// settle waits until the events tell of as many grants as holders had, since they come a little
-// later, and says whether they did.
-func (w *watcher) settle(holders int64) bool {
-	for deadline := time.Now().Add(catchUp); ; time.Sleep(5 * time.Millisecond) {
-		if grants, gaps := w.told(); grants >= holders || gaps > 0 {
+// catchUp waits until the streams have delivered an event for each of the acquired grants. It
+// returns false on timeout. After a gap the counts cannot match, so it returns true.
+func (w *watcher) catchUp(acquired int64) bool {
+	for deadline := time.Now().Add(catchUpTimeout); ; time.Sleep(5 * time.Millisecond) {
+		if grants, gaps := w.counts(); grants >= acquired || gaps > 0 {
 			return true
 		}
 		if time.Now().After(deadline) {
@@ -102,15 +105,15 @@ func (w *watcher) settle(holders int64) bool {
 	}
 }
 
-// conclude compares the grants that the events tell of with those that holders have had, and gives their number.
-func (w *watcher) conclude(r *Report, holders int64, bad *violations) (grants int64) {
-	settled := w.settle(holders)
-	grants, r.Checks.FIFOGaps = w.told()
+// verifyGrantCount checks that every acquired grant produced an event, and returns the event count.
+func (w *watcher) verifyGrantCount(r *Report, acquired int64, violations *violationLog) (grants int64) {
+	caughtUp := w.catchUp(acquired)
+	grants, r.Checks.FIFOGaps = w.counts()
 	switch {
-	case settled:
-	case r.clean():
-		bad.add("the events told of %d grants, and there were %d holders", grants, holders)
-	default: // a service that fails may not tell in time
+	case caughtUp:
+	case r.errorFree():
+		violations.add("observed %d grant events for %d successful acquires", grants, acquired)
+	default: // a failing cluster may deliver events late
 		r.Checks.FIFOGaps++
 	}
 	return grants

@@ -24,7 +24,8 @@ func Terminates(sig os.Signal) bool {
 	return sig == syscall.SIGINT || sig == syscall.SIGTERM || sig == syscall.SIGQUIT || sig == syscall.SIGHUP
 }
 
-// ended is used instead of Stopped, which is false for SIGSTOP on macOS.
+// ended reports whether the process has terminated. It avoids WaitStatus.Stopped, which is false
+// for SIGSTOP on macOS.
 func ended(status syscall.WaitStatus) bool { return status.Exited() || status.Signaled() }
 
 // notifyForwarded subscribes to the signals that are forwarded to the command. If the caller
@@ -61,7 +62,8 @@ func reap(changed func(pid int, status syscall.WaitStatus)) bool {
 	}
 }
 
-// killDescendants reports whether it found any. Repeat it to catch processes forked meanwhile.
+// killDescendants sends SIGKILL to all descendants outside the subtrees of except, and reports
+// whether it found any. Call it repeatedly to catch processes forked during the scan.
 func killDescendants(except []process) bool {
 	found := descendants(except)
 	for _, p := range found {

@@ -12,7 +12,7 @@ import (
 )
 
 // adoptOrphans makes this process a subreaper, so that no worker can leave its tree.
-// User-mode emulators refuse that with EINVAL; only the command's group is tracked there.
+// User-mode emulators reject the call with EINVAL; only the command's group is tracked there.
 func adoptOrphans() error {
 	err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 	if errors.Is(err, unix.EINVAL) {

@@ -36,7 +36,7 @@ func Attach() (*Supervisor, error) {
 	signals := make(chan os.Signal, 16)
 	notifyForwarded(signals)
 	discard(syscall.SIGPIPE)       // a closed stderr must not end the lock holder
-	signal.Ignore(syscall.SIGTTOU) // it uses the terminal from a background group
+	signal.Ignore(syscall.SIGTTOU) // the supervisor uses the terminal from a background group
 	s := &Supervisor{Signals: signals, socket: os.NewFile(uintptr(fd), "wrapper")}
 	s.callerGroup, _ = syscall.Getpgid(os.Getppid()) // fails only if the wrapper has died
 	go func() {
@@ -48,8 +48,8 @@ func Attach() (*Supervisor, error) {
 	return s, nil
 }
 
-// Done tells the wrapper that no workers need to be killed when this process exits.
-// Do not defer it: after a panic they do.
+// Done notifies the wrapper that it need not kill the workers when this process exits. Do not defer
+// it, because the workers must be killed after a panic.
 func (s *Supervisor) Done() { send(s.socket, message{Done: true}) }
 
 // signalCaller sends sig to the caller's process group, which includes the wrapper.

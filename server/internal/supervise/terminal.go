@@ -48,7 +48,8 @@ func (t *Tree) takeTerminal() bool {
 	return t.usesTerminal && moveTerminal(t.pid, t.supervisor.callerGroup)
 }
 
-// moveTerminal moves group to into the foreground, if group from or an empty group is there.
+// moveTerminal makes process group to the terminal's foreground group and reports success. It does
+// nothing unless the current foreground group is from or has no processes left.
 func moveTerminal(from, to int) bool {
 	tty, err := unix.Open("/dev/tty", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -19,7 +19,7 @@ type Tree struct {
 
 	supervisor *Supervisor
 	cancelKill func()
-	pid        int // of the command, and the ID of its process group
+	pid        int // the command's PID, which is also its process group ID
 	group      int // pid, or 0 once the group is empty and its ID may be reused
 	exited     bool
 	status     syscall.WaitStatus
@@ -29,7 +29,7 @@ type Tree struct {
 	stopping  bool           // Terminate was called
 	killed    bool
 
-	usesTerminal bool           // the command has been given the terminal at some time
+	usesTerminal bool           // the command has been in the foreground at least once
 	keyboard     syscall.Signal // the signal from the terminal that ended the command; 0 if none
 }
 
@@ -102,7 +102,7 @@ func (t *Tree) setInterrupt(sig syscall.Signal) {
 	t.interrupt, t.notified = sig, map[int]bool{t.pid: true}
 }
 
-// Terminate sends SIGTERM to the command's group and to orphaned workers, unless they have had it.
+// Terminate sends SIGTERM to the command's group and to orphaned workers, unless already sent.
 func (t *Tree) Terminate() {
 	if t.interrupt != syscall.SIGTERM {
 		t.Signal(syscall.SIGTERM)

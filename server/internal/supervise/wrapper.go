@@ -84,8 +84,8 @@ func Wrap() (int, error) {
 type wrapper struct {
 	supervisor int // PID
 	socket     *os.File
-	group      int       // of the command; 0 until it has started
-	unrelated  []process // inherited across exec, as in `logger & exec holdfast lock ...`
+	group      int       // the command's process group; 0 until it has started
+	unrelated  []process // children inherited across exec, as in `logger & exec holdfast lock ...`
 	received   map[syscall.Signal]bool
 	done       bool
 }
