@@ -284,7 +284,8 @@ func (a *app) printBenchReady(c loadgen.Config, ready loadgen.Ready) {
 		return
 	}
 	if ready.Event == "held" {
-		fmt.Fprintf(a.stderr, "%d locks are held in %s, after %.1f s\n", ready.Locks, pluralize(ready.Sessions, "holding %d locks in %s (acquired in %.1f s)\n"), ready.FillSeconds)
+		fmt.Fprintf(a.stderr, "holding %d locks in %s (acquired in %.1f s)\n",
+			ready.Locks, pluralize(ready.Sessions, "session"), ready.FillSeconds)
 		return
 	}
 	load := fmt.Sprintf("%s with %s each", pluralize(c.Clients, "client"), pluralize(c.Outstanding, "worker"))

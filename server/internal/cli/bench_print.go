@@ -56,8 +56,8 @@ func printBenchLoad(w io.Writer, r *loadgen.Report) error {
 		if l == nil || l.Count == 0 {
 			return
 		}
-		t.row(name, fmt.Sprint(l.Count), formatMicros(int64(l.Mean)), formatMicros(l.P50), formatMicros(l.P90), formatMicros(l.P95), formatMicros(l.P99),
-			formatMicros(l.P999), formatMicros(l.Max))
+		t.row(name, fmt.Sprint(l.Count), formatMicros(int64(l.Mean)), formatMicros(l.P50),
+			formatMicros(l.P90), formatMicros(l.P95), formatMicros(l.P99), formatMicros(l.P999), formatMicros(l.Max))
 	}
 	row("acquire", r.Acquire)
 	row("release", r.Release)

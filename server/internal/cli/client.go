@@ -180,12 +180,15 @@ func callWithRetry[Res any](ctx context.Context, c *rpcClient, timeout time.Dura
 
 // tolerateAlreadyEnded wraps a call that ends a grant or a session. If an attempt has an unknown
 // outcome and a retry finds the target gone, the call counts as successful, as it does in the SDKs.
-func tolerateAlreadyEnded[Res any](do func(context.Context, *nodeClient) (*Res, error)) func(context.Context, *nodeClient) (*Res, error) {
+func tolerateAlreadyEnded[Res any](
+	do func(context.Context, *nodeClient) (*Res, error),
+) func(context.Context, *nodeClient) (*Res, error) {
 	maybeApplied := false
 	return func(ctx context.Context, n *nodeClient) (*Res, error) {
 		res, err := do(ctx, n)
 		reason := errorDetail(err).GetReason()
-		if maybeApplied && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER || reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
+		if maybeApplied && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER ||
+			reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
 			return new(Res), nil
 		}
 		maybeApplied = maybeApplied || err != nil && !isRetryable(err, false)
@@ -291,4 +294,19 @@ func metadataForPID(command string, pid int) string {
 		host = "unknown host"
 	}
 	return strings.Join([]string{"holdfast " + command, host, "pid " + strconv.Itoa(pid)}, ", ")
+}
+
+// invoke makes one RPC, retrying until --timeout elapses or the user interrupts it.
+func invoke[Res any](ctx context.Context, a *app, idempotent bool,
+	do func(context.Context, *nodeClient) (Res, error),
+) (Res, error) {
+	var zero Res
+	c, err := a.client()
+	if err != nil {
+		return zero, err
+	}
+	defer c.close()
+	ctx, stop := cancelOnInterrupt(ctx)
+	defer stop()
+	return callWithRetry(ctx, c, a.timeout, idempotent, do)
 }

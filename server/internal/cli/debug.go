@@ -50,7 +50,8 @@ func (a *app) dumpLog(dir string, from uint64) error {
 		return err
 	}
 	if corrupt > 0 {
-		return exitErrorf(exitFailed, "clear the data directory and rejoin the cluster to recover from the other nodes", "found %d corrupt entries", corrupt)
+		return exitErrorf(exitFailed, "clear the data directory and rejoin the cluster to recover from the other nodes",
+			"found %d corrupt entries", corrupt)
 	}
 	return nil
 }

@@ -213,3 +213,24 @@ func formatCycle(c *holdfastv1.Cycle) string {
 	}
 	return strings.Join(parts, "; ")
 }
+
+// printResult prints res in JSON mode and the formatted message otherwise.
+func (a *app) printResult(res proto.Message, format string, args ...any) error {
+	if a.format == outputJSON {
+		return printJSON(a.stdout, res)
+	}
+	_, err := fmt.Fprintf(a.stdout, format+"\n", args...)
+	return err
+}
+
+// formatClaimsShort formats claims as "a b(S)", omitting the default mode X.
+func formatClaimsShort(claims []*holdfastv1.Claim) string {
+	parts := make([]string, len(claims))
+	for i, c := range claims {
+		parts[i] = printable(c.GetName())
+		if m := modeName(c.GetMode()); m != "X" {
+			parts[i] += "(" + m + ")"
+		}
+	}
+	return strings.Join(parts, " ")
+}

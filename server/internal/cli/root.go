@@ -2,6 +2,10 @@
 //
 // Commands write results to stdout and diagnostics to stderr, so that their output can be piped.
 // They return errors instead of printing them; exit.go maps errors to messages and exit codes.
+//
+// `lock` and `bench` use the Go SDK (sdk.go). The other client commands make individual RPCs
+// (client.go). To add a command, register it in newRootCommand, test it with a script in
+// testdata/script, and run `make generate` to update docs/reference/cli.md.
 package cli
 
 import (

@@ -3,12 +3,14 @@ package cli
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,6 +23,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	// Most tests wait on timers and child processes, so run more of them than there are CPUs.
+	// An explicit -parallel flag is parsed later and overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(max(runtime.GOMAXPROCS(0), 6))); err != nil {
+		panic(err)
+	}
 	testscript.Main(m, map[string]func(){"holdfast": func() { os.Exit(Main("")) }})
 }
 
@@ -38,6 +45,7 @@ func TestMain(m *testing.M) {
 //	tls-proxy                  start a TLS proxy for the first node and set PROXY
 //	connect-proxy              start a forward proxy to PROXY and set https_proxy
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	restoreDefaultSignals()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",

@@ -57,7 +57,8 @@ func (f *acquireFlags) sdkMode() (holdfast.Mode, error) {
 }
 
 func (f *acquireFlags) sdkOptions() []holdfast.AcquireOption {
-	opts := []holdfast.AcquireOption{holdfast.WithPriority(int(f.priority)), holdfast.WithMetadata(f.metadata), holdfast.WithParents(f.parents...)}
+	opts := []holdfast.AcquireOption{holdfast.WithPriority(int(f.priority)),
+		holdfast.WithMetadata(f.metadata), holdfast.WithParents(f.parents...)}
 	if f.wait >= 0 {
 		opts = append(opts, holdfast.WithWaitLimit(f.wait))
 	}

@@ -76,7 +76,8 @@ stops it immediately.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.dir, "dir", "", "data directory, which also stores the node's identity (required)")
 	flags.BoolVar(&f.bootstrap, "bootstrap", false, "bootstrap a single-node cluster if the data directory is empty")
-	flags.IntVar(&f.bootstrapExpect, "bootstrap-expect", 0, "bootstrap a cluster when all `N` nodes in --join confirm that they have no state")
+	flags.IntVar(&f.bootstrapExpect, "bootstrap-expect", 0,
+		"bootstrap a cluster when all `N` nodes in --join confirm that they have no state")
 	flags.StringSliceVar(&f.join, "join", nil, "peer addresses (host:port) of the cluster; a DNS name may resolve to several nodes")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1", "address to listen on")
 	flags.IntVar(&f.clientPort, "client-port", 7480, "client port; the peer and admin ports are the next two")
@@ -90,7 +91,8 @@ stops it immediately.`,
 	flags.DurationVar(&f.drain, "drain", 10*time.Second, "maximum time to wait for in-flight requests on shutdown")
 
 	// Hidden flags that let tests trigger snapshots and log compaction quickly.
-	flags.Int64Var(&f.snapshotBytes, "snapshot-bytes", 0, "mean log bytes between snapshots; up to 4x for large snapshots (default: 16 MiB)")
+	flags.Int64Var(&f.snapshotBytes, "snapshot-bytes", 0,
+		"mean log bytes between snapshots; up to 4x for large snapshots (default: 16 MiB)")
 	flags.Uint64Var(&f.trailing, "trailing", 0, "minimum number of log entries kept after a snapshot (default: 256)")
 	for _, name := range []string{"snapshot-bytes", "trailing"} {
 		flags.Lookup(name).Hidden = true

@@ -98,7 +98,8 @@ func (f *tlsFlags) improveHint(err error) error {
 func rejectTLSFlags(cmd *cobra.Command, _ []string) error {
 	for _, name := range []string{"cacert", "cert", "key"} {
 		if cmd.Flags().Changed(name) {
-			return usageError("put a TLS-terminating proxy in front of the nodes", "--%s is a client flag: the server does not support TLS yet", name)
+			return usageError("put a TLS-terminating proxy in front of the nodes",
+				"--%s is a client flag: the server does not support TLS yet", name)
 		}
 	}
 	return nil

@@ -89,7 +89,9 @@ const streamIdleTimeout = 15 * time.Second
 // watchNode prints the events of one stream and advances request.Cursor. It calls onMessage with
 // the number of events in each message (0 for progress), and returns nil once onMessage returns
 // true for an event.
-func (a *app) watchNode(ctx context.Context, n *nodeClient, request *holdfastv1.WatchLocksRequest, onMessage func(int) bool) (err error) {
+func (a *app) watchNode(ctx context.Context, n *nodeClient, request *holdfastv1.WatchLocksRequest,
+	onMessage func(int) bool,
+) (err error) {
 	errUnresponsive := n.unresponsiveError()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -133,6 +133,7 @@ func startTestCluster(t *testing.T, config Config) *Cluster {
 }
 
 func TestFirstNodeBootstrapsAndOthersJoin(t *testing.T) {
+	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 3))
 	for i, n := range c.Nodes {
 		log := n.LogTail()
@@ -147,6 +148,7 @@ func TestFirstNodeBootstrapsAndOthersJoin(t *testing.T) {
 }
 
 func TestWipedFirstNodeRejoins(t *testing.T) {
+	t.Parallel()
 	config := testConfig(t, 3)
 	if err := os.MkdirAll(filepath.Join(config.Dir, "n2", "data"), 0o700); err != nil {
 		t.Fatal(err)
@@ -161,6 +163,7 @@ func TestWipedFirstNodeRejoins(t *testing.T) {
 }
 
 func TestSuperviseRestartsKilledNode(t *testing.T) {
+	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 1))
 	ctx, cancel := context.WithCancel(t.Context())
 	messages := make(chan string, 10)
@@ -188,6 +191,7 @@ func TestSuperviseRestartsKilledNode(t *testing.T) {
 }
 
 func TestSuperviseStopsRestartingCrashLoopingNode(t *testing.T) {
+	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 3))
 	c.restartDelay = time.Millisecond
 	ctx, cancel := context.WithCancel(t.Context())
@@ -218,6 +222,7 @@ func TestSuperviseStopsRestartingCrashLoopingNode(t *testing.T) {
 }
 
 func TestStartErrorIncludesLogTail(t *testing.T) {
+	t.Parallel()
 	config := testConfig(t, 1)
 	config.ServerArgs = []string{"--fail"}
 	c, err := New(config)
@@ -231,6 +236,7 @@ func TestStartErrorIncludesLogTail(t *testing.T) {
 }
 
 func TestStopIsGraceful(t *testing.T) {
+	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 3))
 	c.Stop(t.Context())
 	for _, n := range c.Nodes {
@@ -241,6 +247,7 @@ func TestStopIsGraceful(t *testing.T) {
 }
 
 func TestNewRejectsInvalidConfig(t *testing.T) {
+	t.Parallel()
 	used := t.TempDir()
 	for _, n := range []string{"n1", "n2", "n3"} {
 		if err := os.MkdirAll(filepath.Join(used, n, "data"), 0o700); err != nil {
@@ -262,6 +269,7 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 }
 
 func TestStartReportsPortInUse(t *testing.T) {
+	t.Parallel()
 	config := testConfig(t, 1)
 	l, err := net.Listen("tcp", address(config.ClientPort+1))
 	if err != nil {
@@ -278,6 +286,7 @@ func TestStartReportsPortInUse(t *testing.T) {
 }
 
 func TestNodesDoNotOutliveTheirParent(t *testing.T) {
+	t.Parallel()
 	config := testConfig(t, 1)
 	parent := exec.Command(os.Args[0], config.Dir, strconv.Itoa(config.ClientPort))
 	parent.Env = append(os.Environ(), "HOLDFAST_DEV_TEST_ROLE=parent")

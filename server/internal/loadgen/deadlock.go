@@ -184,7 +184,8 @@ func (g *ring) runOwner(i int, holding *sync.WaitGroup) (o ownerResult) {
 	return o
 }
 
-func (g *ring) acquire(ctx context.Context, client int, checker *lockChecker, opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
+func (g *ring) acquire(ctx context.Context, client int, checker *lockChecker,
+	opts ...holdfast.AcquireOption) (*holdfast.Handle, error) {
 	h, err := g.scenario.acquire(ctx, client, checker.name, holdfast.Exclusive, opts...)
 	if err == nil {
 		checker.granted(h)

@@ -33,7 +33,8 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 		clients.close()
 		return nil, err
 	}
-	h := &HoldReport{FillSeconds: round3(elapsed.Seconds()), AtEnd: c.AtEnd, PerSecond: perSecond(locks.count.Load(), elapsed.Seconds())}
+	h := &HoldReport{FillSeconds: round3(elapsed.Seconds()), AtEnd: c.AtEnd,
+		PerSecond: perSecond(locks.count.Load(), elapsed.Seconds())}
 	filled := time.Now()
 	holdTime := c.Duration
 	if holdTime == 0 {
@@ -78,7 +79,8 @@ type lockSet struct {
 func newLockSet(c Config, clients *clientSet, keys *keyspace, name func(client, number int) string) *lockSet {
 	w := &window{from: time.Now()}
 	w.until = w.from.Add(24 * time.Hour)
-	return &lockSet{config: c, clients: clients, keys: keys, name: name, window: w, rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
+	return &lockSet{config: c, clients: clients, keys: keys, name: name, window: w,
+		rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
 }
 
 // locksFor returns the number of locks assigned to a client.
@@ -109,8 +111,9 @@ func (locks *lockSet) fill(ctx context.Context) (elapsed time.Duration, err erro
 		})
 	})
 	if elapsed = time.Since(locks.window.from); err == nil {
-		locks.config.notifyReady(Ready{Event: "held", Sessions: locks.config.Clients, OpenSeconds: round3(locks.clients.openTime.Seconds()),
-			Locks: int(locks.count.Load()), FillSeconds: round3(elapsed.Seconds())})
+		locks.config.notifyReady(Ready{Event: "held", Sessions: locks.config.Clients,
+			OpenSeconds: round3(locks.clients.openTime.Seconds()),
+			Locks:       int(locks.count.Load()), FillSeconds: round3(elapsed.Seconds())})
 	}
 	return elapsed, err
 }

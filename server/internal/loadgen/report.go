@@ -37,8 +37,8 @@ type Report struct {
 	StartDelay *Latency `json:"start_delay,omitempty"` // open loop: actual minus intended start time
 
 	MaxBacklog        int64    `json:"max_backlog,omitempty"` // sum of each client's peak of overdue arrivals
-	NotStarted        int64    `json:"not_started,omitempty"`  // arrivals dropped after the run
-	Unfinished        int64    `json:"unfinished,omitempty"`   // in-flight operations aborted after the run
+	NotStarted        int64    `json:"not_started,omitempty"` // arrivals dropped after the run
+	Unfinished        int64    `json:"unfinished,omitempty"`  // in-flight operations aborted after the run
 	Saturated         bool     `json:"saturated"`
 	SaturationReasons []string `json:"saturation_reasons,omitempty"`
 

@@ -55,7 +55,7 @@ func mustRun(t *testing.T, c loadgen.Config) *loadgen.Report {
 }
 
 func TestScenarios(t *testing.T) {
-	srv := holdfasttest.Start(t)
+	t.Parallel()
 	steady := func(set func(*loadgen.Config)) func(*testing.T, loadgen.Config) {
 		return func(t *testing.T, c loadgen.Config) {
 			set(&c)
@@ -90,7 +90,10 @@ func TestScenarios(t *testing.T) {
 		{"hold, interrupted", loadgen.Hold, testInterruptedFill}, {"turnover, interrupted", loadgen.Turnover, testInterruptedFill},
 		{"transactions", loadgen.Transactions, testTransactions},
 	} {
-		t.Run(s.name, func(t *testing.T) { s.run(t, testConfig(s.scenario, srv.URL())) })
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			s.run(t, testConfig(s.scenario, holdfasttest.Start(t).URL()))
+		})
 	}
 }
 
@@ -252,6 +255,7 @@ func testFailover(t *testing.T, c loadgen.Config) {
 
 // A server restart must appear as a gap for all clients, without violations.
 func TestFailoverRecordsGapOnRestart(t *testing.T) {
+	t.Parallel()
 	srv := holdfasttest.Start(t)
 	c := testConfig(loadgen.Failover, srv.URL())
 	c.Duration = time.Minute
@@ -282,6 +286,7 @@ func TestFailoverRecordsGapOnRestart(t *testing.T) {
 }
 
 func TestRunFailsIfServerIsUnreachable(t *testing.T) {
+	t.Parallel()
 	for _, s := range []loadgen.Scenario{loadgen.Uncontended, loadgen.Unary, loadgen.Hold, loadgen.Deadlock} {
 		c := testConfig(s, "http://127.0.0.1:1")
 		c.Timeout = 50 * time.Millisecond
@@ -294,6 +299,7 @@ func TestRunFailsIfServerIsUnreachable(t *testing.T) {
 }
 
 func TestConfigValidation(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		scenario loadgen.Scenario
 		set      func(*loadgen.Config)

@@ -40,5 +40,6 @@ func runIdle(ctx context.Context, c Config) (*Report, error) {
 }
 
 func (clients *clientSet) report(ctx context.Context, idle bool) *SessionsReport {
-	return &SessionsReport{OpenSeconds: round3(clients.openTime.Seconds()), Idle: idle, Lost: clients.lostSessions(context.WithoutCancel(ctx))}
+	return &SessionsReport{OpenSeconds: round3(clients.openTime.Seconds()), Idle: idle,
+		Lost: clients.lostSessions(context.WithoutCancel(ctx))}
 }

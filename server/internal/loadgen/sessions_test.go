@@ -9,6 +9,7 @@ import (
 )
 
 func TestLostSessionsAreCounted(t *testing.T) {
+	t.Parallel()
 	srv := holdfasttest.Start(t)
 	c := Default(Sessions)
 	c.Clients = 5

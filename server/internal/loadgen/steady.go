@@ -57,7 +57,9 @@ func sdkAcquire(lock *holdfast.Lock) func(context.Context) (handle, error) {
 // newRunner returns a runner for SDK clients. Thousands of workers would contend on the Done
 // channel of a shared context, so operations use context.Background and are aborted by closing the
 // clients.
-func (clients *clientSet) newRunner(ctx context.Context, c Config, violations *violationLog, newWorker func(client, number int) *worker) *runner {
+func (clients *clientSet) newRunner(ctx context.Context, c Config, violations *violationLog,
+	newWorker func(client, number int) *worker,
+) *runner {
 	rn := newRunner(ctx, c, violations, newWorker)
 	rn.opCtx, rn.abort = context.Background(), clients.abort
 	return rn

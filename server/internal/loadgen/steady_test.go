@@ -11,6 +11,7 @@ import (
 )
 
 func TestCheckLeaks(t *testing.T) {
+	t.Parallel()
 	srv := holdfasttest.Start(t)
 	client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()), holdfast.WithCallTimeout(time.Second))
 	if err != nil {
@@ -51,6 +52,7 @@ func TestCheckLeaks(t *testing.T) {
 }
 
 func TestWatcherDetectsMissingEvents(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := &fifoChecker{violations: &violationLog{}, complete: true}
 		w := &watcher{checkers: map[string]eventChecker{"a": o}}
@@ -70,6 +72,7 @@ func TestWatcherDetectsMissingEvents(t *testing.T) {
 
 // SDK operations run without a cancellable context, so abort must end them by closing the clients.
 func TestAbortEndsBlockedAcquire(t *testing.T) {
+	t.Parallel()
 	srv := holdfasttest.Start(t)
 	client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()))
 	if err != nil {

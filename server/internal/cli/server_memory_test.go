@@ -25,6 +25,7 @@ import (
 // compares the estimates with a real server process. They depend on stack frame sizes, hence the
 // build constraint.
 func TestClientMemoryStaysWithinBudget(t *testing.T) {
+	t.Parallel()
 	const tolerance = 0.05 // unrelated allocations and cached stacks
 	for name, c := range map[string]struct {
 		fill   func(*smallNode)
@@ -35,6 +36,7 @@ func TestClientMemoryStaysWithinBudget(t *testing.T) {
 		"streams with many headers": {func(n *smallNode) { n.headers = 400; n.fillStreams() }, 0.5},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			n := startSmallNode(t)
 			before := n.memoryFraction()
 			c.fill(n)

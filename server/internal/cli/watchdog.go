@@ -173,7 +173,7 @@ func (w *watchdog) checkExpiry() {
 	}
 	reason := "could not be renewed and"
 	if !w.holdDeadline.IsZero() && time.Until(w.holdDeadline) < remaining+holdSlack {
-		reason = "reaches its --max-hold and"
+		reason = "is reaching its --max-hold and"
 	}
 	w.stop(fmt.Sprintf("%s expires in %s", reason, roundDuration(remaining)))
 	w.killWithin(remaining - w.margin)

@@ -249,10 +249,12 @@ func (rn *runner) drain(r *Report) {
 // checkSaturation marks an open-loop run as saturated if it did not sustain the target rate.
 func (r *Report) checkSaturation() {
 	if r.PerSecond < minRateFraction*r.TargetRate {
-		r.SaturationReasons = append(r.SaturationReasons, fmt.Sprintf("%.0f of %.0f operations/s were completed", r.PerSecond, r.TargetRate))
+		r.SaturationReasons = append(r.SaturationReasons,
+			fmt.Sprintf("%.0f of %.0f operations/s were completed", r.PerSecond, r.TargetRate))
 	}
 	if r.NotStarted > 0 {
-		r.SaturationReasons = append(r.SaturationReasons, fmt.Sprintf("%d scheduled operations never started and are excluded from the percentiles", r.NotStarted))
+		r.SaturationReasons = append(r.SaturationReasons,
+			fmt.Sprintf("%d scheduled operations never started and are excluded from the percentiles", r.NotStarted))
 	}
 	if p99 := time.Duration(r.StartDelay.P99) * time.Microsecond; p99 > maxStartDelay {
 		r.SaturationReasons = append(r.SaturationReasons,

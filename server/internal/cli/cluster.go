@@ -6,72 +6,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
-
-// printResult prints res in JSON mode and the formatted message otherwise.
-func (a *app) printResult(res proto.Message, format string, args ...any) error {
-	if a.format == outputJSON {
-		return printJSON(a.stdout, res)
-	}
-	_, err := fmt.Fprintf(a.stdout, format+"\n", args...)
-	return err
-}
-
-func newRevokeCommand(a *app) *cobra.Command {
-	var reason string
-	cmd := &cobra.Command{
-		Use:   "revoke",
-		Short: "Forcibly end a grant or a session",
-		Long: `Forcibly end another client's grant or session. The lock passes to the next waiter
-immediately, unless the grant has a lock delay. The holder is notified, but it may still
-have writes in flight, which only a fencing token check can reject.`,
-		Example: `  holdfast revoke grant 35-7301948265530412877 --reason "stuck since noon"
-  holdfast revoke session 7301948265530412877`,
-	}
-	helpOnly(cmd)
-	cmd.PersistentFlags().StringVar(&reason, "reason", "", "explanation sent to the holder")
-	cmd.AddCommand(&cobra.Command{
-		Use: "grant GRANT", Short: "Revoke a grant by the reference that 'get' shows", Args: cobra.ExactArgs(1),
-		Example: `  holdfast revoke grant 35-7301948265530412877`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			grant, err := parseGrant(args[0])
-			if err != nil {
-				return err
-			}
-			res, err := invoke(cmd.Context(), a, true,
-				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeGrantResponse, error) {
-					return n.admin.RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
-						GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, Reason: reason,
-					})
-				}))
-			if err != nil {
-				return err
-			}
-			return a.printResult(res, "revoked grant=%s", grant)
-		},
-	}, &cobra.Command{
-		Use: "session SESSION", Short: "Revoke a session with all its grants and waiting requests", Args: cobra.ExactArgs(1),
-		Example: `  holdfast revoke session 7301948265530412877`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseSession(args[0])
-			if err != nil {
-				return err
-			}
-			res, err := invoke(cmd.Context(), a, true,
-				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeSessionResponse, error) {
-					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: a.namespace, Reason: reason})
-				}))
-			if err != nil {
-				return err
-			}
-			return a.printResult(res, "revoked session=%d", id)
-		},
-	})
-	return cmd
-}
 
 func newClusterCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{

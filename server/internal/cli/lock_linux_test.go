@@ -224,6 +224,7 @@ func (j *job) verify(command string, steps []step, want outcome) {
 
 // TestLockAgainstFlock verifies the comparison table in docs/guides/cli.md.
 func TestLockAgainstFlock(t *testing.T) {
+	t.Parallel()
 	const (
 		hup, interrupt, term, kill = syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL
 		byINT, byTERM, byKILL      = "signal: interrupt", "signal: terminated", "signal: killed"
@@ -281,6 +282,7 @@ func TestLockAgainstFlock(t *testing.T) {
 
 // TestLockStopsWorkers covers features that flock lacks. The worker does not exit on TERM.
 func TestLockStopsWorkers(t *testing.T) {
+	t.Parallel()
 	endpoint := startNode(t)
 	revoke := func(j *job) {
 		j.check(j.shell(`holdfast revoke session $(holdfast get $NAME | sed -n 's/^s\([0-9]*\).*/\1/p' | head -n 1)`).Run())
@@ -303,6 +305,7 @@ func TestLockStopsWorkers(t *testing.T) {
 }
 
 func TestLockInheritanceAgainstFlock(t *testing.T) {
+	t.Parallel()
 	endpoint := startNode(t)
 	for name, script := range map[string]string{
 		"descriptors":                      `$LOCK sh -c 'echo a >&3; echo b >&4' 3> a 4> b; test -s a -a -s b`,
@@ -331,6 +334,7 @@ func (j *job) terminal(script string) (*exec.Cmd, func(string)) {
 }
 
 func TestLockOnATerminalAgainstFlock(t *testing.T) {
+	t.Parallel()
 	const ctrlC, ctrlZ = "\x03", "\x1a"
 	endpoint := startNode(t)
 	for name, command := range map[string]string{
