@@ -1,6 +1,4 @@
-// Package holdfasttest runs Holdfast inside a test: a whole server, or a cluster of them, in this
-// process, on ports that nobody else has, with its data in a directory that goes away with the
-// test.
+// Package holdfasttest runs an in-process Holdfast server or cluster for tests.
 //
 //	func TestTransfer(t *testing.T) {
 //		srv := holdfasttest.Start(t)
@@ -8,8 +6,11 @@
 //		...
 //	}
 //
-// It is the real thing, with its log on the disk; a test may keep more servers than one and stop
-// them as it likes.
+// The servers run the production code, including the on-disk log. Each has its own loopback ports
+// and temporary directory, so tests can run in parallel. They are killed when the test ends.
+//
+// Functions that wait for readiness or a leader call t.Fatal after 20s, so they must be called from
+// the test's goroutine.
 package holdfasttest
 
 import (
@@ -25,13 +26,12 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-// How long a server may take to become ready, and to stop.
 const (
 	startLimit = 20 * time.Second
 	stopLimit  = 10 * time.Second
 )
 
-// Option changes how servers are started.
+// Option configures Start and StartCluster.
 type Option func(*options)
 
 type options struct {
@@ -39,19 +39,20 @@ type options struct {
 	level slog.Level
 }
 
-// WithLog makes the servers write what they log, from a level on. By default they log nothing.
+// WithLog writes server logs at or above level to w. By default, logs are discarded. The servers of
+// a cluster write to w concurrently.
 func WithLog(to io.Writer, level slog.Level) Option {
 	return func(o *options) { o.log, o.level = to, level }
 }
 
-// Server is one running node.
+// Server is one node. Restart must not be called concurrently with other methods.
 type Server struct {
 	t      testing.TB
 	config serve.Config
 	server *serve.Server
 }
 
-// Start starts a single server and waits until it is ready. It stops with the test.
+// Start starts a single-node cluster and waits until it is ready.
 func Start(t testing.TB, opts ...Option) *Server {
 	t.Helper()
 	config := configuration(t, opts)
@@ -61,14 +62,14 @@ func Start(t testing.TB, opts ...Option) *Server {
 	return s
 }
 
-// Cluster is a number of servers that hold the same locks.
+// Cluster is a group of servers that form one Raft cluster.
 type Cluster struct {
 	t       testing.TB
 	servers []*Server
 }
 
-// StartCluster starts a cluster and waits until all of its servers are ready. It stops with the
-// test.
+// StartCluster starts a cluster with the given number of nodes and waits until all are ready
+// voters.
 func StartCluster(t testing.TB, nodes int, opts ...Option) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -108,22 +109,22 @@ func configuration(t testing.TB, opts []Option) serve.Config {
 	}
 }
 
-// timing makes a server that is alone lead soon: it waits for nobody.
+// singleNodeTiming uses short timeouts, so that a single node elects itself quickly.
 var timing = raftnode.Timing{
 	Heartbeat: 100 * time.Millisecond,
 	Election:  100 * time.Millisecond,
 	Lease:     100 * time.Millisecond,
 }
 
-// clusterTiming is that of real clusters. A busy machine keeps a node waiting for a tenth of a second, and
-// a test does not expect that its leader changes. The end of a node is noticed by its connections.
+// clusterTiming uses the production timeouts, because shorter ones cause spurious elections on a
+// busy machine. Failover after Kill is still fast, since peers detect the closed connections.
 var clusterTiming = raftnode.LAN
 
 func start(t testing.TB, config serve.Config) *Server {
 	t.Helper()
 	s := &Server{t: t, config: config}
 	s.start()
-	t.Cleanup(s.Kill) // its data goes with the test, so there is nothing to be gentle with
+	t.Cleanup(s.Kill) // the data is discarded, so a graceful stop is unnecessary
 	return s
 }
 
@@ -138,19 +139,20 @@ func (s *Server) start() {
 	s.server = server
 }
 
-// URL is the base URL for clients.
+// URL returns the base URL for clients.
 func (s *Server) URL() string { return s.server.ClientURL() }
 
-// AdminURL is the base URL of the admin port, which has /healthz, /readyz and /metrics.
+// AdminURL returns the base URL for /healthz, /readyz and /metrics.
 func (s *Server) AdminURL() string { return s.server.AdminURL() }
 
-// NodeID is the id of the node.
+// NodeID returns the node's ID, which is stable across restarts.
 func (s *Server) NodeID() string { return s.server.NodeID() }
 
-// IsLeader tells whether the node leads its cluster.
+// IsLeader reports whether the node is currently the leader.
 func (s *Server) IsLeader() bool { return s.server.IsLeader() }
 
-// Stop stops the server in order, as SIGTERM does. It does nothing if it has stopped already.
+// Stop shuts the server down gracefully, like SIGTERM, and waits up to 10s for in-flight requests.
+// It fails the test if the server stopped with an error. It may be called on a stopped server.
 func (s *Server) Stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
@@ -160,15 +162,14 @@ func (s *Server) Stop() {
 	}
 }
 
-// Kill stops the server at once, with no word to anybody, as near to kill -9 as a process can come
-// without ending itself.
+// Kill simulates a crash: it stops the server without draining requests or transferring leadership.
 func (s *Server) Kill() { s.server.Kill() }
 
-// Wait waits until the server has stopped, and tells why, if it did so by itself for a bad reason.
+// Wait blocks until the server has stopped and returns its fatal error, if any.
 func (s *Server) Wait() error { return s.server.Wait() }
 
-// Restart starts a server that was stopped, on the data and at the addresses it had, and waits
-// until it is ready. For that a majority must run; otherwise see [Cluster.Restart].
+// Restart starts a stopped server with its previous data and addresses, and waits until it is
+// ready. Readiness requires a quorum; if there would be none, use [Cluster.Restart].
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.start()
@@ -180,7 +181,7 @@ func (s *Server) waitReady() {
 	waitUntil(s.t, s.NodeID()+" is not ready", s.server.Ready)
 }
 
-// URLs are the base URLs of all servers, for clients.
+// URLs returns the client URLs of all servers.
 func (c *Cluster) URLs() []string {
 	urls := make([]string, len(c.servers))
 	for i, s := range c.servers {
@@ -189,23 +190,23 @@ func (c *Cluster) URLs() []string {
 	return urls
 }
 
-// Servers are all servers of the cluster, in the order in which they were started.
+// Servers returns all servers in start order, including stopped ones.
 func (c *Cluster) Servers() []*Server { return c.servers }
 
-// Leader is the server that leads. It waits for one.
+// Leader waits until the cluster has a leader and returns it.
 func (c *Cluster) Leader() *Server {
 	c.t.Helper()
-	return c.await("nobody leads", (*Server).IsLeader)
+	return c.await("no leader", (*Server).IsLeader)
 }
 
-// Follower is a server that is ready and does not lead. It waits for one.
+// Follower waits for a ready server other than the leader and returns it.
 func (c *Cluster) Follower() *Server {
 	c.t.Helper()
 	leader := c.Leader()
-	return c.await("nobody follows", func(s *Server) bool { return s != leader && s.server.Ready() })
+	return c.await("no ready follower", func(s *Server) bool { return s != leader && s.server.Ready() })
 }
 
-// await waits until one of the servers is such a one.
+// await returns the first server that satisfies cond, waiting if necessary.
 func (c *Cluster) await(what string, is func(*Server) bool) *Server {
 	c.t.Helper()
 	var found int
@@ -216,7 +217,7 @@ func (c *Cluster) await(what string, is func(*Server) bool) *Server {
 	return c.servers[found]
 }
 
-// Restart kills the servers that still run, starts all of them again, and waits until they are ready.
+// Restart kills any running servers, restarts all of them, and waits until they are ready.
 func (c *Cluster) Restart() {
 	c.t.Helper()
 	for _, s := range c.servers {
@@ -228,7 +229,7 @@ func (c *Cluster) Restart() {
 	c.WaitReady()
 }
 
-// WaitReady waits until all servers are ready and vote, and each knows that of all.
+// WaitReady waits until every server is ready and sees all servers as voters.
 func (c *Cluster) WaitReady() {
 	c.t.Helper()
 	for _, s := range c.servers {
@@ -243,7 +244,7 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// waitUntil looks every few milliseconds, since there is nothing that would tell.
+// waitUntil polls cond, and fails the test with message after startTimeout.
 func waitUntil(t testing.TB, what string, is func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(startLimit); !is(); time.Sleep(2 * time.Millisecond) {

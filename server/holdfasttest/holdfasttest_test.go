@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// acquire does what a person with curl does.
+// acquire sends a JSON Acquire request and returns the response body.
 func acquire(t *testing.T, url, name string) string {
 	t.Helper()
 	response, err := http.Post(url+"/holdfast.v1.LockService/Acquire", "application/json",
@@ -26,9 +26,7 @@ func acquire(t *testing.T, url, name string) string {
 	return string(body)
 }
 
-// A server is ready when Start returns, keeps its locks over a restart, and says nothing unless
-// it is asked to.
-func TestStart(t *testing.T) {
+func TestServerKeepsLocksAcrossRestart(t *testing.T) {
 	var log bytes.Buffer
 	srv := holdfasttest.Start(t, holdfasttest.WithLog(&log, 0))
 	if got := acquire(t, srv.URL(), "a"); !strings.Contains(got, `"outcome":"OUTCOME_GRANTED"`) {
@@ -40,13 +38,12 @@ func TestStart(t *testing.T) {
 		t.Error(got)
 	}
 	srv.Stop()
-	if !strings.Contains(log.String(), "this node leads now") || strings.Contains(log.String(), "level=DEBUG") {
+	if !strings.Contains(log.String(), "became leader") || strings.Contains(log.String(), "level=DEBUG") {
 		t.Error(log.String())
 	}
 }
 
-// The servers of a cluster hold the same locks, and go on without one of them.
-func TestStartCluster(t *testing.T) {
+func TestClusterSurvivesLeaderKill(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	if got := acquire(t, cluster.Follower().URL(), "a"); !strings.Contains(got, `"outcome":"OUTCOME_GRANTED"`) {
 		t.Error(got)
@@ -57,7 +54,7 @@ func TestStartCluster(t *testing.T) {
 		t.Error(got)
 	}
 	if follower := cluster.Follower(); follower == leader || follower.IsLeader() {
-		t.Errorf("%s does not follow", follower.NodeID())
+		t.Errorf("%s is not a running follower", follower.NodeID())
 	}
 	leader.Restart()
 	cluster.WaitReady()
@@ -68,8 +65,8 @@ func TestStartCluster(t *testing.T) {
 	}
 }
 
-// No server is ready without a majority, so they must be started together.
-func TestRestartOfACluster(t *testing.T) {
+// Readiness requires a quorum, so Restart must start all servers before it waits for any.
+func TestClusterRestartAfterQuorumLoss(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	acquire(t, cluster.Leader().URL(), "a")
 	cluster.Servers()[0].Kill()

@@ -1,17 +1,17 @@
-// Package failpoint names the steps between which a process may die. In a server that was built with the
-// tag "failpoints" a test chooses some, and the process kills itself when it next gets to one of them; in any
-// other server it costs nothing.
+// Package failpoint lets crash tests kill the server at named points in the code. It is active only
+// in builds with the "failpoints" tag. In other builds, Reach compiles to nothing.
 package failpoint
 
-// DirEnv, in the environment, is where a test leaves what is to happen: a file named after the process
-// id, with names of points in it, one a line.
+// DirEnv is the environment variable that names the control directory. To arm failpoints, a test
+// writes their names, one per line, to a file in that directory named after the server's PID.
 const DirEnv = "HOLDFAST_FAILPOINTS"
 
-// ReachedSuffix is added to the name of that file by the process that is about to die, which leaves the name of the
-// point in it. Whoever has removed the file before can be sure that nothing happens.
+// ReachedSuffix is appended to the control file's name when a failpoint fires, and the renamed file
+// holds that failpoint's name. The rename is atomic, so a test that succeeds in removing the
+// control file knows that no failpoint will fire.
 const ReachedSuffix = ".reached"
 
-// Names are those of all points.
+// Names lists all failpoints.
 var Names = []string{
 	"before-snapshot", "during-snapshot-write", "after-snapshot-checksum", "during-snapshot-prune", "before-snapshot-close",
 	"before-snapshot-checksum", "before-rename", "after-rename", "before-propose", "after-commit",

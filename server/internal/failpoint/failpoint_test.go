@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Every point stands in the list, and every name of the list in one place of the server.
-func TestNamesAreThoseOfThePoints(t *testing.T) {
+// Every name must have exactly one call to Reach, and every call must be listed.
+func TestNamesMatchCallSites(t *testing.T) {
 	call := regexp.MustCompile(`failpoint\.Reach\("([^"]*)"\)`)
 	var found []string
 	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
@@ -30,6 +30,6 @@ func TestNamesAreThoseOfThePoints(t *testing.T) {
 	names := slices.Sorted(slices.Values(Names))
 	slices.Sort(found)
 	if !slices.Equal(names, found) {
-		t.Errorf("the list has\n%v\nthe server\n%v", names, found)
+		t.Errorf("Names:\n%v\ncall sites:\n%v", names, found)
 	}
 }

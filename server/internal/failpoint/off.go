@@ -2,5 +2,5 @@
 
 package failpoint
 
-// Reach is called at each point.
+// Reach does nothing without the "failpoints" build tag.
 func Reach(string) {}

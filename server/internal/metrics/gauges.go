@@ -2,7 +2,7 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// gauges shows the state of the node at the moment of a scrape.
+// stateCollector exports the node's State, which it reads once per scrape.
 type gauges struct {
 	state func() State
 	lines []gauge
@@ -20,43 +20,43 @@ func newGauges(state func() State) *gauges {
 		g.lines = append(g.lines, gauge{prometheus.NewDesc("holdfast_"+name, help, nil, nil), kind, value})
 	}
 	const now, total = prometheus.GaugeValue, prometheus.CounterValue
-	add(now, "sessions", "Sessions that live.",
+	add(now, "sessions", "Number of open sessions.",
 		func(s *State) float64 { return float64(s.Sessions) })
-	add(now, "grants", "Grants that are held.",
+	add(now, "grants", "Number of grants currently held.",
 		func(s *State) float64 { return float64(s.Grants) })
-	add(now, "waiters", "Requests that wait.",
+	add(now, "waiters", "Number of requests waiting for a lock.",
 		func(s *State) float64 { return float64(s.Waiting) })
-	add(now, "memory_full", "1 while new sessions, grants and waits are refused for lack of memory.",
+	add(now, "memory_full", "Whether new sessions, grants and waiters are rejected due to memory pressure (1 or 0).",
 		func(s *State) float64 { return bit(s.Full) })
-	add(now, "leader", "1 if this node leads.",
+	add(now, "leader", "Whether this node is the leader (1 or 0).",
 		func(s *State) float64 { return bit(s.Leader) })
-	add(now, "has_leader", "1 if this node knows a leader.",
+	add(now, "has_leader", "Whether this node knows the current leader (1 or 0).",
 		func(s *State) float64 { return bit(s.HasLeader) })
-	add(now, "term", "Raft term.",
+	add(now, "term", "Current Raft term.",
 		func(s *State) float64 { return float64(s.Term) })
-	add(now, "applied_index", "Raft index up to which this node has applied the log.",
+	add(now, "applied_index", "Raft index of the last entry applied by this node.",
 		func(s *State) float64 { return float64(s.AppliedIndex) })
-	add(now, "semantics_version", "Semantics version in force.",
+	add(now, "semantics_version", "Active lock semantics version.",
 		func(s *State) float64 { return float64(s.SemanticsVersion) })
-	add(now, "cluster_time_seconds", "Cluster time: elapsed time, not a date.",
+	add(now, "cluster_time_seconds", "Current cluster time. This is a duration, not a Unix timestamp.",
 		func(s *State) float64 { return s.ClusterTime.Seconds() })
-	add(now, "snapshot_pause_seconds", "Longest time for which a snapshot kept entries from being applied since the start.",
+	add(now, "snapshot_pause_seconds", "Longest time a snapshot has blocked applying entries since the node started.",
 		func(s *State) float64 { return s.SnapshotPause.Seconds() })
-	add(now, "proposer_waiting_commands", "Commands that wait at the leader to be proposed.",
+	add(now, "proposer_queued_commands", "Number of commands queued for proposal.",
 		func(s *State) float64 { return float64(s.ProposerQueued) })
-	add(now, "proposer_waiting_bytes", "Size of the commands that wait at the leader, about.",
+	add(now, "proposer_queued_bytes", "Estimated size of the commands queued for proposal.",
 		func(s *State) float64 { return float64(s.ProposerQueuedBytes) })
-	add(now, "proposer_in_flight_entries", "Entries that were proposed and not applied yet.",
+	add(now, "proposer_in_flight_entries", "Number of Raft entries proposed but not yet applied.",
 		func(s *State) float64 { return float64(s.ProposerInFlight) })
-	add(total, "proposer_entries_total", "Entries that this node proposed.",
+	add(total, "proposer_entries_total", "Total number of Raft entries proposed by this node.",
 		func(s *State) float64 { return float64(s.ProposerEntries) })
-	add(total, "proposer_time_entries_total", "Entries that this node proposed for the sake of time alone.",
+	add(total, "proposer_ticks_total", "Total number of empty entries proposed to advance cluster time or process expirations.",
 		func(s *State) float64 { return float64(s.ProposerTicks) })
-	add(total, "proposer_stalls_total", "Times at which an entry took too long to be committed.",
+	add(total, "proposer_stalls_total", "Total number of times an entry failed to commit within the stall timeout.",
 		func(s *State) float64 { return float64(s.ProposerStalls) })
-	add(total, "proposer_rate_limited_total", "Calls refused because too much waited to be proposed.",
+	add(total, "proposer_rate_limited_total", "Total number of batches rejected because a proposal queue was full.",
 		func(s *State) float64 { return float64(s.ProposerRateLimited) })
-	add(total, "calls_shed_total", "Calls refused or given up because callers had too much of the node's memory or processors.",
+	add(total, "requests_shed_total", "Total number of requests rejected or aborted by admission control to limit memory or CPU use.",
 		func(s *State) float64 { return float64(s.RequestsShed) })
 	return g
 }

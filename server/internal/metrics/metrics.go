@@ -1,6 +1,6 @@
-// Package metrics counts what a node does, for Prometheus. Counters of operations are kept at the
-// leader, so that their sum over all nodes is what the cluster did; gauges of the state are the
-// same on every node, but for its lag.
+// Package metrics exports a node's Prometheus metrics. Only the leader counts operations, so
+// summing over all nodes gives the cluster total. Lock table gauges have the same value on every
+// node, apart from replication lag, and must not be summed.
 package metrics
 
 import (
@@ -13,29 +13,30 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// State is what the gauges show, as of one moment.
+// State holds the values that are sampled on each scrape. The help strings in newStateCollector
+// describe them.
 type State struct {
 	Sessions, Grants, Waiting uint64
-	Full                      bool // whether new ones are refused for lack of memory
-	Leader                    bool // whether this node leads
-	HasLeader                 bool // whether it knows a leader
+	MemoryFull                bool
+	Leader                    bool
+	HasLeader                 bool
 	Term, AppliedIndex        uint64
 	SemanticsVersion          uint32
 	ClusterTime               time.Duration
-	SnapshotPause             time.Duration // the longest for which a snapshot kept entries waiting
+	SnapshotPause             time.Duration
 
-	ProposerQueued      int // commands that wait to be proposed
+	ProposerQueued      int // commands
 	ProposerQueuedBytes int
 	ProposerInFlight    int // entries
 	ProposerEntries     uint64
-	ProposerTicks       uint64 // proposed for the sake of time alone
+	ProposerTicks       uint64
 	ProposerStalls      uint64
 	ProposerRateLimited uint64
 
 	RequestsShed uint64
 }
 
-// Metrics are the metrics of one node.
+// Metrics holds one node's collectors in a private registry. It is safe for concurrent use.
 type Metrics struct {
 	registry   *prometheus.Registry
 	operations *prometheus.CounterVec
@@ -47,7 +48,7 @@ type Metrics struct {
 	parked     prometheus.Gauge
 	streams    prometheus.Gauge
 
-	counter byLabels[prometheus.Counter] // of operations
+	counter byLabels[prometheus.Counter]
 	call    byLabels[callMetrics]
 }
 
@@ -56,7 +57,8 @@ type callMetrics struct {
 	time  prometheus.Observer
 }
 
-// byLabels keeps what belongs to two labels, since to find it in a vector costs more than to count.
+// labelCache caches the children of a metric vector with two labels, because WithLabelValues is
+// much slower than an increment.
 type byLabels[M any] struct {
 	mu   sync.RWMutex
 	made map[[2]string]M
@@ -76,52 +78,52 @@ func (b *byLabels[M]) get(first, second string, find func() M) M {
 	return m
 }
 
-// New makes the metrics of a node; state is asked at every scrape.
+// New creates and registers the metrics. It calls state on every scrape.
 func New(nodeID, version string, state func() State) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "holdfast_operations_total",
-			Help: "Commands that were applied for callers, by kind and outcome; counted at the leader.",
+			Help: "Total number of client commands applied, by kind and outcome. Counted on the leader only.",
 		}, []string{"kind", "outcome"}),
 		commit: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:    "holdfast_commit_seconds",
-			Help:    "Time from the arrival of a call's commands at the leader to their results.",
+			Name:    "holdfast_commit_duration_seconds",
+			Help:    "Time on the leader from submitting a batch of commands to receiving its results.",
 			Buckets: prometheus.ExponentialBuckets(0.000_25, 2, 14),
 		}),
 		batch: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:    "holdfast_batch_commands",
-			Help:    "Commands in one entry of the log, as applied by this node.",
+			Name:    "holdfast_entry_commands",
+			Help:    "Number of commands per applied Raft entry.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 13),
 		}),
 		forwarded: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:    "holdfast_forward_calls",
-			Help:    "Calls that this node sent together to the leader.",
+			Name:    "holdfast_forward_batch_requests",
+			Help:    "Number of requests per batch forwarded to the leader.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "holdfast_calls_total",
-			Help: "Calls of clients that this node answered, by method and code.",
+			Name: "holdfast_requests_total",
+			Help: "Total number of client requests completed by this node, by method and status code.",
 		}, []string{"method", "code"}),
 		callTimes: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "holdfast_call_seconds",
-			Help:    "Time that calls of clients took, waiting for locks included.",
+			Name:    "holdfast_request_duration_seconds",
+			Help:    "Client request latency, including time spent waiting for locks.",
 			Buckets: prometheus.ExponentialBuckets(0.000_5, 4, 10),
 		}, []string{"method"}),
 		parked: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "holdfast_parked_calls",
-			Help: "Calls that wait at this node for a lock.",
+			Name: "holdfast_blocked_requests",
+			Help: "Number of requests blocked on this node waiting for a lock.",
 		}),
 		streams: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "holdfast_streams",
-			Help: "Event streams that are open at this node.",
+			Help: "Number of open event streams on this node.",
 		}),
 		counter: byLabels[prometheus.Counter]{made: make(map[[2]string]prometheus.Counter)},
 		call:    byLabels[callMetrics]{made: make(map[[2]string]callMetrics)},
 	}
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name:        "holdfast_node_info",
-		Help:        "Always 1; which node this is and which version it runs.",
+		Help:        "Constant 1, labeled with the node ID and server version.",
 		ConstLabels: prometheus.Labels{"node": nodeID, "version": version},
 	})
 	info.Set(1)
@@ -136,26 +138,26 @@ func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
 }
 
-// Registry holds the metrics.
+// Registry returns the node's registry.
 func (m *Metrics) Registry() *prometheus.Registry { return m.registry }
 
-// Operations counts commands by what came of them.
+// Operations counts n applied commands with the same kind and outcome.
 func (m *Metrics) Operations(kind, outcome string, n int) {
 	m.counter.get(kind, outcome, func() prometheus.Counter {
 		return m.operations.WithLabelValues(kind, outcome)
 	}).Add(float64(n))
 }
 
-// Committed notes how long a call's commands took.
+// Committed records the commit latency of a batch.
 func (m *Metrics) Committed(took time.Duration) { m.commit.Observe(took.Seconds()) }
 
-// Applied notes the size of an entry.
+// Applied records the number of commands in an applied entry.
 func (m *Metrics) Applied(commands int) { m.batch.Observe(float64(commands)) }
 
-// Forwarded notes how many calls travelled together to the leader.
+// Forwarded records the size of a batch forwarded to the leader.
 func (m *Metrics) Forwarded(calls int) { m.forwarded.Observe(float64(calls)) }
 
-// Called counts a call of a client.
+// Called records a completed client request.
 func (m *Metrics) Called(method, code string, took time.Duration) {
 	c := m.call.get(method, code, func() callMetrics {
 		return callMetrics{m.calls.WithLabelValues(method, code), m.callTimes.WithLabelValues(method)}
@@ -164,8 +166,8 @@ func (m *Metrics) Called(method, code string, took time.Duration) {
 	c.time.Observe(took.Seconds())
 }
 
-// Parked notes that a call began (+1) or ceased (-1) to wait.
+// Parked records the start (+1) or end (-1) of a blocking request.
 func (m *Metrics) Parked(delta int) { m.parked.Add(float64(delta)) }
 
-// Streams notes that a stream was opened (+1) or ended (-1).
+// Streams records the start (+1) or end (-1) of an event stream.
 func (m *Metrics) Streams(delta int) { m.streams.Add(float64(delta)) }

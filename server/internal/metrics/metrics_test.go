@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// A scrape shows what was counted, and the state of that moment.
-func TestScrape(t *testing.T) {
+func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 	state := State{Sessions: 2, Grants: 3, Leader: true, ClusterTime: 1500 * time.Millisecond, SnapshotPause: 2 * time.Millisecond}
 	m := New("n1", "1.2.3", func() State { return state })
 	m.Operations("acquire", "granted", 1)
@@ -43,7 +42,7 @@ func TestScrape(t *testing.T) {
 			found = found || line == want
 		}
 		if !found {
-			t.Errorf("no line %s", want)
+			t.Errorf("scrape is missing %s", want)
 		}
 	}
 }

@@ -9,27 +9,27 @@ import (
 	"time"
 )
 
-// The preface. The dialer sends a hello, the acceptor answers with a welcome or a refusal; after
-// that the connection belongs to Raft or to HTTP. All lengths are single bytes.
+// Handshake format. The dialer sends a hello, and the acceptor replies with a status. IDs have a
+// one-byte length prefix. After statusOK, the connection carries the protocol selected by kind.
 //
-//	hello:  magic(6) version(1) kind(1) cluster(1+n) node(1+n)
-//	answer: magic(6) version(1) code(1) cluster(1+n) node(1+n)
+//	request: magic(6) version(1) kind(1)   cluster(1+n) node(1+n)
+//	reply:   magic(6) version(1) status(1) cluster(1+n) node(1+n)
 const (
 	magic   = "hfpeer"
 	version = 1
-	maxID   = 64 // bytes in a cluster id or a node id
+	maxID   = 64 // limit for cluster and node IDs
 )
 
-// Kind says what a connection is for.
+// Kind selects the protocol of a connection.
 type Kind byte
 
 const (
 	kindRaft Kind = 1
 	kindHTTP Kind = 2
-	kindAsk  Kind = 3 // one question: hello, answer, node(1+n), then one byte back
+	kindAsk  Kind = 3 // see Streams.Ask; request: node(1+n), reply: 0 or 1
 )
 
-// code is the acceptor's answer.
+// status is the acceptor's decision on a handshake.
 type code byte
 
 const (
@@ -40,17 +40,17 @@ const (
 	noCluster      code = 4
 )
 
-// hello is what both sides say about themselves.
+// hello is the handshake message in both directions.
 type hello struct {
 	version byte
-	kind    byte // dialer: Kind; acceptor: code
+	kind    byte // a Kind in requests, a status in replies
 	cluster string
 	node    string
 }
 
 func (h hello) write(w io.Writer) error {
 	if len(h.cluster) > maxID || len(h.node) > maxID {
-		return fmt.Errorf("cluster id and node id have at most %d bytes", maxID)
+		return fmt.Errorf("cluster ID or node ID exceeds %d bytes", maxID)
 	}
 	b := make([]byte, 0, len(magic)+4+len(h.cluster)+len(h.node))
 	b = append(b, magic...)
@@ -63,11 +63,11 @@ func (h hello) write(w io.Writer) error {
 	return err
 }
 
-// errNotPeer means that the other side does not speak this protocol at all.
+// errNotPeer means that the remote side speaks a different protocol.
 var errNotPeer = errors.New("not a holdfast peer connection")
 
-// readHello reads no byte beyond the hello, since what follows belongs to somebody else. Of
-// a version that it does not know it reads the part that every version shares.
+// readHello is unbuffered, because the bytes after the hello belong to Raft or HTTP. All protocol
+// versions must keep this layout, so that a version mismatch can be reported.
 func readHello(r io.Reader) (hello, error) {
 	var head [len(magic) + 2]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -98,9 +98,11 @@ func readID(r io.Reader) (string, error) {
 	return string(id), err
 }
 
-// judge decides about a dialer. A node that has joined no cluster yet may use HTTP, by which it
-// asks to join; all else is only for nodes of the same cluster. A member gets no connection to a node
-// without a cluster, because the connection would stay open if that node went on to join another one.
+// checkHello decides whether a node in the given cluster accepts a dialer. Both must be in the same
+// cluster, except that a dialer without a cluster may use HTTP for discovery.
+//
+// A node without a cluster rejects dialers that have one, because the connection would stay open if
+// it later joined a different cluster.
 func judge(h hello, cluster string) code {
 	switch {
 	case h.version != version:
@@ -115,13 +117,13 @@ func judge(h hello, cluster string) code {
 	return welcome
 }
 
-// HandshakeError says why there is no connection to a peer that answers.
+// HandshakeError reports that a peer rejected the handshake or is not the expected node.
 type HandshakeError struct {
 	Addr    string
 	Code    string // "foreign cluster", "version", "kind", "no cluster", "wrong node"
-	Ours    string // what we said: cluster id or version, or the node that we looked for
-	Theirs  string
-	Node    string // node id of the peer
+	Ours    string // our cluster ID or version, or the expected node ID, depending on Code
+	Theirs  string // the peer's counterpart to Ours
+	Node    string // the peer's node ID
 	message string
 }
 
@@ -130,17 +132,17 @@ func (e *HandshakeError) Error() string { return e.message }
 // Foreign reports whether the peer belongs to another cluster, which Theirs names.
 func (e *HandshakeError) Foreign() bool { return e.Code == codeForeign }
 
-// Hint says what to do about it.
+// Hint suggests a fix to the operator.
 func (e *HandshakeError) Hint() string {
 	switch e.Code {
 	case codeForeign:
-		return "check the address; a node of one cluster cannot join another with the same data directory"
+		return "check the address; a data directory cannot be reused in another cluster"
 	case codeVersion:
 		return "upgrade the older of the two nodes"
 	case codeNode:
-		return "check the addresses of the nodes; start the one that has moved at its new address"
+		return "check the peer addresses; if a node's address has changed, start it at the new address"
 	}
-	return "try again when the node has joined its cluster"
+	return "retry after the node has joined its cluster"
 }
 
 const (
@@ -157,48 +159,49 @@ func refusal(addr string, ours, theirs hello) error {
 	switch code(theirs.kind) {
 	case foreignCluster:
 		e.Code = codeForeign
-		e.message = fmt.Sprintf("%s belongs to cluster %s, this node to cluster %s", who, theirs.cluster, ours.cluster)
+		e.message = fmt.Sprintf("%s belongs to cluster %s, but this node belongs to cluster %s", who, theirs.cluster, ours.cluster)
 	case badVersion:
 		e.Code = codeVersion
 		e.Ours, e.Theirs = fmt.Sprint(ours.version), fmt.Sprint(theirs.version)
-		e.message = fmt.Sprintf("%s speaks version %d of the peer protocol, this node version %d",
+		e.message = fmt.Sprintf("%s uses peer protocol version %d, but this node uses version %d",
 			who, theirs.version, ours.version)
 	case noCluster:
 		e.Code = codeNone
-		e.message = fmt.Sprintf("%s refuses the connection: one of the two has not joined a cluster", who)
+		e.message = fmt.Sprintf("%s rejected the connection: both nodes must have joined a cluster", who)
 	default:
 		e.Code = codeKind
-		e.message = fmt.Sprintf("%s does not know this kind of connection (%d)", who, ours.kind)
+		e.message = fmt.Sprintf("%s does not support connection kind %d", who, ours.kind)
 	}
 	return e
 }
 
-// greet is the dialer's half of the handshake.
+// clientHandshake performs the dialer's side of the handshake. If node is not empty, the peer must
+// have that ID.
 func greet(conn net.Conn, node, addr string, ours hello, deadline time.Time) error {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}
 	if err := ours.write(conn); err != nil {
-		return fmt.Errorf("greet peer %s: %w", addr, err)
+		return fmt.Errorf("send handshake to %s: %w", addr, err)
 	}
 	theirs, err := readHello(conn)
 	if errors.Is(err, errNotPeer) {
 		return fmt.Errorf("%s is not the peer port of a holdfast node: %w", addr, err)
 	}
 	if err != nil {
-		return fmt.Errorf("peer %s does not answer: %w", addr, err)
+		return fmt.Errorf("read handshake from %s: %w", addr, err)
 	}
 	if code(theirs.kind) != welcome {
 		return refusal(addr, ours, theirs)
 	}
 	if node != "" && theirs.node != node {
 		return &HandshakeError{Addr: addr, Code: codeNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
-			message: fmt.Sprintf("node %s is at %s, not node %s", theirs.node, addr, node)}
+			message: fmt.Sprintf("found node %s at %s, expected node %s", theirs.node, addr, node)}
 	}
 	return conn.SetDeadline(time.Time{})
 }
 
-// looksLikeHTTP tells a person with curl or a browser from noise.
+// looksLikeHTTP detects an HTTP client that connected to the peer port by mistake.
 func looksLikeHTTP(head string) bool {
 	for _, m := range []string{"GET ", "POST", "HEAD", "PUT ", "PRI ", "OPTI"} {
 		if strings.HasPrefix(head, m) {

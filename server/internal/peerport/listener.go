@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// addr is an address as it was written, which may be a host name.
+// addr is an unresolved net.Addr, which may contain a host name.
 type addr string
 
 func (addr) Network() string  { return "tcp" }
 func (a addr) String() string { return string(a) }
 
-// listener gives out the connections of one kind, and closes them all when it is closed.
+// listener yields the connections of one Kind. Closing it also closes those connections.
 type listener struct {
 	addr  net.Addr
 	conns chan net.Conn
-	lasts context.Context // until it is closed
+	lasts context.Context // cancelled by Close
 	end   context.CancelFunc
 	once  sync.Once
 
@@ -29,7 +29,7 @@ func newListener(a net.Addr) *listener {
 	return &listener{addr: a, conns: make(chan net.Conn), lasts: lasts, end: end, open: map[*conn]struct{}{}}
 }
 
-// hand gives a connection that a node has dialled to whoever accepts next.
+// deliver blocks until Accept takes the connection or the listener is closed.
 func (l *listener) hand(c net.Conn, node string) {
 	tracked, err := l.track(c, node)
 	if err != nil {
@@ -42,7 +42,8 @@ func (l *listener) hand(c net.Conn, node string) {
 	}
 }
 
-// track has a connection with a node closed together with the listener; at once if that is closed.
+// track registers c to be closed with the listener. If the listener is already closed, it closes c
+// and returns net.ErrClosed.
 func (l *listener) track(c net.Conn, node string) (net.Conn, error) {
 	tracked := &conn{Conn: c, of: l, node: node}
 	l.mu.Lock()
@@ -65,7 +66,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept and closes every connection that was given out.
+// Close unblocks Accept and closes all tracked connections.
 func (l *listener) Close() error {
 	l.once.Do(func() {
 		l.end()
@@ -83,14 +84,14 @@ func (l *listener) Close() error {
 // Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return l.addr }
 
-// conn is a connection that its listener can close.
+// conn is a connection tracked by a listener.
 type conn struct {
 	net.Conn
 	of   *listener
 	node string
 }
 
-// Node is the id of the node at the other end.
+// Node returns the remote node's ID.
 func (c *conn) Node() string { return c.node }
 
 func (c *conn) Close() error {

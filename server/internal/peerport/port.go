@@ -1,9 +1,8 @@
-// Package peerport is the one TCP port by which the nodes of a cluster talk to each other. It
-// carries Raft streams and the HTTP of the peer service, told apart by a short preface in which
-// both sides say which cluster and which node they are.
+// Package peerport multiplexes Raft and the HTTP peer service on one TCP port. Each connection
+// starts with a handshake that selects the protocol and exchanges cluster and node IDs.
 //
-// TLS, when it comes, wraps the connection before the preface is read or written: in accept and
-// in dial, and nowhere else.
+// The handshake detects misconfiguration but does not authenticate peers. TLS would wrap the
+// connection before the handshake, in Port.acceptLoop and Port.dial.
 package peerport
 
 import (
@@ -21,25 +20,25 @@ import (
 
 const (
 	defaultHandshakeTimeout = 2 * time.Second
-	// handshakesMax bounds the connections that have not said yet who they are.
+	// maxHandshakes limits concurrent inbound handshakes.
 	handshakesMax = 256
-	// acceptDelay is the pause after a failed accept (too many open files, usually).
+	// acceptBackoff is the delay after a failed accept, usually for lack of file descriptors.
 	acceptDelay = 10 * time.Millisecond
 	warnEvery   = 10 * time.Second
 )
 
-// Config of a Port.
+// Config configures a Port.
 type Config struct {
-	// Listen is the address to listen on, host:port; port 0 chooses one.
+	// Listen is the host:port to bind. Port 0 selects a free port.
 	Listen string
-	// Advertise is the address by which the other nodes reach this one; empty means Listen.
+	// Advertise is the host:port that other nodes dial (default: the bound address).
 	Advertise string
-	// NodeID is this node, ClusterID its cluster; empty before it has joined one.
+	// NodeID is required. ClusterID is empty until the node joins a cluster.
 	NodeID    string
 	ClusterID string
-	// HandshakeTimeout bounds the preface; 0 means 2 s.
+	// HandshakeTimeout limits connection setup (default: 2s).
 	HandshakeTimeout time.Duration
-	// Logger gets refusals; nil means slog.Default().
+	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 }
 
@@ -51,15 +50,15 @@ type Port struct {
 	cluster   atomic.Pointer[string]
 	timeout   time.Duration
 	log       *slog.Logger
-	warned    atomic.Pointer[time.Time] // last, of a refusal
+	warned    atomic.Pointer[time.Time] // see rejectionLogLevel
 
 	raft *listener
 	http *listener
 	gone atomic.Pointer[func(node string) bool] // see Streams.Answer
 
-	moved   sync.Map    // addresses by node id
+	moved   sync.Map    // node ID to address; see SetAddress
 	callers chan string // see ContactedBy
-	// ownCalls counts the connections that were dialled under this node's own id; see HasCloneAt.
+	// selfDials counts inbound handshakes that carry this node's own ID; see HasCloneAt.
 	ownCalls atomic.Uint64
 
 	handshakes chan struct{}
@@ -68,21 +67,21 @@ type Port struct {
 	running    sync.WaitGroup
 }
 
-// ListenError says that the port could not be opened.
+// ListenError reports a failure to bind the peer port.
 type ListenError struct {
 	Addr  string
-	InUse bool // somebody else listens there
+	InUse bool // Err is EADDRINUSE
 	Err   error
 }
 
 func (e *ListenError) Error() string {
 	if e.InUse {
-		return fmt.Sprintf("peer port %s is taken by another process", e.Addr)
+		return fmt.Sprintf("peer port %s is already in use", e.Addr)
 	}
 	return fmt.Sprintf("cannot listen on peer port %s: %v", e.Addr, e.Err)
 }
 
-// Hint says what to do about it.
+// Hint suggests a fix to the operator.
 func (e *ListenError) Hint() string {
 	if e.InUse {
 		return "stop the other process (is this node running already?) or choose another port"
@@ -92,10 +91,10 @@ func (e *ListenError) Hint() string {
 
 func (e *ListenError) Unwrap() error { return e.Err }
 
-// Listen opens the port.
+// Listen binds the port and starts accepting connections.
 func Listen(cfg Config) (*Port, error) {
 	if cfg.NodeID == "" || len(cfg.NodeID) > maxID || len(cfg.ClusterID) > maxID {
-		return nil, fmt.Errorf("peer port: node id %q or cluster id %q is not valid", cfg.NodeID, cfg.ClusterID)
+		return nil, fmt.Errorf("peer port: invalid node ID %q or cluster ID %q", cfg.NodeID, cfg.ClusterID)
 	}
 	l, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
@@ -127,16 +126,18 @@ func Listen(cfg Config) (*Port, error) {
 	return p, nil
 }
 
-// ClusterID is the cluster this node belongs to, empty if none.
+// ClusterID returns the node's cluster ID, or "" if it has not joined a cluster.
 func (p *Port) ClusterID() string { return *p.cluster.Load() }
 
-// SetClusterID is called when the node has learnt which cluster it joins.
+// SetClusterID sets the cluster ID for subsequent handshakes.
 func (p *Port) SetClusterID(id string) { p.cluster.Store(&id) }
 
-// ContactedBy gives the id of a cluster if one of its members has called while this node had none.
+// ContactedBy receives a cluster's ID if one of its members dials this node while it has no
+// cluster.
 func (p *Port) ContactedBy() <-chan string { return p.callers }
 
-// HasCloneAt tells whether another process answers at an address under this node's id. The address may well lead here.
+// HasCloneAt reports whether another process with this node's ID is listening at address. It
+// returns false if the address routes back to this port.
 func (p *Port) HasCloneAt(ctx context.Context, address string) bool {
 	before := p.ownCalls.Load()
 	conn, err := p.dial(ctx, kindHTTP, p.node, address)
@@ -147,13 +148,14 @@ func (p *Port) HasCloneAt(ctx context.Context, address string) bool {
 	return p.ownCalls.Load() == before
 }
 
-// Addr is the address by which other nodes reach this one.
+// Addr returns the advertised address.
 func (p *Port) Addr() string { return p.advertise }
 
-// SetAddress notes that a node is at another address. It is dialled there from now on, whichever address comes with its id.
+// SetAddress overrides a node's address. Streams then dials it instead of the address in the Raft
+// configuration.
 func (p *Port) SetAddress(node, address string) { p.moved.Store(node, address) }
 
-// AddressOf gives the address to which a node has moved, or else the one that it had.
+// AddressOf returns the address set by SetAddress, or fallback if there is none.
 func (p *Port) AddressOf(node, had string) string {
 	if address, moved := p.moved.Load(node); moved {
 		return address.(string)
@@ -161,16 +163,16 @@ func (p *Port) AddressOf(node, had string) string {
 	return had
 }
 
-// ListenAddr is the address the port listens on.
+// ListenAddr returns the bound address.
 func (p *Port) ListenAddr() net.Addr { return p.listener.Addr() }
 
-// HTTP gives the connections for the peer service, which speaks HTTP/2 without TLS.
+// HTTP returns the listener for the peer service, which uses cleartext HTTP/2.
 func (p *Port) HTTP() net.Listener { return p.http }
 
-// Raft gives the connections for Raft.
+// Raft returns the listener and dialer for Raft connections.
 func (p *Port) Raft() *Streams { return &Streams{port: p, listener: p.raft} }
 
-// DialContext connects to the peer service of another node; it fits http.Transport.
+// DialContext connects to another node's peer service. Use it as http.Transport.DialContext.
 func (p *Port) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
 	return p.dial(ctx, kindHTTP, "", address)
 }
@@ -194,7 +196,7 @@ func (p *Port) accept() {
 			return
 		}
 		if err != nil {
-			p.log.Warn("peer port cannot accept", "error", err)
+			p.log.Warn("failed to accept peer connection", "error", err)
 			select {
 			case <-time.After(acceptDelay):
 				continue
@@ -215,28 +217,29 @@ func (p *Port) accept() {
 	}
 }
 
-// receive is the acceptor's half of the handshake.
+// handleConn performs the handshake and dispatches the connection by its Kind.
 func (p *Port) receive(conn net.Conn) {
 	stop := closeOn(p.closed, conn)
 	theirs, err := p.shake(conn)
 	if !stop() || err != nil {
 		_ = conn.Close()
 		if err != nil && !errors.Is(err, io.EOF) {
-			p.log.Log(context.Background(), p.refusalLevel(), "peer connection refused", "remote", conn.RemoteAddr().String(), "error", err)
+			p.log.Log(context.Background(), p.refusalLevel(), "rejected peer connection", "remote", conn.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
-	switch Kind(theirs.kind) {
+	//exhaustive:enforce
+	switch Kind(theirs.kind) { // checkHello has rejected unknown kinds
 	case kindRaft:
 		p.raft.hand(conn, theirs.node)
 	case kindAsk:
 		p.answer(conn)
-	default:
+	case kindHTTP:
 		p.http.hand(conn, theirs.node)
 	}
 }
 
-// refusalLevel makes a warning of one refusal in each warnEvery: anybody can bring them about.
+// rejectionLogLevel allows one warning per warnInterval, so that remote hosts cannot flood the log.
 func (p *Port) refusalLevel() slog.Level {
 	now, last := time.Now(), p.warned.Load()
 	if (last == nil || now.Sub(*last) >= warnEvery) && p.warned.CompareAndSwap(last, &now) {
@@ -273,13 +276,13 @@ func (p *Port) shake(conn net.Conn) (hello, error) {
 		return hello{}, err
 	}
 	if verdict != welcome {
-		return hello{}, fmt.Errorf("node %q of cluster %q, version %d, kind %d: refused (%d)",
+		return hello{}, fmt.Errorf("handshake from node %q (cluster %q, version %d, kind %d) failed with status %d",
 			theirs.node, theirs.cluster, theirs.version, theirs.kind, verdict)
 	}
 	return theirs, conn.SetDeadline(time.Time{})
 }
 
-// dial connects to a node; if its id is given, to no other.
+// dial connects and performs the handshake. If node is not empty, the peer must have that ID.
 func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -301,7 +304,8 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	return conn, nil
 }
 
-// closeOn closes conn when done is closed before stop is called; stop tells whether it was not.
+// closeOn closes conn if done is closed before stop is called. stop returns true if it left conn
+// open.
 func closeOn(done <-chan struct{}, conn net.Conn) (stop func() bool) {
 	quit := make(chan struct{})
 	closed := make(chan bool, 1)
@@ -320,7 +324,7 @@ func closeOn(done <-chan struct{}, conn net.Conn) (stop func() bool) {
 	}
 }
 
-// headRecorder keeps the first bytes that went through it.
+// prefixRecorder keeps the first len(magic) bytes written to it.
 type headRecorder []byte
 
 func (h *headRecorder) Write(p []byte) (int, error) {

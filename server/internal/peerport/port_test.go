@@ -28,7 +28,7 @@ func listen(t *testing.T, node, cluster string) *Port {
 	return p
 }
 
-// echo accepts connections and sends back what comes.
+// echo runs an echo server on l until the test ends.
 func echo(t *testing.T, l net.Listener) {
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -61,7 +61,7 @@ func roundTrip(c net.Conn, s string) error {
 	return nil
 }
 
-func TestBothKindsOfConnectionsShareThePort(t *testing.T) {
+func TestRaftAndHTTPSharePort(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	echo(t, a.Raft())
 	echo(t, a.HTTP())
@@ -89,7 +89,7 @@ func TestBothKindsOfConnectionsShareThePort(t *testing.T) {
 	all.Wait()
 }
 
-func TestHTTP2WithoutTLSGoesThroughThePort(t *testing.T) {
+func TestCleartextHTTP2(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
@@ -112,7 +112,7 @@ func TestHTTP2WithoutTLSGoesThroughThePort(t *testing.T) {
 	<-done
 }
 
-func TestForeignClusterIsRefusedByName(t *testing.T) {
+func TestHandshakeRejectsOtherCluster(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c2")
 	for kind, dial := range map[string]func() (net.Conn, error){
 		"raft": func() (net.Conn, error) { return b.Raft().Dial("", a.Addr(), time.Minute) },
@@ -124,14 +124,14 @@ func TestForeignClusterIsRefusedByName(t *testing.T) {
 			t.Errorf("%s: got %v", kind, err)
 			continue
 		}
-		want := "node a at " + a.Addr() + " belongs to cluster c1, this node to cluster c2"
+		want := "node a at " + a.Addr() + " belongs to cluster c1, but this node belongs to cluster c2"
 		if err.Error() != want || refused.Hint() == "" {
 			t.Errorf("%s: got %q, want %q", kind, err, want)
 		}
 	}
 }
 
-func TestNodeWithoutClusterMayAskToJoin(t *testing.T) {
+func TestNodeWithoutClusterCanOnlyDialHTTP(t *testing.T) {
 	member, joiner := listen(t, "a", "c1"), listen(t, "b", "")
 	echo(t, member.HTTP())
 	echo(t, member.Raft())
@@ -140,18 +140,18 @@ func TestNodeWithoutClusterMayAskToJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := roundTrip(c, "may I?"); err != nil {
+	if err := roundTrip(c, "join request"); err != nil {
 		t.Fatal(err)
 	}
 	var refused *HandshakeError
 	if _, err := joiner.Raft().Dial("", member.Addr(), time.Minute); !errors.As(err, &refused) || refused.Code != codeNone {
-		t.Errorf("raft of a node without cluster: got %v", err)
+		t.Errorf("Raft from a node without a cluster: got %v", err)
 	}
 	if _, err := member.Raft().Dial("", joiner.Addr(), time.Minute); !errors.As(err, &refused) || refused.Code != codeNone {
-		t.Errorf("raft to a node without cluster: got %v", err)
+		t.Errorf("Raft to a node without a cluster: got %v", err)
 	}
 	if _, err := member.DialContext(t.Context(), "tcp", joiner.Addr()); !errors.As(err, &refused) || refused.Code != codeNone {
-		t.Errorf("HTTP to a node that may yet join another cluster: got %v", err)
+		t.Errorf("HTTP to a node without a cluster: got %v", err)
 	}
 	joiner.SetClusterID("c1")
 	c, err = member.Raft().Dial("", joiner.Addr(), time.Minute)
@@ -163,8 +163,8 @@ func TestNodeWithoutClusterMayAskToJoin(t *testing.T) {
 	}
 }
 
-// What node b has stored must not be counted for node c because c's address is now b's.
-func TestAnotherNodeAtTheAddressIsAnError(t *testing.T) {
+// If b takes over c's address, Raft must not count b's acknowledgements as c's.
+func TestDialRejectsWrongNode(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	echo(t, b.Raft())
 	_, err := a.Raft().Dial("c", b.Addr(), time.Minute)
@@ -172,7 +172,7 @@ func TestAnotherNodeAtTheAddressIsAnError(t *testing.T) {
 	if !errors.As(err, &refused) || refused.Code != codeNode || refused.Hint() == "" {
 		t.Fatalf("got %v", err)
 	}
-	if want := "node b is at " + b.Addr() + ", not node c"; err.Error() != want {
+	if want := "found node b at " + b.Addr() + ", expected node c"; err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
 	c, err := a.Raft().Dial("b", b.Addr(), time.Minute)
@@ -184,7 +184,7 @@ func TestAnotherNodeAtTheAddressIsAnError(t *testing.T) {
 	}
 }
 
-func TestOtherVersionIsRefusedByName(t *testing.T) {
+func TestHandshakeRejectsOtherVersion(t *testing.T) {
 	a := listen(t, "a", "c1")
 	c, err := net.Dial("tcp", a.Addr())
 	if err != nil {
@@ -199,7 +199,7 @@ func TestOtherVersionIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestUnknownKindIsRefused(t *testing.T) {
+func TestHandshakeRejectsUnknownKind(t *testing.T) {
 	a := listen(t, "a", "c1")
 	c, err := net.Dial("tcp", a.Addr())
 	if err != nil {
@@ -213,7 +213,7 @@ func TestUnknownKindIsRefused(t *testing.T) {
 	}
 }
 
-// answer sends bytes to a port and returns what it says before it hangs up.
+// sendRaw writes to the port and returns all data received until the port closes the connection.
 func answer(t *testing.T, p *Port, send string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", p.Addr())
@@ -230,12 +230,12 @@ func answer(t *testing.T, p *Port, send string) string {
 	got, err := io.ReadAll(c)
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		t.Fatal("the port does not hang up")
+		t.Fatal("port did not close the connection")
 	}
 	return string(got)
 }
 
-func TestStrangersAreSentAway(t *testing.T) {
+func TestNonPeerConnectionsAreClosed(t *testing.T) {
 	p, err := Listen(Config{Listen: "127.0.0.1:0", NodeID: "a", ClusterID: "c1",
 		HandshakeTimeout: 50 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	if err != nil {
@@ -243,21 +243,21 @@ func TestStrangersAreSentAway(t *testing.T) {
 	}
 	defer func() { _ = p.Close() }()
 	if got := answer(t, p, "GET / HTTP/1.1\r\n\r\n"); !strings.Contains(got, "clients use the client port") {
-		t.Errorf("curl is told %q", got)
+		t.Errorf("HTTP response = %q, want a pointer to the client port", got)
 	}
 	for name, send := range map[string]string{
-		"silence":       "",
-		"half a hello":  magic + "\x01",
-		"noise":         strings.Repeat("\xff", 100),
-		"an id too big": magic + "\x01\x01\xff",
+		"no data":         "",
+		"truncated hello": magic + "\x01",
+		"garbage":         strings.Repeat("\xff", 100),
+		"oversized ID":    magic + "\x01\x01\xff",
 	} {
 		if got := answer(t, p, send); got != "" {
-			t.Errorf("%s is told %q", name, got)
+			t.Errorf("%s: got response %q, want none", name, got)
 		}
 	}
 }
 
-func TestDialerSaysThatItMetNoPeerPort(t *testing.T) {
+func TestDialDetectsOtherProtocol(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -280,31 +280,31 @@ func TestDialerSaysThatItMetNoPeerPort(t *testing.T) {
 	_ = l.Close()
 }
 
-func TestDialerDoesNotWaitForAMutePeer(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // its backlog accepts, nobody answers
+func TestDialTimesOutOnUnresponsivePeer(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but they are never read
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
 	p := listen(t, "a", "c1")
 	if _, err := p.Raft().Dial("", l.Addr().String(), 20*time.Millisecond); err == nil {
-		t.Error("connected")
+		t.Error("Dial succeeded, want a timeout")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := p.DialContext(ctx, "tcp", l.Addr().String()); err == nil {
-		t.Error("connected")
+		t.Error("DialContext succeeded with a cancelled context")
 	}
 }
 
-func TestTakenPortIsNamed(t *testing.T) {
+func TestListenReportsAddressInUse(t *testing.T) {
 	a := listen(t, "a", "c1")
 	_, err := Listen(Config{Listen: a.Addr(), NodeID: "b"})
 	var taken *ListenError
 	if !errors.As(err, &taken) || !taken.InUse || taken.Hint() == "" {
 		t.Fatalf("got %v", err)
 	}
-	if want := "peer port " + a.Addr() + " is taken by another process"; err.Error() != want {
+	if want := "peer port " + a.Addr() + " is already in use"; err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
 	if _, err = Listen(Config{Listen: "256.0.0.1:x", NodeID: "b"}); !errors.As(err, &taken) || taken.InUse {
@@ -312,7 +312,7 @@ func TestTakenPortIsNamed(t *testing.T) {
 	}
 }
 
-func TestCloseEndsEveryConnection(t *testing.T) {
+func TestCloseClosesInboundConnections(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	c, err := b.Raft().Dial("", a.Addr(), time.Minute)
 	if err != nil {
@@ -322,7 +322,7 @@ func TestCloseEndsEveryConnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waiting, err := b.DialContext(t.Context(), "tcp", a.Addr()) // nobody accepts this one
+	waiting, err := b.DialContext(t.Context(), "tcp", a.Addr()) // never accepted
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -331,7 +331,7 @@ func TestCloseEndsEveryConnection(t *testing.T) {
 	}
 	for _, conn := range []net.Conn{c, accepted, waiting} {
 		if _, err := conn.Read(make([]byte, 1)); err == nil {
-			t.Error("still open")
+			t.Error("connection is still open after Close")
 		}
 		_ = conn.Close()
 	}
@@ -346,7 +346,7 @@ func TestCloseEndsEveryConnection(t *testing.T) {
 	}
 }
 
-func TestAdvertisedAddressIsTheOneToldToOthers(t *testing.T) {
+func TestAddrReturnsAdvertisedAddress(t *testing.T) {
 	p, err := Listen(Config{Listen: "127.0.0.1:0", Advertise: "db1.example:7481", NodeID: "a"})
 	if err != nil {
 		t.Fatal(err)
@@ -357,14 +357,13 @@ func TestAdvertisedAddressIsTheOneToldToOthers(t *testing.T) {
 	}
 }
 
-// A node is asked what it has noticed of a third one.
-func TestQuestionAboutAThirdNode(t *testing.T) {
+func TestAskReportsLostLeader(t *testing.T) {
 	a, b := listen(t, "n-a", "c-1"), listen(t, "n-b", "c-1")
 	ask := func(from *Port, about string) (bool, error) {
 		return from.Raft().Ask("n-b", b.Addr(), about, 5*time.Second)
 	}
 	if gone, err := ask(a, "n-c"); gone || err != nil {
-		t.Errorf("nobody answers there yet: %v, %v", gone, err)
+		t.Errorf("Ask without a handler = %v, %v; want false, nil", gone, err)
 	}
 	b.Raft().Answer(func(node string) bool { return node == "n-c" })
 	for about, want := range map[string]bool{"n-c": true, "n-d": false} {
@@ -374,15 +373,15 @@ func TestQuestionAboutAThirdNode(t *testing.T) {
 	}
 	var refused *HandshakeError
 	if _, err := ask(listen(t, "n-x", "c-2"), "n-c"); !errors.As(err, &refused) || refused.Code != codeForeign {
-		t.Errorf("a stranger asks: %v", err)
+		t.Errorf("Ask from another cluster: got %v, want a HandshakeError", err)
 	}
 	if _, err := a.Raft().Ask("n-other", b.Addr(), "n-c", 5*time.Second); !errors.As(err, &refused) {
-		t.Errorf("another node is there: %v", err)
+		t.Errorf("Ask with the wrong node ID: got %v, want a HandshakeError", err)
 	}
 }
 
-// A leader that was stopped beside a frozen node waited for its dials one after the other, and could miss its time.
-func TestCloseBreaksOffADial(t *testing.T) {
+// Dials to a frozen node must not delay shutdown.
+func TestCloseAbortsDial(t *testing.T) {
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -410,12 +409,12 @@ func TestCloseBreaksOffADial(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	case <-time.After(20 * time.Second):
-		t.Error("it goes on")
+		t.Error("Dial did not return after Close")
 	}
 }
 
-// Nor was a snapshot broken off that a frozen node did not read.
-func TestCloseEndsWhatWasDialled(t *testing.T) {
+// Sending a snapshot to a frozen node must not delay shutdown.
+func TestCloseClosesOutboundConnections(t *testing.T) {
 	a, b := listen(t, "a", "c-1"), listen(t, "b", "c-1")
 	echo(t, b.Raft())
 	conn, err := a.Raft().Dial("b", b.Addr(), time.Minute)
@@ -423,18 +422,18 @@ func TestCloseEndsWhatWasDialled(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = a.Raft().Close()
-	if err := roundTrip(conn, "still there?"); !errors.Is(err, net.ErrClosed) {
+	if err := roundTrip(conn, "ping"); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestRefusalsDoNotFloodTheLog(t *testing.T) {
+func TestRejectionWarningsAreRateLimited(t *testing.T) {
 	p := listen(t, "n1", "c")
 	if first, second := p.refusalLevel(), p.refusalLevel(); first != slog.LevelWarn || second != slog.LevelDebug {
-		t.Errorf("%v, then %v", first, second)
+		t.Errorf("levels = %v, %v; want WARN, DEBUG", first, second)
 	}
 	p.warned.Store(new(time.Now().Add(-warnEvery)))
 	if later := p.refusalLevel(); later != slog.LevelWarn {
-		t.Errorf("later: %v", later)
+		t.Errorf("level after warnInterval = %v, want WARN", later)
 	}
 }

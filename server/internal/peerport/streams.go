@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// Streams is what Raft needs of the port: a listener, a dialer, and a way to ask what another node
-// has noticed.
+// Streams accepts and dials Raft connections, and carries the queries used for fast failover. It is
+// safe for concurrent use.
 type Streams struct {
 	port *Port
 	*listener
 }
 
-// Dial opens a Raft stream to a node. If another node is found at the address, that is an error:
-// what one node has stored must not be counted for another. Close breaks off the dial, and the stream.
+// Dial opens a Raft connection to node. It fails if a different node is listening at the address,
+// because Raft would attribute acknowledgements to the wrong member. Close aborts pending dials and
+// closes dialed connections.
 func (s *Streams) Dial(node, address string, timeout time.Duration) (net.Conn, error) {
 	return s.dial(kindRaft, node, address, timeout)
 }
@@ -33,10 +34,10 @@ func (s *Streams) dial(kind Kind, node, address string, timeout time.Duration) (
 	return nil, err
 }
 
-// Answer sets who answers when another node asks whether the process of a third one has ended.
+// Answer registers the handler for other nodes' Ask calls. Without a handler, they get false.
 func (s *Streams) Answer(gone func(node string) bool) { s.port.gone.Store(&gone) }
 
-// Ask asks a node whether the process of a third one has ended, as far as it can tell.
+// Ask asks node whether it has lost its leader, whose ID is leaderID.
 func (s *Streams) Ask(node, address, about string, timeout time.Duration) (gone bool, err error) {
 	conn, err := s.dial(kindAsk, node, address, timeout)
 	if err != nil {
@@ -54,7 +55,7 @@ func (s *Streams) Ask(node, address, about string, timeout time.Duration) (gone 
 	return answer[0] == 1, err
 }
 
-// answer answers the question of another node.
+// serveAsk responds to one Ask call and closes the connection.
 func (p *Port) answer(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	if conn.SetDeadline(time.Now().Add(p.timeout)) != nil {

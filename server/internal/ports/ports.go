@@ -1,9 +1,9 @@
-// Package ports gives out TCP ports of 127.0.0.1 that stay free for their owner while nothing listens on them: before a
-// server has started, and between its end and its restart.
+// Package ports reserves loopback TCP ports, so that they stay free before a server starts and
+// across its restarts.
 //
-// A port that the system has chosen is anybody's once it is closed. These lie below the system's range, and their owner
-// holds the UDP port of the same number, which keeps away everybody in any process who asks in this way. The
-// conformance suite does.
+// A port obtained by binding port 0 can be reassigned as soon as it is closed. This package picks
+// ports below the ephemeral range instead, and binds the UDP port with the same number as an
+// advisory lock between processes. The conformance suite follows the same convention.
 package ports
 
 import (
@@ -20,8 +20,8 @@ const (
 	triesMost = 200
 )
 
-// Reserve finds a port such that those at the offsets from it are free. They are the caller's until it calls release, which
-// it must keep within reach of the garbage collector so long.
+// Reserve picks a base port and reserves base+offset for each offset until release is called. The
+// caller must keep a reference to release, or the garbage collector will close the UDP sockets.
 func Reserve(offsets ...int) (first int, release func(), err error) {
 	for range triesMost {
 		first := low + rand.IntN(high-low-slices.Max(offsets))
@@ -29,7 +29,7 @@ func Reserve(offsets ...int) (first int, release func(), err error) {
 			return first, release, nil
 		}
 	}
-	return 0, nil, errors.Join(errors.New("no free ports were found"), err)
+	return 0, nil, errors.Join(errors.New("no free ports found"), err)
 }
 
 func tryReserve(first int, offsets []int) (release func(), err error) {
@@ -53,9 +53,9 @@ func tryReserve(first int, offsets []int) (release func(), err error) {
 	return release, nil
 }
 
-// Check returns why one cannot listen at an address, or nil.
+// Check returns an error if the TCP address cannot be bound.
 func Check(address string) error {
-	// A process that starts meanwhile would have a copy of the listener, and hold the port after it was closed.
+	// Block forks: a child would inherit the socket and keep the port bound until it calls exec.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	l, err := net.Listen("tcp", address)
@@ -65,13 +65,13 @@ func Check(address string) error {
 	return l.Close()
 }
 
-// Test is what For needs of a testing.TB.
+// Test is the subset of testing.TB that For uses.
 type Test interface {
 	Fatal(args ...any)
 	Cleanup(func())
 }
 
-// For gives a host:port that is the test's until it has ended.
+// For returns a host:port that is reserved until the test ends.
 func For(t Test) string {
 	port, release, err := Reserve(0)
 	if err != nil {

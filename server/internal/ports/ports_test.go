@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAPortHasOneOwner(t *testing.T) {
+func TestReservationIsExclusive(t *testing.T) {
 	first, release, err := Reserve(0, 2)
 	if err != nil {
 		t.Fatal(err)
@@ -13,21 +13,21 @@ func TestAPortHasOneOwner(t *testing.T) {
 	defer release()
 	for _, port := range []int{first, first + 2} {
 		if err := Check(address(port)); err != nil {
-			t.Errorf("its owner cannot listen: %v", err)
+			t.Errorf("cannot listen on a reserved port: %v", err)
 		}
 		if _, err := tryReserve(port, []int{0}); err == nil {
-			t.Errorf("port %d was given twice", port)
+			t.Errorf("port %d was reserved twice", port)
 		}
 	}
 }
 
-func TestAPortOnWhichSomebodyListensIsNotGiven(t *testing.T) {
+func TestPortInUseCannotBeReserved(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	if _, err := tryReserve(l.Addr().(*net.TCPAddr).Port, []int{0}); err == nil {
-		t.Errorf("%s was given", l.Addr())
+		t.Errorf("reserved %s although it is in use", l.Addr())
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
-// instant is a log that applies each entry as soon as it is proposed, on a goroutine of its own.
+// instantLog applies entries on its own goroutine, with no latency and no lock table.
 type instant struct {
 	to      proposer.Observer
 	entries chan promise
@@ -42,7 +42,7 @@ func (l *instant) run() {
 	}
 }
 
-// promise is an entry that will be applied.
+// instantFuture resolves when instantLog has applied its entry.
 type promise struct {
 	entry   proposer.Entry
 	applied chan struct{}
@@ -53,8 +53,7 @@ func (f promise) Err() error {
 	return nil
 }
 
-// BenchmarkSubmit is the whole cost in this process of a command that is submitted and answered,
-// the log and the table left out: ns/op is for one command.
+// BenchmarkSubmit measures the proposer's overhead per command, excluding Raft and the lock table.
 func BenchmarkSubmit(b *testing.B) {
 	for _, c := range []struct{ callers, batch int }{{1, 1}, {100, 1}, {10_000, 1}, {50, 16}, {50, 100}} {
 		b.Run(fmt.Sprintf("callers=%d/commands=%d", c.callers, c.batch), func(b *testing.B) {

@@ -7,28 +7,29 @@ import (
 )
 
 const (
-	tick      = 100 * time.Millisecond // without an entry, while something has a deadline
-	stampStep = 2 * tick               // most by which one stamp rises above the one before
-	grace     = time.Second            // for which T stands still after a fail-over
+	tick      = 100 * time.Millisecond // max time between entries while deadlines exist
+	stampStep = 2 * tick               // max increase from one stamp to the next
+	grace     = time.Second            // cluster time is frozen this long after a failover
 )
 
-// clock makes the stamps of one reign (HF-2.8). It is given readings of a monotonic clock, and
-// what it does not trust it drops: time before the reign, the grace, and whatever exceeds
-// stampStep between two stamps. So T never runs ahead of the time for which this node has really
-// led, and a stall of any length adds at most stampStep for each entry that is in flight, and once
-// more for the first one after it.
+// clock derives cluster time (T) from the leader's monotonic clock during one term (HF-2.8).
+//
+// It discards time in which clients may have been unable to renew: time before the term, the
+// failover grace period, and any part of a gap between stamps beyond maxStampStep. For example, if
+// the leader stamps T=5000 and is then paused for a minute, its next stamp is 5200, and the other
+// 59.8s are never made up. Leases can therefore expire late, but never early.
 type clock struct {
-	t    time.Duration // T as last stamped, with the part of a millisecond that T leaves out
-	read time.Duration // reading at that stamp
-	hold time.Duration // what is left of the grace; it is spent by stamps like time is
+	t    time.Duration // last stamp, before truncation to milliseconds
+	read time.Duration // monotonic clock reading at the last stamp
+	hold time.Duration // remaining grace period, consumed in capped steps
 }
 
-// win begins a reign: T goes on from where the log left it, after the grace.
+// reset starts a term at cluster time t, which stays frozen for the grace period.
 func (c *clock) win(now time.Duration, t locktable.Millis, hold time.Duration) {
 	*c = clock{t: time.Duration(t) * time.Millisecond, read: now, hold: hold}
 }
 
-// stamp returns the stamp of an entry that is proposed at now.
+// stamp advances the clock to the monotonic reading now and returns the new cluster time.
 func (c *clock) stamp(now time.Duration) locktable.Millis {
 	step := min(max(now-c.read, 0), stampStep)
 	held := min(step, c.hold)
@@ -38,8 +39,7 @@ func (c *clock) stamp(now time.Duration) locktable.Millis {
 	return c.millis()
 }
 
-// back takes back what was stamped above t: the entries that carried it were refused. The time
-// since then is dropped with it.
+// rewind moves the clock back to t and discards the time elapsed since the last stamp.
 func (c *clock) back(now time.Duration, t locktable.Millis) {
 	if t < c.millis() {
 		c.t = time.Duration(t) * time.Millisecond

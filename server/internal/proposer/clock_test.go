@@ -17,8 +17,7 @@ const (
 	step = 2 * tick
 )
 
-// timed runs f with a rig in whose table something always has a deadline, a millisecond of whose
-// life is used up, and that has not led yet.
+// withDeadlines is like asFollower, but the table always reports a pending deadline.
 func timed(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	bubble(t, cfg, func(r *rig) {
 		r.table.timed = true
@@ -26,37 +25,37 @@ func timed(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	})
 }
 
-// between says whether T went on by about d since before.
+// wantAdvance checks that cluster time is between lo and hi ahead of before.
 func (r *rig) wantRise(before locktable.Millis, least, most time.Duration) {
 	r.Helper()
 	if rise := time.Duration(r.now()-before) * time.Millisecond; rise < least || rise > most {
-		r.Errorf("T rose by %v, want %v to %v", rise, least, most)
+		r.Errorf("cluster time advanced by %v, want %v to %v", rise, least, most)
 	}
 }
 
-func TestTimeGoesOnAsLongAsSomethingHasADeadline(t *testing.T) {
+func TestClockAdvancesWhileDeadlinesExist(t *testing.T) {
 	timed(t, proposer.Config{}, func(r *rig) {
 		r.log.Lead()
-		time.Sleep(2 * time.Second) // the grace is over
+		time.Sleep(2 * time.Second) // wait out the grace period
 		before, entries := r.now(), len(r.log.Proposed())
 		time.Sleep(10 * time.Second)
 		r.wantRise(before, 10*time.Second-tick-latency, 10*time.Second+tick+latency)
 		if n := len(r.log.Proposed()) - entries; n > 101 {
-			t.Errorf("%d ticks in ten seconds", n)
+			t.Errorf("got %d ticks in 10s, want at most 101", n)
 		}
 	})
 }
 
-func TestNothingIsProposedWhileNothingHasADeadline(t *testing.T) {
+func TestNoTicksWithoutDeadlines(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		time.Sleep(time.Second)
 		entries := len(r.log.Proposed())
 		before := r.now()
 		time.Sleep(time.Hour)
 		if n := len(r.log.Proposed()) - entries; n != 0 {
-			t.Errorf("%d entries in an idle hour", n)
+			t.Errorf("got %d entries in an idle hour, want 0", n)
 		}
-		// The hour must not matter to the first deadline that is set after it.
+		// The idle hour must not count against a deadline that is set afterwards.
 		r.set(func(l *ledger) { l.timed = true })
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
 		r.wantRise(before, 0, step)
@@ -66,7 +65,7 @@ func TestNothingIsProposedWhileNothingHasADeadline(t *testing.T) {
 	})
 }
 
-func TestTimeStandsStillForAGraceAfterAFailOver(t *testing.T) {
+func TestClockFreezesDuringFailoverGrace(t *testing.T) {
 	timed(t, proposer.Config{}, func(r *rig) {
 		r.table.t = 5000
 		time.Sleep(time.Hour) // leaderless
@@ -81,8 +80,8 @@ func TestTimeStandsStillForAGraceAfterAFailOver(t *testing.T) {
 	})
 }
 
-// HF-2.7: the grace is for those who must find the new leader; where nobody is, none is needed.
-func TestAFreshClusterNeedsNoGrace(t *testing.T) {
+// HF-2.7: without deadlines, no client needs time to find the new leader.
+func TestNoFailoverGraceWithoutDeadlines(t *testing.T) {
 	bubble(t, proposer.Config{}, func(r *rig) {
 		r.log.Lead()
 		synctest.Wait()
@@ -94,12 +93,12 @@ func TestAFreshClusterNeedsNoGrace(t *testing.T) {
 	})
 }
 
-// crooked is the clock of a leader: fast or slow, stopped and turned.
+// faultyClock is a leader's clock that can drift, jump and simulate process pauses.
 type crooked struct {
 	start  time.Time
 	rate   float64
-	paused atomic.Int64 // time that passed for everybody while the leader was stopped
-	turned atomic.Int64 // how far its hands were turned
+	paused atomic.Int64 // total nanoseconds for which the leader was paused
+	turned atomic.Int64 // sum of all jumps, in nanoseconds
 }
 
 func (c *crooked) now() time.Duration {
@@ -107,10 +106,10 @@ func (c *crooked) now() time.Duration {
 	return time.Duration(float64(passed)*c.rate) + time.Duration(c.turned.Load())
 }
 
-// client is the time of somebody who was not stopped.
+// realTime returns the time as seen by a client with an accurate clock.
 func (c *crooked) client() time.Time { return time.Now().Add(time.Duration(c.paused.Load())) }
 
-func TestAPauseIsNotChargedToAnybody(t *testing.T) {
+func TestClockIgnoresJumps(t *testing.T) {
 	clock := crooked{rate: 1}
 	cfg := proposer.Config{Now: clock.now}
 	for _, jump := range []time.Duration{10 * time.Second, 24 * time.Hour, -10 * time.Second, -24 * time.Hour} {
@@ -123,15 +122,15 @@ func TestAPauseIsNotChargedToAnybody(t *testing.T) {
 			time.Sleep(time.Second)
 			r.wantRise(before, time.Second-step, time.Second+step)
 			if !slices.IsSorted(r.stamps()) {
-				t.Errorf("jump of %v: T went back", jump)
+				t.Errorf("cluster time decreased after a jump of %v", jump)
 			}
 		})
 	}
 }
 
-// HF-2.8: an entry that is stuck holds up the stamps of those behind it. So a stall of any length
-// costs a step for each of the two that are in flight, and one for the first after it.
-func TestAStalledLogAddsThreeStepsAtMost(t *testing.T) {
+// HF-2.8: a stall of any length adds one step for each of the two in-flight entries, and one for
+// the first entry after the stall.
+func TestStallAdvancesClockByAtMostThreeSteps(t *testing.T) {
 	for _, stall := range []time.Duration{time.Second, 10 * time.Second, time.Hour} {
 		for _, timesOut := range []bool{false, true} {
 			timed(t, proposer.Config{}, func(r *rig) {
@@ -140,7 +139,7 @@ func TestAStalledLogAddsThreeStepsAtMost(t *testing.T) {
 				before := r.now()
 				r.log.Hold()
 				for end := time.Now().Add(stall); time.Now().Before(end); {
-					r.submit(r.Context(), 1, release(1, 1)) // the callers go on trying
+					r.submit(r.Context(), 1, release(1, 1)) // clients keep retrying
 					time.Sleep(stall / 50)
 					if timesOut {
 						r.log.TimeOut()
@@ -157,8 +156,8 @@ func TestAStalledLogAddsThreeStepsAtMost(t *testing.T) {
 	}
 }
 
-// Refusals must not add up either, though none of them stays in flight.
-func TestRefusedEntriesTakeTheirTimeBack(t *testing.T) {
+// Rejected entries free their in-flight slots, so their stamps could otherwise accumulate.
+func TestRejectedEntriesRewindClock(t *testing.T) {
 	timed(t, proposer.Config{}, func(r *rig) {
 		r.log.Lead()
 		time.Sleep(2 * time.Second)
@@ -175,14 +174,14 @@ func TestRefusedEntriesTakeTheirTimeBack(t *testing.T) {
 	})
 }
 
-func TestALeaderThatLostItsQuorumEndsNothing(t *testing.T) {
+func TestClockStopsWithoutQuorum(t *testing.T) {
 	timed(t, proposer.Config{}, func(r *rig) {
 		r.log.Lead()
 		time.Sleep(2 * time.Second)
 		before := r.now()
 		r.log.Hold()
 		time.Sleep(time.Second)
-		r.log.Depose(true) // somebody else commits what was in flight
+		r.log.Depose(true) // the next leader commits the in-flight entries
 		time.Sleep(time.Minute)
 		r.wantRise(before, 0, 2*step)
 		before = r.now()
@@ -192,7 +191,7 @@ func TestALeaderThatLostItsQuorumEndsNothing(t *testing.T) {
 	})
 }
 
-func TestABacklogIsWorkedOffAtOnce(t *testing.T) {
+func TestBacklogDrainsWithoutWaitingForTicks(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.set(func(l *ledger) { l.backlog = 20 })
 		start := time.Now()
@@ -211,11 +210,10 @@ func TestABacklogIsWorkedOffAtOnce(t *testing.T) {
 	})
 }
 
-// HF-2.6: whatever happens to leaders, logs and clocks, a deadline that a client computes by 2.9 on
-// a clock that runs up to 1 % wrong has come before the server passes it. T counts whole
-// milliseconds, so an instant within one of them is all that is left open; clients keep a margin
-// of 50 (HF-11.2).
-func TestNeverEarly(t *testing.T) {
+// HF-2.6: under failovers, stalls and up to 1% clock drift, a lease never expires on the server
+// before the client's local deadline (HF-2.9). The 1ms tolerance is the resolution of cluster time,
+// which the clients' 50ms margin covers (HF-11.2).
+func TestLeasesNeverExpireEarly(t *testing.T) {
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 26))
 		clock := crooked{rate: 1 + (rng.Float64()*2-1)*0.0099}
@@ -237,7 +235,7 @@ func TestNeverEarly(t *testing.T) {
 					}
 					trusted := l.sent.Add(time.Duration(float64(l.length) * 0.99))
 					if early := trusted.Sub(clock.client()); early > time.Millisecond {
-						t.Errorf("seed %d: a lease of %v ended %v early", seed, l.length, early)
+						t.Errorf("seed %d: lease of %v expired %v early", seed, l.length, early)
 					}
 					return true
 				})

@@ -6,30 +6,30 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// entry is what goes into the log at once.
+// entry is a Raft entry that is being filled or is in flight.
 type entry struct {
 	Entry
-	since time.Time // when it was proposed
+	since time.Time
 	parts []piece
-	told  bool // its callers wait no longer
+	told  bool // its calls have been failed, though it may still be applied
 
 	bytes       int
 	bytesMax    int
 	commandsMax int
 }
 
-// piece is a run of commands of one call.
+// entryPart is the range of an entry's commands that belongs to one call.
 type piece struct {
 	call    *call
-	from, n int // place in the entry
+	from, n int // offset and length in Entry.Commands
 }
 
-// fits tells whether the whole rest of a call has room.
+// fits reports whether all remaining commands of c fit into the entry.
 func (e *entry) fits(c *call) bool {
 	return e.bytes+c.size <= e.bytesMax && len(e.Commands)+len(c.Commands)-c.taken <= e.commandsMax
 }
 
-// add puts in as many commands of a call as there is room for, at least one if it is the first.
+// add appends as many of c's remaining commands as fit, and returns their count and size.
 func (e *entry) add(c *call) (n, size int) {
 	rest := c.Commands[c.taken:]
 	if e.fits(c) {
@@ -43,7 +43,8 @@ func (e *entry) add(c *call) (n, size int) {
 	return n, size
 }
 
-// room tells how many commands have room, at least one, and their size.
+// fittingPrefix returns the length and size of the longest prefix of commands that fits. The first
+// command is exempt from the byte limit, so an oversized command cannot block the queue.
 func (e *entry) room(commands []locktable.Command) (n, size int) {
 	for n < len(commands) && len(e.Commands)+n < e.commandsMax {
 		next := commands[n].Size()

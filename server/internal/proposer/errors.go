@@ -8,44 +8,45 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// What a submit can fail with, besides the refusals that a result carries. Every error of this
-// package is one of these under errors.Is. After ErrOutcomeUnknown the commands may have been
-// done, may still be done, or never; after each of the others nothing was done (HF-7.3).
+// Every error from Submit matches one of these under errors.Is. All except ErrOutcomeUnknown
+// guarantee that the batch had no effect (HF-7.3). A rejection by the lock table is a result, not
+// an error.
 var (
-	// ErrNotLeader: this node does not lead. The error is a *NotLeaderError.
+	// ErrNotLeader matches a *NotLeaderError.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrNoQuorum: nothing can be committed at present, and the commands were never proposed.
+	// ErrNoQuorum means that the batch never entered the log, because the log was stalled or
+	// rejected it, or because the context ended first.
 	ErrNoQuorum = errors.New("no quorum")
-	// ErrOutcomeUnknown: the commands were proposed, and their fate is not known here.
+	// ErrOutcomeUnknown means that the batch was proposed and may or may not be applied.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrShuttingDown: this node stops.
+	// ErrShuttingDown means that the proposer is closed.
 	ErrShuttingDown = errors.New("shutting down")
-	// ErrRateLimited: too much waits to be proposed. The error is a *RateLimitedError.
+	// ErrRateLimited matches a *RateLimitedError.
 	ErrRateLimited = errors.New("rate limited")
 )
 
-// NotLeaderError tells who leads, as far as this node knows.
+// NotLeaderError reports that this node is not the leader.
 type NotLeaderError struct {
-	LeaderID   string // node id; empty if no other leader is known
-	LeaderAddr string // its peer address
+	LeaderID   string // empty if the leader is unknown
+	LeaderAddr string // the leader's peer address
 }
 
 func (e *NotLeaderError) Error() string {
 	if e.LeaderID == "" {
-		return "not the leader, and none is known"
+		return "not the leader (leader unknown)"
 	}
-	return "not the leader; " + e.LeaderID + " is"
+	return "not the leader (current leader: " + e.LeaderID + ")"
 }
 
-// Is makes it an ErrNotLeader.
+// Is matches ErrNotLeader.
 func (e *NotLeaderError) Is(target error) bool { return target == ErrNotLeader }
 
-// RateLimitedError tells what waits already.
+// RateLimitedError reports that a queue is full.
 type RateLimitedError struct {
-	Session    locktable.SessionID // 0: the node as a whole
-	Commands   int                 // commands that wait
-	Bytes      int                 // their size in the log, about
-	RetryAfter time.Duration       // when to try again
+	Session    locktable.SessionID // 0 if the node-wide limit was reached
+	Commands   int                 // number of commands in the queue
+	Bytes      int                 // their estimated size
+	RetryAfter time.Duration       // suggested backoff
 }
 
 func (e *RateLimitedError) Error() string {
@@ -53,8 +54,8 @@ func (e *RateLimitedError) Error() string {
 	if e.Session != 0 {
 		who = fmt.Sprintf("session %d", e.Session)
 	}
-	return fmt.Sprintf("%s has %d commands (%d bytes) waiting to be proposed", who, e.Commands, e.Bytes)
+	return fmt.Sprintf("proposal queue full: %s has %d commands (%d bytes) queued", who, e.Commands, e.Bytes)
 }
 
-// Is makes it an ErrRateLimited.
+// Is matches ErrRateLimited.
 func (e *RateLimitedError) Is(target error) bool { return target == ErrRateLimited }

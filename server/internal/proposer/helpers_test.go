@@ -19,13 +19,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// ledger is a table that says Done to everything and notes when and in which order it came.
+// fakeTable records commands and stamps, and returns Done for every command.
 type ledger struct {
 	t        locktable.Millis
-	timed    bool // something has a deadline
-	backlog  int  // batches that it will take to end what is left over
+	timed    bool
+	backlog  int // number of batches needed to drain the backlog
 	commands []locktable.Command
-	stamps   []locktable.Millis // T after each batch
+	stamps   []locktable.Millis // cluster time after each batch
 }
 
 func (l *ledger) Time() locktable.Millis { return l.t }
@@ -34,7 +34,7 @@ func (l *ledger) NextDeadline() (locktable.Millis, bool) { return l.t + 1000, l.
 
 func (l *ledger) SemanticsVersion() uint32 { return 3 }
 
-// MustWait: a name is taken that begins so.
+// MustWait treats names that start with "taken" as held.
 func (l *ledger) MustWait(c *locktable.Acquire) bool {
 	return strings.HasPrefix(c.Claims[0].Name, "taken")
 }
@@ -60,7 +60,7 @@ func (l *ledger) Apply(b locktable.Batch) locktable.Effects {
 
 const latency = 2 * time.Millisecond
 
-// rig is a proposer on a log in memory, inside a bubble of virtual time.
+// fixture is a proposer on an in-memory log, running in virtual time.
 type rig struct {
 	*testing.T
 	*proposer.Proposer
@@ -68,12 +68,12 @@ type rig struct {
 	table *ledger
 }
 
-// bubble runs f with a rig that does not lead yet.
+// asFollower runs f with a proposer that is not the leader yet.
 func bubble(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, table: &ledger{}}
 		cfg.NodeID = "n1"
-		cfg.MinPipelineCommands = cmp.Or(cfg.MinPipelineCommands, 1) // so that little fills what may be in flight
+		cfg.MinPipelineCommands = cmp.Or(cfg.MinPipelineCommands, 1) // two commands fill the pipeline
 		r.Proposer = proposer.New(cfg)
 		r.log = logtest.New(r.table, r.Proposer, latency)
 		r.Start(r.log)
@@ -85,7 +85,7 @@ func bubble(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	})
 }
 
-// leading runs f with a rig that leads and has nothing in flight.
+// asLeader runs f with a proposer that is the leader and has no entries in flight.
 func leading(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	bubble(t, cfg, func(r *rig) {
 		r.log.Lead()
@@ -94,7 +94,7 @@ func leading(t *testing.T, cfg proposer.Config, f func(*rig)) {
 	})
 }
 
-// release is a command that can be told from others.
+// release returns a command whose result echoes n as the grant ID.
 func release(session, n int) locktable.Command {
 	return &locktable.Release{
 		Caller: locktable.Caller{Session: locktable.SessionID(session)}, Grant: locktable.GrantID(n),
@@ -109,7 +109,7 @@ func releases(session, from, n int) []locktable.Command {
 	return commands
 }
 
-// acquire is a command that may wait for a name, for so many milliseconds.
+// acquire returns an exclusive acquire with the given wait limit.
 func acquire(session int, name string, wait locktable.Millis) locktable.Command {
 	return &locktable.Acquire{
 		Caller: locktable.Caller{Session: locktable.SessionID(session)}, WaitLimit: wait,
@@ -117,14 +117,14 @@ func acquire(session int, name string, wait locktable.Millis) locktable.Command 
 	}
 }
 
-// outcome is what a submit returned, and when.
+// outcome records the return values of Submit and the time at which it returned.
 type outcome struct {
 	answer proposer.Response
 	err    error
 	at     time.Time
 }
 
-// submit begins a submit and lets it get as far as it can without time passing.
+// submit calls Submit in a goroutine and waits until it returns or blocks.
 func (r *rig) submit(ctx context.Context, session int, commands ...locktable.Command) <-chan outcome {
 	done := make(chan outcome, 1)
 	go func() {
@@ -138,7 +138,7 @@ func (r *rig) submit(ctx context.Context, session int, commands ...locktable.Com
 func (r *rig) wantErr(o outcome, want error) {
 	r.Helper()
 	if !errors.Is(o.err, want) {
-		r.Fatalf("error is %v, want %v", o.err, want)
+		r.Fatalf("error = %v, want %v", o.err, want)
 	}
 }
 
@@ -149,7 +149,7 @@ func (r *rig) wantOK(o outcome) {
 	}
 }
 
-// sizes returns how many commands each proposed entry had, ticks left out.
+// sizes returns the number of commands in each non-empty proposed entry.
 func (r *rig) sizes() []int {
 	var sizes []int
 	for _, e := range r.log.Proposed() {
@@ -160,25 +160,25 @@ func (r *rig) sizes() []int {
 	return sizes
 }
 
-// commands returns what was applied.
+// commands returns the applied commands in order.
 func (r *rig) commands() (commands []locktable.Command) {
 	r.log.View(func(proposer.Table) { commands = slices.Clone(r.table.commands) })
 	return commands
 }
 
-// stamps returns T after each batch.
+// stamps returns the cluster time after each batch.
 func (r *rig) stamps() (stamps []locktable.Millis) {
 	r.log.View(func(proposer.Table) { stamps = slices.Clone(r.table.stamps) })
 	return stamps
 }
 
-// now returns T.
+// now returns the current cluster time.
 func (r *rig) now() (t locktable.Millis) {
 	r.log.View(func(proposer.Table) { t = r.table.t })
 	return t
 }
 
-// set changes the table.
+// set modifies the table under the log's mutex.
 func (r *rig) set(f func(*ledger)) {
 	r.log.View(func(proposer.Table) { f(r.table) })
 }

@@ -6,54 +6,54 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// Log is what the proposer needs of the node below it.
+// Log is the proposer's interface to the Raft node.
 type Log interface {
-	// Propose hands an entry to the log. Entries are proposed one after the other; those that
-	// are committed stand in the log in that order. Nothing reads its commands once it has been
-	// applied: those who gave them use their memory again.
+	// Propose appends an entry. Calls are never concurrent, and committed entries keep the order of
+	// the calls. The log must not read the commands after they have been applied.
 	Propose(Entry) Future
-	// View runs f with the table, which must not change meanwhile.
+	// View calls f with the table, and blocks Apply until f returns.
 	View(f func(Table))
-	// Leader tells id and peer address of the leader; both are empty if none is known.
+	// Leader returns the leader's ID and peer address, or empty strings if it is unknown.
 	Leader() (id, addr string)
 }
 
 // Entry is one Raft entry to propose.
 type Entry struct {
-	Proposal uint64 // number by which the proposer knows it again
+	Proposal uint64 // ID that matches the entry to its Applied notification
 	Version  uint32 // semantics version
 	Stamp    locktable.Millis
 	Commands []locktable.Command
 }
 
-// Future tells what became of a proposal.
+// Future is the pending result of a proposal. Err blocks, and returns nil if the entry was applied.
 type Future interface{ Err() error }
 
-// Applied is a batch that was applied.
+// Applied describes an applied entry. Effects is valid only until the next entry is applied.
 type Applied struct {
 	Proposal uint64
 	Commands []locktable.Command
 	Effects  locktable.Effects
 }
 
-// What the log says of a proposal that was not applied.
+// A Future returns these errors if the entry will never be applied. Any other error means that the
+// outcome is unknown.
 var (
-	ErrLogNotDone   = errors.New("not done")
+	ErrLogNotDone   = errors.New("entry rejected by the log")
 	ErrLogNotLeader = errors.New("not leader")
 )
 
-// Observer sees what happens to the log.
+// Observer is notified of applied entries and of gaining and losing leadership.
 type Observer interface {
 	Applied(Applied)
 	Leading(term uint64)
 	Following()
 }
 
-// Table is what the proposer reads of the lock table.
+// Table is the proposer's read-only view of the lock table.
 type Table interface {
 	Time() locktable.Millis
 	NextDeadline() (locktable.Millis, bool)
 	SemanticsVersion() uint32
-	// MustWait tells whether an acquire would certainly wait if it were applied now.
+	// MustWait reports whether the acquire would certainly be queued if it were applied now.
 	MustWait(*locktable.Acquire) bool
 }

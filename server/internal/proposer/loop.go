@@ -9,11 +9,10 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// inFlight is how many entries may be in flight: while one is on its way through disks and network,
-// one that is well filled may follow.
+// maxInFlight is the pipeline depth. It also bounds how far a stall can advance cluster time.
 const inFlight = 2
 
-// poke wakes the loop; several pokes are one.
+// wakeLoop wakes run without blocking. Repeated calls are coalesced.
 func (p *Proposer) poke() {
 	select {
 	case p.wake <- struct{}{}:
@@ -21,8 +20,7 @@ func (p *Proposer) poke() {
 	}
 }
 
-// run proposes what there is to propose. It is the only one who does, so entries stand in the log
-// in the order of their stamps.
+// run is the only goroutine that proposes, so entries enter the log in the order of their stamps.
 func (p *Proposer) run() {
 	defer close(p.done)
 	timer := time.NewTimer(time.Hour)
@@ -48,8 +46,8 @@ func (p *Proposer) run() {
 	}
 }
 
-// begin starts the clock of a reign that has just been won. A grace is held only if there is
-// somebody to hold it for: a fresh cluster, in which nothing has a deadline, needs none.
+// startTerm initializes the clock if this node has just become the leader. The grace period gives
+// clients time to find the new leader, so it is skipped if the table has no deadlines.
 func (p *Proposer) begin() {
 	p.mu.Lock()
 	due := p.leads && !p.begun
@@ -66,21 +64,20 @@ func (p *Proposer) begin() {
 	defer p.mu.Unlock()
 	if p.leads {
 		p.begun, p.prompt, p.quiet = true, p.backlog, !now.timed
-		p.proposed = time.Now() // those who waited for this reign come at once; without them a tick will do
+		p.proposed = time.Now() // the first tick is due one interval from now
 		p.applied, p.version = now.t, now.version
 		p.clock.win(p.cfg.Now(), now.t, hold)
 	}
 }
 
-// state is what the proposer wants to know of the table.
+// tableState holds the table's values that the proposer depends on.
 type state struct {
 	t       locktable.Millis
-	timed   bool // something has a deadline
+	timed   bool
 	version uint32
 }
 
-// glance reads the table. The proposer's lock must not be held: whoever applies the log may have
-// the table when taking it.
+// readTable must be called without p.mu; see the lock order on Proposer.
 func (p *Proposer) glance() (now state) {
 	p.log.View(func(table Table) {
 		now.t, now.version = table.Time(), table.SemanticsVersion()
@@ -89,7 +86,7 @@ func (p *Proposer) glance() (now state) {
 	return now
 }
 
-// look finds out whether time has to go on, if no entry has carried it for a tick.
+// checkIdle suspends ticks if one is due but the table has no deadlines and no backlog.
 func (p *Proposer) look() {
 	p.mu.Lock()
 	due := p.tickIn(time.Now()) <= 0
@@ -103,15 +100,19 @@ func (p *Proposer) look() {
 	p.mu.Unlock()
 }
 
-// doubtsMax is how many acquires are asked about at once: where more come together, an entry is
-// well filled without.
+// maxUndecided limits the calls that resolveUndecided checks, and the commands in each. A larger
+// group justifies an entry of its own.
 const doubtsMax = 16
 
-// patientLimit is the shortest wait limit of which a caller does not miss Config.BlockedAcquireLinger.
+// minLingerWaitLimit is the shortest wait limit for which Config.BlockedAcquireLinger is
+// negligible.
 const patientLimit = 100 // ms
 
-// weigh lets acquires wait for company that must wait for others anyway. Nothing frees their locks
-// but an entry, and that takes them along, so nobody gets a lock later for it.
+// resolveUndecided changes each lingerIfBlocked call to linger if all its acquires would be queued,
+// and to immediate otherwise. Lingering cannot delay a grant: only a log entry can free a lock, and
+// that entry also carries the lingering calls.
+//
+// The check runs only with an empty pipeline, because an in-flight entry might free the lock.
 func (p *Proposer) weigh() {
 	p.mu.Lock()
 	idle := p.begun && len(p.flight) == 0 && p.queue.waiting[atOnce] == 0
@@ -145,7 +146,7 @@ func (p *Proposer) weigh() {
 
 const never = time.Hour
 
-// tickIn tells how long it is until an entry is due for the sake of time.
+// untilTick returns the time until an entry is needed to advance cluster time. It requires p.mu.
 func (p *Proposer) tickIn(now time.Time) time.Duration {
 	if !p.begun || p.quiet || p.closed || len(p.flight) > 0 {
 		return never
@@ -153,8 +154,10 @@ func (p *Proposer) tickIn(now time.Time) time.Duration {
 	return tick - now.Sub(p.proposed)
 }
 
-// next makes the next entry, if there is cause for one and room in flight, or else tells when to
-// look again. The stamp is taken last, after the last command has arrived.
+// nextEntry builds the next entry and marks it as in flight. If no entry is due or the pipeline is
+// full, it returns nil and the time to sleep.
+//
+// The stamp is taken last, so that it is later than the arrival of every command (HF-2.6).
 func (p *Proposer) next(now time.Time) (*entry, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -189,9 +192,9 @@ func (p *Proposer) next(now time.Time) (*entry, time.Duration) {
 	return e, 0
 }
 
-// mayFly tells whether there is room in flight for an entry of what waits. The disks take entries one
-// after the other, so a small one behind another would hardly be there sooner, and costs each node
-// as much as a large one.
+// canPropose reports whether the pipeline accepts another entry. A second entry must be large:
+// disks write entries sequentially, so a small one would barely commit sooner and still cost every
+// node a sync. It requires p.mu.
 func (p *Proposer) mayFly() bool {
 	switch len(p.flight) {
 	case 0:
@@ -202,7 +205,7 @@ func (p *Proposer) mayFly() bool {
 	return false
 }
 
-// land takes an entry out of flight.
+// removeInFlight frees e's pipeline slot. It requires p.mu.
 func (p *Proposer) land(e *entry) {
 	i := slices.Index(p.flight, e)
 	p.flight = slices.Delete(p.flight, i, i+1)
@@ -212,9 +215,11 @@ func (p *Proposer) land(e *entry) {
 	}
 }
 
-// finish tells the callers of an entry that its future has spoken. If it was applied, Applied has
-// seen to it already. If nothing is known it may still be applied in this reign, so it stays in
-// flight: otherwise a leader that is stuck would stamp entry upon entry, and T would run on.
+// onFutureDone fails the calls of e, unless Applied has already completed them.
+//
+// An entry with an unknown outcome keeps its pipeline slot, because it may still be applied in this
+// term. Otherwise a stalled leader could keep stamping new entries, and cluster time would jump
+// when they commit.
 func (p *Proposer) finish(e *entry, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -233,7 +238,7 @@ func (p *Proposer) finish(e *entry, err error) {
 	p.poke()
 }
 
-// tell ends the calls of an entry that was not applied, or not in time.
+// failEntry fails the calls in e and dequeues their remaining commands. It requires p.mu.
 func (p *Proposer) tell(e *entry, err error) {
 	if e.told {
 		return

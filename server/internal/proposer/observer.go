@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// Applied gives the callers of an entry their results. It is called on the goroutine that applies
-// the log, for every entry of the log, whoever proposed it.
+// Applied delivers an entry's results to its callers. It runs on the apply goroutine for every
+// entry, including those proposed by other nodes.
 func (p *Proposer) Applied(a Applied) {
 	p.mu.Lock()
 	p.applied = a.Effects.Time
@@ -29,7 +29,7 @@ func (p *Proposer) Applied(a Applied) {
 		return
 	}
 	for p.flight[0] != e {
-		// The log has passed it by, so it will never be applied.
+		// Entries commit in order, so this older entry will never be applied.
 		p.tell(p.flight[0], ErrOutcomeUnknown)
 		p.land(p.flight[0])
 	}
@@ -53,17 +53,18 @@ func (p *Proposer) Applied(a Applied) {
 	for i, part := range ready {
 		p.answer(part.call)
 		if i%answersAtOnce == answersAtOnce-1 {
-			runtime.Gosched() // they go first
+			runtime.Gosched()
 		}
 	}
 }
 
-// answersAtOnce is how many callers are woken before they have a turn: an entry may have thousands, and
-// whatever else wants to run would stand behind all of them. See admission.ThrottledListener.
+// wakeupsPerYield is the number of callers that Applied wakes before it yields the CPU. Waking
+// thousands in one burst would put all other goroutines, including Raft's, behind them in the run
+// queue. See also admission.ThrottledListener.
 const answersAtOnce = 64
 
-// answer wakes the caller of a call that has all its results. The lock is not held: with thousands
-// of callers it would be held for too long.
+// respond wakes the caller of a fully applied call. It runs without p.mu, so that waking thousands
+// of callers does not block Submit.
 func (p *Proposer) answer(c *call) {
 	if c.OnApplied == nil {
 		close(c.done)
@@ -75,8 +76,8 @@ func (p *Proposer) answer(c *call) {
 	p.mu.Unlock()
 }
 
-// Leading begins a reign. Whatever came before has been applied, so nothing of an earlier reign of
-// this node can still be in flight.
+// Leading starts a leader term. All entries committed in earlier terms have been applied by now, so
+// it discards any that are still in flight.
 func (p *Proposer) Leading(uint64) {
 	p.mu.Lock()
 	p.clearFlight()
@@ -85,8 +86,8 @@ func (p *Proposer) Leading(uint64) {
 	p.poke()
 }
 
-// Following ends a reign, or an election that led to none: what was not proposed fails at once, what was
-// is left to the log.
+// Following ends a leader term, or an election that never reached Leading. Queued calls fail
+// immediately. In-flight calls wait for their entry to be applied or its future to fail.
 func (p *Proposer) Following() {
 	p.mu.Lock()
 	p.leads, p.begun, p.stalled = false, false, false
@@ -97,10 +98,10 @@ func (p *Proposer) Following() {
 	p.poke()
 }
 
-// arrive gives a call the results of one of its entries, and tells whether they were the last.
+// addResults copies c's results from an applied entry and reports whether c is now complete.
 func (c *call) arrive(part piece, effects locktable.Effects) bool {
 	c.flying--
-	results := effects.Results[part.from : part.from+part.n] // good until the next entry is applied
+	results := effects.Results[part.from : part.from+part.n]
 	c.answer.Results = append(c.answer.Results, results...)
 	if part.n < len(c.Commands) {
 		c.answer.split = append(c.answer.split, span{len(c.answer.Results), effects.Time})
@@ -110,7 +111,7 @@ func (c *call) arrive(part piece, effects locktable.Effects) bool {
 	return c.landed == len(c.Commands)
 }
 
-// flying finds an entry in flight.
+// findInFlight returns the in-flight entry with the given ID, or nil. It requires p.mu.
 func (p *Proposer) flying(proposal uint64) *entry {
 	for _, e := range p.flight {
 		if e.Proposal == proposal {
@@ -120,7 +121,8 @@ func (p *Proposer) flying(proposal uint64) *entry {
 	return nil
 }
 
-// refused drops the stamps of entries that never were, so that refusals do not add up to time.
+// rewindClock discards the stamps of rejected entries, so that repeated rejections do not advance
+// cluster time. It requires p.mu.
 func (p *Proposer) refused() {
 	t := p.applied
 	for _, e := range p.flight {
@@ -129,7 +131,7 @@ func (p *Proposer) refused() {
 	p.clock.back(p.cfg.Now(), t)
 }
 
-// verdict turns what the log says of an entry into what its callers are told.
+// translateLogError maps an error from a Future to an error for Submit. It requires p.mu.
 func (p *Proposer) verdict(err error) error {
 	switch {
 	case errors.Is(err, ErrLogNotLeader):
@@ -144,8 +146,8 @@ func (p *Proposer) verdict(err error) error {
 	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 }
 
-// failure is a verdict on one entry as the whole call sees it: one that was split may have had
-// effect by its other entries.
+// errorFor returns c's error when one of its entries has failed. The outcome of a split batch is
+// unknown if another of its entries is applied or in flight.
 func (c *call) failure(verdict error) error {
 	if c.landed > 0 || c.flying > 0 {
 		return ErrOutcomeUnknown
@@ -153,7 +155,8 @@ func (c *call) failure(verdict error) error {
 	return verdict
 }
 
-// failWaiting fails all calls that wait; those that were proposed in part may have had effect.
+// failQueued fails all queued calls with err, or with ErrOutcomeUnknown if they were partly
+// proposed. It requires p.mu.
 func (p *Proposer) failWaiting(err error) {
 	p.queue.drain(func(c *call) {
 		if c.state == callProposed {
@@ -164,7 +167,7 @@ func (p *Proposer) failWaiting(err error) {
 	})
 }
 
-// clearFlight gives up on the entries in flight.
+// abandonInFlight empties the pipeline and fails its calls. It requires p.mu.
 func (p *Proposer) clearFlight() {
 	for _, e := range p.flight {
 		p.tell(e, ErrOutcomeUnknown)
@@ -172,7 +175,7 @@ func (p *Proposer) clearFlight() {
 	p.flight = nil
 }
 
-// watchStall sees to it that the oldest entry is missed in time.
+// resetStallTimer schedules checkStall for the oldest in-flight entry. It requires p.mu.
 func (p *Proposer) watchStall(now time.Time) {
 	if p.stall == nil {
 		p.stall = time.AfterFunc(never, p.checkStall)
@@ -184,9 +187,9 @@ func (p *Proposer) watchStall(now time.Time) {
 	p.stall.Reset(p.cfg.StallTimeout - now.Sub(p.flight[0].since))
 }
 
-// checkStall fails everything if the oldest entry is stuck: nobody waits longer for a quorum than
-// StallTimeout, and until the log moves again nobody begins to (HF-10.2). The entries themselves stay
-// in flight, since they may still be applied.
+// checkStall fails all calls if the oldest entry has been in flight for StallTimeout. Submit then
+// rejects new batches until the log makes progress (HF-10.2). The entries stay in flight, because
+// they may still be applied.
 func (p *Proposer) checkStall() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -202,7 +205,7 @@ func (p *Proposer) checkStall() {
 	p.failWaiting(ErrNoQuorum)
 }
 
-// settle tells Close when nothing is left to do.
+// signalIfDrained unblocks Close once the queue and the pipeline are empty. It requires p.mu.
 func (p *Proposer) settle() {
 	if !p.closed || !p.queue.empty() || len(p.flight) > 0 {
 		return

@@ -1,6 +1,6 @@
-// Package proposer takes the commands of all callers, puts everything that waits into one Raft
-// entry, stamps it with cluster time, and gives each caller its results. DESIGN.md tells why it
-// looks the way it does.
+// Package proposer batches commands from concurrent callers into Raft entries, stamps each entry
+// with cluster time, and returns the results. DESIGN.md explains batching, the flush policy, fair
+// queuing and the clock.
 package proposer
 
 import (
@@ -14,30 +14,29 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// Batch is what one caller submits. Its commands are applied in order; they share an entry unless
-// they exceed the size of one.
+// Batch is a list of commands from one caller. They are applied in order, and in a single entry
+// unless they exceed the entry size limits.
 type Batch struct {
-	// Session in whose line the batch stands: batches of one session are applied in the order in
-	// which they were submitted, and sessions take turns. 0 is a line of its own.
+	// Session selects the queue. A session's batches are applied in submission order, and sessions
+	// are served round-robin. If it is 0, the batch gets a queue of its own.
 	Session locktable.SessionID
-	// Commands to apply. None at all makes a marker: it succeeds once an entry proposed after it
-	// was submitted has been applied here, and is how a current read finds its index.
+	// Commands may be empty, which makes the batch a read barrier: it completes when an entry
+	// proposed after its submission is applied. Linearizable reads use that entry's index.
 	Commands []locktable.Command
-	// OnApplied, if set, is called on the goroutine that applies the log, before anything that
-	// comes later in the log is seen by the other observers; it must not block. It is called at
-	// most once, and also if the submit has given up in the meantime.
+	// OnApplied, if set, is called at most once, on the apply goroutine, before other observers see
+	// the entry. It must not block. It may be called after Submit has returned an error.
 	OnApplied func(Response)
 }
 
-// Response is what came of a batch. It is shared: do not change what it points to.
+// Response holds the results of a batch. Callers must not modify the data that it references.
 type Response struct {
-	Results []locktable.Result // one for each command
-	Index   uint64             // Raft index of the entry (of the last one, if there were several)
-	Time    locktable.Millis   // its cluster time T
-	split   []span             // only if there were several entries
+	Results []locktable.Result // one per command
+	Index   uint64             // Raft index of the batch's last entry
+	Time    locktable.Millis   // cluster time of that entry
+	split   []span             // one per entry; nil unless the batch was split
 }
 
-// TimeOf returns the cluster time of the entry in which command i travelled.
+// TimeOf returns the cluster time at which command i was applied.
 func (a Response) TimeOf(i int) locktable.Millis {
 	for _, p := range a.split {
 		if i < p.end {
@@ -47,33 +46,33 @@ func (a Response) TimeOf(i int) locktable.Millis {
 	return a.Time
 }
 
-// span says that the results before end, as far as no earlier span has them, came at time.
+// span records the cluster time of the results from the previous span's end up to end (exclusive).
 type span struct {
 	end  int
 	time locktable.Millis
 }
 
-// Config sets up a proposer. Zero values stand for the defaults.
+// Config configures a Proposer. Zero values select the defaults. Sizes are estimates from
+// Command.Size.
 type Config struct {
-	NodeID string // of this node, which is never named as the leader that others should ask
+	NodeID string // this node's ID
 
-	MaxEntryBytes       int // of commands in one entry, about; 256 KiB
-	MaxEntryCommands    int // 4,096
-	MinPipelineCommands int // that are worth an entry while another one is in flight; 256
+	MaxEntryBytes       int // default: 256 KiB
+	MaxEntryCommands    int // default: 4,096
+	MinPipelineCommands int // queued commands needed for a second in-flight entry (default: 256)
 
-	MaxSessionCommands int // that wait of one session; 4,096
-	MaxSessionBytes    int // 1 MiB
-	MaxQueuedCommands  int // that wait altogether; 262,144
-	MaxQueuedBytes     int // 64 MiB
+	MaxSessionCommands int // queue limit per session (default: 4,096)
+	MaxSessionBytes    int // queue limit per session (default: 1 MiB)
+	MaxQueuedCommands  int // limit across all queues (default: 262,144)
+	MaxQueuedBytes     int // limit across all queues (default: 64 MiB)
 
-	RenewalLinger        time.Duration // how long a lone renewal waits for company; 50 ms
-	BlockedAcquireLinger time.Duration // how long an acquire does that must wait anyway; 5 ms
-	StallTimeout         time.Duration // an entry in flight for so long means that there is no quorum; 2 s
+	RenewalLinger        time.Duration // max batching delay for session renewals (default: 50ms)
+	BlockedAcquireLinger time.Duration // max batching delay for blocked acquires (default: 5ms)
+	StallTimeout         time.Duration // time in flight that indicates quorum loss (default: 2s)
 
-	Now func() time.Duration // monotonic clock of the node; nil: that of package time
+	Now func() time.Duration // monotonic clock (default: time since New)
 }
 
-// withDefaults fills in what is zero.
 func (c Config) withDefaults() Config {
 	c.MaxEntryBytes = cmp.Or(c.MaxEntryBytes, 256<<10)
 	c.MaxEntryCommands = cmp.Or(c.MaxEntryCommands, 4096)
@@ -92,38 +91,41 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Proposer is the one place where commands enter the log. It is an observer of that log, and must
-// be the first to see what was applied.
+// Proposer writes commands to the Raft log. It must be the log's first Observer. It is safe for
+// concurrent use.
+//
+// Lock order: the table's lock (Log.View) comes before mu, because the apply goroutine may hold it
+// when it calls Applied. Batch.OnApplied runs without mu.
 type Proposer struct {
 	cfg  Config
 	log  Log           // set by Start
-	wake chan struct{} // there may be something to propose
+	wake chan struct{} // see wakeLoop
 	stop chan struct{} // closed by Close
-	done chan struct{} // closed when the loop has ended
+	done chan struct{} // closed when run returns
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards the fields below, and all calls and entries
 	queue   queue
-	flight  []*entry // proposed and neither applied nor refused, the oldest first
-	number  uint64   // of the last proposal; starts at random, so that no two processes share one
+	flight  []*entry // oldest first; at most maxInFlight
+	number  uint64   // starts at random to avoid collisions between processes
 	leads   bool
-	begun   bool // the reign has its clock
+	begun   bool // startTerm has initialized the clock; implies isLeader
 	closed  bool
-	drained chan struct{} // closed when a closed proposer has nothing left to do
-	stalled bool          // the oldest entry has been in flight for too long
-	stall   *time.Timer   // fires when that would be so
+	drained chan struct{} // see signalIfDrained
+	stalled bool          // inFlight[0] has exceeded StallTimeout
+	stall   *time.Timer   // runs checkStall
 
 	clock    clock
-	applied  locktable.Millis // T
-	version  uint32           // semantics version
-	backlog  bool             // the last batch left ends over
-	prompt   bool             // an entry is wanted at once, even an empty one
-	quiet    bool             // nothing has a deadline, as of the last look
-	proposed time.Time        // when the last entry was
+	applied  locktable.Millis // cluster time of the last applied entry
+	version  uint32           // active semantics version
+	backlog  bool             // the table deferred work to the next entry (HF-2.3a)
+	prompt   bool             // propose an entry now, even an empty one
+	quiet    bool             // ticks are suspended; see checkIdle
+	proposed time.Time
 
 	stats Stats
 }
 
-// New makes a proposer that takes nothing until it is started and leads.
+// New returns a proposer. It proposes only after both Start and Leading have been called.
 func New(cfg Config) *Proposer {
 	p := &Proposer{
 		cfg:     cfg.withDefaults(),
@@ -137,7 +139,8 @@ func New(cfg Config) *Proposer {
 	return p
 }
 
-// Start gives the proposer its log; before that it can observe but not propose. It is called once.
+// Start starts the propose loop and must be called only once. The Observer methods may be called
+// before Start.
 func (p *Proposer) Start(log Log) {
 	p.mu.Lock()
 	p.log = log
@@ -145,9 +148,10 @@ func (p *Proposer) Start(log Log) {
 	go p.run()
 }
 
-// Submit proposes a batch and waits until it is applied. The error is one of the package's, or
-// wraps one of them together with the cause of ctx. A batch whose ctx ends before it was proposed
-// is taken back and fails with ErrNoQuorum; one that was proposed fails with ErrOutcomeUnknown.
+// Submit queues a batch and blocks until it is applied. See errors.go for the possible errors.
+//
+// If ctx ends first, the error wraps its cause. A batch that is still queued is withdrawn and fails
+// with ErrNoQuorum. A batch that was already proposed fails with ErrOutcomeUnknown.
 func (p *Proposer) Submit(ctx context.Context, b Batch) (Response, error) {
 	if ctx.Err() != nil {
 		return Response{}, fmt.Errorf("%w: %w", ErrNoQuorum, context.Cause(ctx))
@@ -172,7 +176,8 @@ func (p *Proposer) Submit(ctx context.Context, b Batch) (Response, error) {
 	return c.answer, nil
 }
 
-// refuse says why a call cannot be taken at present.
+// admit returns an error if c cannot be queued. A session with an empty queue is exempt from the
+// per-session limits. It requires p.mu.
 func (p *Proposer) refuse(c *call) error {
 	switch {
 	case p.closed:
@@ -203,8 +208,8 @@ func (p *Proposer) refuse(c *call) error {
 	return &RateLimitedError{Session: session, Commands: commands, Bytes: bytes, RetryAfter: tick}
 }
 
-// elected tells whether this node is about to lead: others know it as the leader already, and what they
-// bring waits for the first entry.
+// elected reports whether Raft considers this node the leader, which happens before Leading is
+// called. Followers already forward requests in that window, so the proposer queues them.
 func (p *Proposer) elected() bool {
 	if p.log == nil {
 		return false
@@ -213,7 +218,7 @@ func (p *Proposer) elected() bool {
 	return id != "" && id == p.cfg.NodeID
 }
 
-// notLeader tells who leads instead.
+// notLeader returns a *NotLeaderError, which never names this node as the leader.
 func (p *Proposer) notLeader() error {
 	err := &NotLeaderError{}
 	if p.log == nil {
@@ -225,7 +230,7 @@ func (p *Proposer) notLeader() error {
 	return err
 }
 
-// giveUp ends a call whose caller waits no longer, unless it is done already.
+// cancel fails a call whose context has ended, unless it is already complete.
 func (p *Proposer) giveUp(c *call, cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -241,15 +246,15 @@ func (p *Proposer) giveUp(c *call, cause error) {
 	p.settle()
 }
 
-// IsLeader tells whether commands are taken here.
+// IsLeader reports whether this node is the leader and the proposer is not closed.
 func (p *Proposer) IsLeader() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.leads && !p.closed
 }
 
-// Close takes no more batches, waits until those it has are done or ctx ends, and fails the rest:
-// with ErrShuttingDown what was not proposed, with ErrOutcomeUnknown what was.
+// Close rejects new batches and waits until pending ones complete or ctx ends. Batches that are
+// still queued then fail with ErrShuttingDown, and those in flight with ErrOutcomeUnknown.
 func (p *Proposer) Close(ctx context.Context) {
 	p.mu.Lock()
 	again := p.closed
@@ -281,20 +286,20 @@ func (p *Proposer) Close(ctx context.Context) {
 	}
 }
 
-// Stats are counters since the start, and gauges.
+// Stats holds the proposer's gauges and cumulative counters.
 type Stats struct {
 	IsLeader        bool
 	QueuedCommands  int
 	QueuedBytes     int
 	EntriesInFlight int
-	Entries         uint64 // proposed
-	Commands        uint64 // proposed
-	Ticks           uint64 // entries proposed without a command
-	Stalls          uint64 // times at which an entry was found to be stuck
-	RateLimited     uint64 // batches refused
+	Entries         uint64 // entries proposed
+	Commands        uint64 // commands proposed
+	Ticks           uint64 // entries proposed without any batch
+	Stalls          uint64 // times that StallTimeout expired
+	RateLimited     uint64 // batches rejected because a queue was full
 }
 
-// Stats returns the counters.
+// Stats returns a consistent snapshot of the statistics.
 func (p *Proposer) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()

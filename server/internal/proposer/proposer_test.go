@@ -12,16 +12,16 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
-func TestALoneCommandWaitsForNobody(t *testing.T) {
+func TestSingleCommandIsProposedImmediately(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		start := time.Now()
 		o := <-r.submit(r.Context(), 1, release(1, 7))
 		r.wantOK(o)
 		if took := o.at.Sub(start); took != latency {
-			t.Errorf("took %v, want one pass of the log, %v", took, latency)
+			t.Errorf("Submit took %v, want the log latency of %v", took, latency)
 		}
 		if len(o.answer.Results) != 1 || o.answer.Results[0].Grant.ID != 7 {
-			t.Errorf("results %+v", o.answer.Results)
+			t.Errorf("results = %+v, want one for grant 7", o.answer.Results)
 		}
 		if o.answer.Index != o.answer.Results[0].At.Entry {
 			t.Errorf("index %d, result at %v", o.answer.Index, o.answer.Results[0].At)
@@ -29,7 +29,7 @@ func TestALoneCommandWaitsForNobody(t *testing.T) {
 	})
 }
 
-func TestWhatWaitsGoesIntoOneEntryAndTwoAreInFlight(t *testing.T) {
+func TestCommandsAreBatchedWhilePipelineIsFull(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
@@ -48,13 +48,12 @@ func TestWhatWaitsGoesIntoOneEntryAndTwoAreInFlight(t *testing.T) {
 			}
 		}
 		if got, want := r.sizes(), []int{1, 1, 8}; !slices.Equal(got, want) {
-			t.Errorf("entries of %v commands, want %v", got, want)
+			t.Errorf("entry sizes = %v, want %v", got, want)
 		}
 	})
 }
 
-// A small entry behind another one would hardly be there sooner, and costs as much as a large one.
-func TestASecondEntryIsWellFilled(t *testing.T) {
+func TestSecondEntryRequiresMinPipelineCommands(t *testing.T) {
 	leading(t, proposer.Config{MinPipelineCommands: 100}, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
@@ -73,12 +72,12 @@ func TestASecondEntryIsWellFilled(t *testing.T) {
 			r.wantOK(<-d)
 		}
 		if got, want := r.sizes(), []int{1, 100}; !slices.Equal(got, want) {
-			t.Errorf("entries of %v commands, want %v", got, want)
+			t.Errorf("entry sizes = %v, want %v", got, want)
 		}
 	})
 }
 
-func TestCommandsOfASessionKeepTheirOrder(t *testing.T) {
+func TestSessionOrderIsPreserved(t *testing.T) {
 	cfg := proposer.Config{MaxEntryCommands: 5}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
@@ -94,19 +93,19 @@ func TestCommandsOfASessionKeepTheirOrder(t *testing.T) {
 		for _, c := range r.commands() {
 			c := c.(*locktable.Release)
 			if c.Grant <= last[c.Session] {
-				t.Fatalf("session %d: %d came after %d", c.Session, c.Grant, last[c.Session])
+				t.Fatalf("session %d: command %d was applied after %d", c.Session, c.Grant, last[c.Session])
 			}
 			last[c.Session] = c.Grant
 		}
 		for _, n := range r.sizes() {
 			if n != 3 {
-				t.Errorf("an entry of %d commands: a batch was split without need", n)
+				t.Errorf("entry has %d commands, want one unsplit batch of 3", n)
 			}
 		}
 	})
 }
 
-func TestABatchLargerThanAnEntryIsSplitInOrder(t *testing.T) {
+func TestOversizedBatchIsSplitInOrder(t *testing.T) {
 	cfg := proposer.Config{MaxEntryCommands: 4}
 	leading(t, cfg, func(r *rig) {
 		r.set(func(l *ledger) { l.timed = true })
@@ -115,28 +114,28 @@ func TestABatchLargerThanAnEntryIsSplitInOrder(t *testing.T) {
 		r.wantOK(o)
 		r.wantOK(<-other)
 		if len(o.answer.Results) != 10 {
-			t.Fatalf("%d results", len(o.answer.Results))
+			t.Fatalf("got %d results, want 10", len(o.answer.Results))
 		}
 		for i, res := range o.answer.Results {
 			if int(res.Grant.ID) != i {
-				t.Errorf("result %d is of command %d", i, res.Grant.ID)
+				t.Errorf("result %d belongs to command %d", i, res.Grant.ID)
 			}
 			if got, want := o.answer.TimeOf(i), r.stamps()[res.At.Entry-1]; got != want {
-				t.Errorf("time of result %d is %d, its entry had %d", i, got, want)
+				t.Errorf("TimeOf(%d) = %d, want %d", i, got, want)
 			}
 		}
 		if last := o.answer.Results[9].At.Entry; o.answer.Index != last {
-			t.Errorf("index %d, want the last entry's, %d", o.answer.Index, last)
+			t.Errorf("Index = %d, want %d (the last entry)", o.answer.Index, last)
 		}
 		for _, n := range r.sizes() {
 			if n > 4 {
-				t.Errorf("an entry of %d commands", n)
+				t.Errorf("entry has %d commands, want at most 4", n)
 			}
 		}
 	})
 }
 
-func TestEntriesStayUnderTheirSizeInBytes(t *testing.T) {
+func TestEntriesRespectMaxEntryBytes(t *testing.T) {
 	cfg := proposer.Config{MaxEntryBytes: 4000}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
@@ -150,14 +149,14 @@ func TestEntriesStayUnderTheirSizeInBytes(t *testing.T) {
 		}
 		for _, n := range r.sizes() {
 			if n > 3 {
-				t.Errorf("an entry of %d commands of 1 KB, want at most 3", n)
+				t.Errorf("entry has %d commands of 1 KB, want at most 3", n)
 			}
 		}
 	})
 }
 
 // HF-10.6
-func TestOneSessionWithAThousandOperationsDoesNotDelayTheOthers(t *testing.T) {
+func TestBusySessionDoesNotStarveOthers(t *testing.T) {
 	cfg := proposer.Config{MaxEntryBytes: 8 << 10}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
@@ -186,12 +185,12 @@ func TestOneSessionWithAThousandOperationsDoesNotDelayTheOthers(t *testing.T) {
 		}
 		entries := r.log.Proposed()
 		if slowest > 5 {
-			t.Errorf("the others were served by entry %d of %d", slowest, len(entries))
+			t.Errorf("other sessions finished at entry %d of %d, want at most 5", slowest, len(entries))
 		}
 	})
 }
 
-func TestRenewalsWaitForCompany(t *testing.T) {
+func TestRenewalsLinger(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		start := time.Now()
 		one := r.submit(r.Context(), 1, &locktable.RenewSession{Session: 1})
@@ -201,10 +200,10 @@ func TestRenewalsWaitForCompany(t *testing.T) {
 		r.wantOK(a)
 		r.wantOK(b)
 		if took := a.at.Sub(start); took != 50*time.Millisecond+latency {
-			t.Errorf("a lone renewal took %v", took)
+			t.Errorf("first renewal took %v, want 50ms plus the log latency", took)
 		}
 		if a.answer.Index != b.answer.Index {
-			t.Errorf("two renewals took two entries")
+			t.Errorf("renewals did not share an entry")
 		}
 
 		start = time.Now()
@@ -213,29 +212,28 @@ func TestRenewalsWaitForCompany(t *testing.T) {
 		other := <-r.submit(r.Context(), 3, release(3, 1))
 		a = <-one
 		if took := a.at.Sub(start); took != 5*time.Millisecond+latency {
-			t.Errorf("a renewal with company took %v", took)
+			t.Errorf("renewal took %v, want it flushed by the release after 5ms", took)
 		}
 		if a.answer.Index != other.answer.Index {
-			t.Error("the renewal did not go with the other command")
+			t.Error("renewal and release did not share an entry")
 		}
 	})
 }
 
-// What frees a lock travels through the log too: an acquire that must wait anyway goes with it, and
-// makes no entry of its own that would keep it up.
-func TestAnAcquireThatMustWaitGoesWithTheNextEntry(t *testing.T) {
+// An entry containing only a blocked acquire would delay the release that the acquire waits for.
+func TestBlockedAcquireLingers(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		commands []locktable.Command
-		after    time.Duration // when it goes if nothing else comes
+		after    time.Duration // expected delay without other traffic
 	}{
-		{"must wait", []locktable.Command{acquire(1, "taken", 100)}, 5 * time.Millisecond},
-		{"several", []locktable.Command{acquire(1, "taken", 100), acquire(1, "taken/too", 200)}, 5 * time.Millisecond},
-		{"one of them need not", []locktable.Command{acquire(1, "taken", 100), acquire(1, "free", 100)}, 0},
-		{"need not", []locktable.Command{acquire(1, "free", 100)}, 0},
-		{"has little patience", []locktable.Command{acquire(1, "taken", 99)}, 0},
-		{"does not wait", []locktable.Command{acquire(1, "taken", 0)}, 0},
-		{"not alone", []locktable.Command{acquire(1, "taken", 100), release(1, 1)}, 0},
+		{"blocked", []locktable.Command{acquire(1, "taken", 100)}, 5 * time.Millisecond},
+		{"all blocked", []locktable.Command{acquire(1, "taken", 100), acquire(1, "taken/too", 200)}, 5 * time.Millisecond},
+		{"partly blocked", []locktable.Command{acquire(1, "taken", 100), acquire(1, "free", 100)}, 0},
+		{"not blocked", []locktable.Command{acquire(1, "free", 100)}, 0},
+		{"short wait limit", []locktable.Command{acquire(1, "taken", 99)}, 0},
+		{"zero wait limit", []locktable.Command{acquire(1, "taken", 0)}, 0},
+		{"batched with a release", []locktable.Command{acquire(1, "taken", 100), release(1, 1)}, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			leading(t, proposer.Config{}, func(r *rig) {
@@ -243,25 +241,25 @@ func TestAnAcquireThatMustWaitGoesWithTheNextEntry(t *testing.T) {
 				alone := <-r.submit(r.Context(), 1, test.commands...)
 				r.wantOK(alone)
 				if took := alone.at.Sub(start); took != test.after+latency {
-					t.Errorf("alone it took %v", took)
+					t.Errorf("Submit took %v without other traffic", took)
 				}
-				synctest.Wait() // until nothing is in flight: else it could go beside that at once
+				synctest.Wait() // acquires linger only if the pipeline is empty
 				one := r.submit(r.Context(), 1, test.commands...)
 				time.Sleep(time.Millisecond)
 				other := <-r.submit(r.Context(), 2, release(2, 1))
 				a := <-one
 				r.wantOK(a)
 				if together := a.answer.Index == other.answer.Index; together != (test.after > 0) {
-					t.Errorf("in one entry with what came 1 ms later: %v", together)
+					t.Errorf("shared an entry with a command submitted 1ms later = %v", together)
 				}
 			})
 		})
 	}
 }
 
-// Judged again is what came while an entry was on its way, for it may have freed the lock; and of a
-// crowd nobody is asked about.
-func TestAnAcquireIsJudgedWhenNothingIsOnItsWay(t *testing.T) {
+// An in-flight entry might free the lock, so the linger period starts after it is applied. A burst
+// of more than 16 acquires does not linger at all.
+func TestLingerIsDecidedWhenPipelineIsEmpty(t *testing.T) {
 	leading(t, proposer.Config{MinPipelineCommands: 256}, func(r *rig) {
 		first := r.submit(r.Context(), 2, release(2, 1))
 		one := r.submit(r.Context(), 1, acquire(1, "taken", 100))
@@ -270,7 +268,7 @@ func TestAnAcquireIsJudgedWhenNothingIsOnItsWay(t *testing.T) {
 		a := <-one
 		r.wantOK(a)
 		if took := a.at.Sub(landed); took != 5*time.Millisecond+latency {
-			t.Errorf("after the entry before it took %v", took)
+			t.Errorf("acquire finished %v after the previous entry, want 5ms plus the log latency", took)
 		}
 
 		cancelled, cancel := context.WithCancel(r.Context())
@@ -290,7 +288,7 @@ func TestAnAcquireIsJudgedWhenNothingIsOnItsWay(t *testing.T) {
 			o := <-c
 			r.wantOK(o)
 			if took := o.at.Sub(landed); took != latency {
-				t.Errorf("one of a crowd took %v", took)
+				t.Errorf("acquire in a burst took %v, want no linger", took)
 			}
 		}
 		if n := len(r.log.Proposed()) - before; n != 2 {
@@ -299,7 +297,7 @@ func TestAnAcquireIsJudgedWhenNothingIsOnItsWay(t *testing.T) {
 	})
 }
 
-func TestAMarkerWaitsForAnEntryProposedAfterIt(t *testing.T) {
+func TestReadBarrierWaitsForLaterEntry(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		before := r.submit(r.Context(), 1, release(1, 1))
@@ -314,22 +312,22 @@ func TestAMarkerWaitsForAnEntryProposedAfterIt(t *testing.T) {
 			o := <-m
 			r.wantOK(o)
 			if o.answer.Index <= at {
-				t.Errorf("marker at %d, proposed before it came: %d", o.answer.Index, at)
+				t.Errorf("barrier index = %d, want greater than %d", o.answer.Index, at)
 			}
 			last = max(last, o.answer.Index)
 		}
 		if last > at+2 {
-			t.Errorf("five markers took %d entries", last-at)
+			t.Errorf("five barriers used %d entries, want at most 2", last-at)
 		}
 	})
 }
 
-func TestASessionMayOnlyHaveSoMuchWaiting(t *testing.T) {
+func TestQueueLimits(t *testing.T) {
 	cfg := proposer.Config{MaxSessionCommands: 10, MaxQueuedCommands: 30}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
-		for i := range 2 { // fill what may be in flight
+		for i := range 2 { // fill the pipeline
 			done = append(done, r.submit(r.Context(), 100+i, release(1, 1)))
 		}
 		done = append(done, r.submit(r.Context(), 1, releases(1, 0, 8)...))
@@ -337,27 +335,27 @@ func TestASessionMayOnlyHaveSoMuchWaiting(t *testing.T) {
 		r.wantErr(o, proposer.ErrRateLimited)
 		var limited *proposer.RateLimitedError
 		if !errors.As(o.err, &limited) || limited.Session != 1 || limited.Commands != 8 || limited.RetryAfter <= 0 {
-			t.Errorf("%+v", limited)
+			t.Errorf("error = %+v, want session 1 limited at 8 commands", limited)
 		}
 		done = append(done, r.submit(r.Context(), 1, releases(1, 0, 2)...))
-		done = append(done, r.submit(r.Context(), 2, releases(2, 0, 20)...)) // alone it may be larger
+		done = append(done, r.submit(r.Context(), 2, releases(2, 0, 20)...)) // an empty queue accepts an oversized batch
 		o = <-r.submit(r.Context(), 3, release(3, 0))
 		r.wantErr(o, proposer.ErrRateLimited)
 		if errors.As(o.err, &limited) && limited.Session != 0 {
-			t.Errorf("the node's bound was blamed on session %d", limited.Session)
+			t.Errorf("node-wide limit was attributed to session %d", limited.Session)
 		}
 		r.log.Release()
 		for _, d := range done {
 			r.wantOK(<-d)
 		}
 		if n := len(r.commands()); n != 32 {
-			t.Errorf("%d commands were applied: a refused one had an effect", n)
+			t.Errorf("applied %d commands, want only the 32 accepted ones", n)
 		}
 		r.wantOK(<-r.submit(r.Context(), 1, releases(1, 0, 10)...))
 	})
 }
 
-func TestACommandTakenBackBeforeItWasProposedIsNotDone(t *testing.T) {
+func TestCancelWhileQueuedHasNoEffect(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		proposed := r.submit(r.Context(), 1, release(1, 1))
@@ -379,12 +377,12 @@ func TestACommandTakenBackBeforeItWasProposedIsNotDone(t *testing.T) {
 			}
 		}
 		if s := r.Stats(); s.QueuedCommands != 0 || s.QueuedBytes != 0 {
-			t.Errorf("something still counts as waiting: %+v", s)
+			t.Errorf("queue is not empty: %+v", s)
 		}
 	})
 }
 
-func TestNothingIsProposedForACallerThatHasGone(t *testing.T) {
+func TestSubmitWithCancelledContextHasNoEffect(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		gone, cancel := context.WithCancel(r.Context())
 		cancel()
@@ -393,12 +391,12 @@ func TestNothingIsProposedForACallerThatHasGone(t *testing.T) {
 		r.wantErr(o, context.Canceled)
 		time.Sleep(time.Second)
 		if n := len(r.commands()); n != 0 {
-			t.Errorf("%d commands were applied", n)
+			t.Errorf("applied %d commands, want 0", n)
 		}
 	})
 }
 
-func TestACallerThatLeavesAfterProposingLearnsNothing(t *testing.T) {
+func TestCancelWhileInFlightIsOutcomeUnknown(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		ctx, cancel := context.WithCancel(r.Context())
@@ -411,13 +409,13 @@ func TestACallerThatLeavesAfterProposingLearnsNothing(t *testing.T) {
 		synctest.Wait()
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 2)))
 		if len(r.commands()) != 2 {
-			t.Errorf("%d commands were applied", len(r.commands()))
+			t.Errorf("applied %d commands, want 2", len(r.commands()))
 		}
 	})
 }
 
 // HF-10.2
-func TestWithoutAQuorumCommandsFailInTwoSeconds(t *testing.T) {
+func TestQuorumLossFailsCallsAfterStallTimeout(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		start := time.Now()
@@ -437,7 +435,7 @@ func TestWithoutAQuorumCommandsFailInTwoSeconds(t *testing.T) {
 		o := <-r.submit(r.Context(), 2, release(2, 1))
 		r.wantErr(o, proposer.ErrNoQuorum)
 
-		r.log.Release() // the log moves again
+		r.log.Release() // the quorum is back
 		time.Sleep(time.Second)
 		r.wantOK(<-r.submit(r.Context(), 2, release(2, 2)))
 		var ids []locktable.GrantID
@@ -445,26 +443,25 @@ func TestWithoutAQuorumCommandsFailInTwoSeconds(t *testing.T) {
 			ids = append(ids, c.(*locktable.Release).Grant)
 		}
 		if !slices.Equal(ids, []locktable.GrantID{1, 2, 2}) {
-			t.Errorf("applied %v: what was called not done was done, or the other way round", ids)
+			t.Errorf("applied %v, want [1 2 2]", ids)
 		}
 	})
 }
 
-func TestNotTheLeader(t *testing.T) {
+func TestFollowerReturnsNotLeader(t *testing.T) {
 	bubble(t, proposer.Config{}, func(r *rig) {
 		var notLeader *proposer.NotLeaderError
 		o := <-r.submit(r.Context(), 1, release(1, 1))
 		r.wantErr(o, proposer.ErrNotLeader)
 		if !errors.As(o.err, &notLeader) || notLeader.LeaderID != "n2" || notLeader.LeaderAddr == "" {
-			t.Errorf("%+v", notLeader)
+			t.Errorf("error = %+v, want the ID and address of n2", notLeader)
 		}
 		r.log.Lead()
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
 	})
 }
 
-// Others know a node as the leader when it was elected, a little before it leads.
-func TestWhatANodeIsBroughtBeforeItLeadsIsInItsFirstEntry(t *testing.T) {
+func TestBatchesQueueBetweenElectionAndLeading(t *testing.T) {
 	bubble(t, proposer.Config{}, func(r *rig) {
 		r.log.Elect()
 		first, second := r.submit(r.Context(), 1, release(1, 1)), r.submit(r.Context(), 2, release(2, 1))
@@ -473,7 +470,7 @@ func TestWhatANodeIsBroughtBeforeItLeadsIsInItsFirstEntry(t *testing.T) {
 		r.wantOK(<-first)
 		r.wantOK(<-second)
 		if got := r.log.Proposed(); len(got) != 1 || len(got[0].Commands) != 2 {
-			t.Errorf("proposed %v", got)
+			t.Errorf("proposed %v, want one entry with 2 commands", got)
 		}
 		r.log.Depose(false)
 		r.log.Elect()
@@ -483,7 +480,7 @@ func TestWhatANodeIsBroughtBeforeItLeadsIsInItsFirstEntry(t *testing.T) {
 	})
 }
 
-func TestLossOfLeadershipFailsAtOnceWhatWasNotProposed(t *testing.T) {
+func TestLeadershipLossFailsCallsImmediately(t *testing.T) {
 	for _, keep := range []bool{true, false} {
 		leading(t, proposer.Config{}, func(r *rig) {
 			r.log.Hold()
@@ -496,7 +493,7 @@ func TestLossOfLeadershipFailsAtOnceWhatWasNotProposed(t *testing.T) {
 			r.wantErr(w, proposer.ErrNotLeader)
 			r.wantErr(f, proposer.ErrOutcomeUnknown)
 			if !w.at.Equal(start) || !f.at.Equal(start) {
-				t.Error("they had to wait to be told")
+				t.Error("calls did not fail immediately")
 			}
 			time.Sleep(time.Second)
 			r.log.Lead()
@@ -508,7 +505,7 @@ func TestLossOfLeadershipFailsAtOnceWhatWasNotProposed(t *testing.T) {
 	}
 }
 
-func TestARefusedEntryIsNotDone(t *testing.T) {
+func TestRejectedEntryReturnsNoQuorum(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		refused := r.submit(r.Context(), 1, release(1, 1))
@@ -519,16 +516,16 @@ func TestARefusedEntryIsNotDone(t *testing.T) {
 	})
 }
 
-func TestASplitBatchThatIsCutShortIsUnknown(t *testing.T) {
+func TestPartlyProposedBatchIsOutcomeUnknown(t *testing.T) {
 	cfg := proposer.Config{MaxEntryCommands: 2}
 	leading(t, cfg, func(r *rig) {
 		r.log.Hold()
-		split := r.submit(r.Context(), 1, releases(1, 0, 6)...) // two entries in flight, one to come
+		split := r.submit(r.Context(), 1, releases(1, 0, 6)...) // four commands in flight, two queued
 		r.log.Depose(true)
 		r.wantErr(<-split, proposer.ErrOutcomeUnknown)
 		time.Sleep(time.Second)
 		if s := r.Stats(); s.QueuedCommands != 0 {
-			t.Errorf("%d commands still wait", s.QueuedCommands)
+			t.Errorf("%d commands are still queued", s.QueuedCommands)
 		}
 		if n := len(r.commands()); n != 4 {
 			t.Errorf("%d commands were applied, want the 4 that were proposed", n)
@@ -536,7 +533,7 @@ func TestASplitBatchThatIsCutShortIsUnknown(t *testing.T) {
 	})
 }
 
-func TestCloseLetsWhatIsThereFinish(t *testing.T) {
+func TestCloseDrainsPendingBatches(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		var done []<-chan outcome
@@ -553,7 +550,7 @@ func TestCloseLetsWhatIsThereFinish(t *testing.T) {
 	})
 }
 
-func TestCloseThatCannotWaitTellsTheDifference(t *testing.T) {
+func TestCloseTimeoutDistinguishesQueuedFromInFlight(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		flying := r.submit(r.Context(), 1, release(1, 1))
@@ -567,26 +564,26 @@ func TestCloseThatCannotWaitTellsTheDifference(t *testing.T) {
 	})
 }
 
-func TestOnAppliedComesBeforeTheAnswer(t *testing.T) {
+func TestOnAppliedRunsBeforeSubmitReturns(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		var seen proposer.Response
 		a, err := r.Submit(r.Context(), proposer.Batch{
 			Session: 1, Commands: releases(1, 5, 2), OnApplied: func(a proposer.Response) { seen = a },
 		})
 		if err != nil || seen.Index != a.Index || len(seen.Results) != 2 {
-			t.Errorf("seen %+v, answer %+v, %v", seen, a, err)
+			t.Errorf("OnApplied got %+v; Submit returned %+v, %v", seen, a, err)
 		}
 	})
 }
 
-func TestAForeignEntryWithTheSameCommandsIsNobodysAnswer(t *testing.T) {
+func TestEntryFromOtherProposerIsIgnored(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		mine := r.submit(r.Context(), 1, release(1, 1))
 		r.Applied(proposer.Applied{Proposal: 1, Effects: locktable.Effects{Results: make([]locktable.Result, 1)}})
 		select {
 		case o := <-mine:
-			t.Errorf("answered by an entry of somebody else: %+v", o)
+			t.Errorf("call was completed by another proposer's entry: %+v", o)
 		default:
 		}
 		r.log.Release()
@@ -594,27 +591,26 @@ func TestAForeignEntryWithTheSameCommandsIsNobodysAnswer(t *testing.T) {
 	})
 }
 
-// An entry that the log lost without a word must not hold its place in flight for ever.
-func TestAnEntryThatTheLogPassedByIsGivenUp(t *testing.T) {
+func TestLostEntryFreesPipelineSlot(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.log.Hold()
 		lost := r.submit(r.Context(), 1, release(1, 1))
 		r.log.TimeOut()
 		r.wantErr(<-lost, proposer.ErrOutcomeUnknown)
-		r.log.Reject() // nobody is told any more
+		r.log.Reject() // the future has already failed, so the entry is dropped silently
 		r.log.Release()
 		for i := range 5 {
 			r.wantOK(<-r.submit(r.Context(), 1, release(1, 2+i)))
 			time.Sleep(time.Second)
 		}
 		if s := r.Stats(); s.EntriesInFlight != 0 || s.Stalls != 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("stats = %+v, want an empty pipeline and no stalls", s)
 		}
 	})
 }
 
 // HF-10.7
-func TestEntriesCarryTheSemanticsVersionInForce(t *testing.T) {
+func TestEntriesCarryActiveSemanticsVersion(t *testing.T) {
 	leading(t, proposer.Config{}, func(r *rig) {
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
 		r.wantOK(<-r.submit(r.Context(), 0, &locktable.SetSemantics{Version: 4}))
@@ -624,7 +620,7 @@ func TestEntriesCarryTheSemanticsVersionInForce(t *testing.T) {
 			versions = append(versions, e.Version)
 		}
 		if n := len(versions); n < 3 || versions[0] != 3 || versions[n-2] != 3 || versions[n-1] != 4 {
-			t.Errorf("versions %v, want that of the table, 3, and the new one, 4, after it was switched on", versions)
+			t.Errorf("versions = %v, want 3 until SetSemantics is applied, then 4", versions)
 		}
 	})
 }

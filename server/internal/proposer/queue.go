@@ -7,39 +7,40 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// quantum is what a session may put into an entry, in bytes, before the next one has its turn.
+// quantum is the credit, in bytes, that a session receives per round.
 const quantum = 4 << 10
 
 type callState uint8
 
 const (
-	callWaiting  callState = iota // nothing of it has been proposed
-	callProposed                  // some or all of it has
-	callDone                      // its caller has been told
+	callWaiting  callState = iota // no command has been proposed
+	callProposed                  // some or all commands have been proposed
+	callDone                      // the response or error is final
 )
 
-// haste is how soon a call wants to be in the log.
+// flushPolicy determines when a queued call triggers an entry. Once an entry is triggered, it takes
+// queued calls regardless of their policy.
 type haste uint8
 
 const (
-	atOnce    haste = iota
-	unless          // at once, unless all it asks for must wait for others
-	inCompany       // with whatever goes next, or a little later
+	atOnce    haste = iota // as soon as the pipeline allows
+	unless                 // undecided until Proposer.resolveUndecided checks the table
+	inCompany              // at queue.lingerDeadline
 )
 
-// call is a batch on its way.
+// call tracks one Submit. Invariant: applied <= proposed <= len(Commands).
 type call struct {
 	Batch
-	size   int // of all its commands in the log, about
+	size   int // estimated bytes of the commands that are still queued
 	haste  haste
 	line   *line
-	next   *call // in its line
-	queued bool  // it is in its line, or the rest of it is
+	next   *call // next call in sessionQueue
+	queued bool  // the call is linked into sessionQueue
 
 	state  callState
-	taken  int // commands that were put into entries
-	flying int // entries in flight that carry some
-	landed int // commands whose entry was applied
+	taken  int // commands added to entries
+	flying int // in-flight entries that contain part of this call
+	landed int // commands that have results
 	done   chan struct{}
 	answer Response
 	err    error
@@ -82,10 +83,11 @@ func (c *call) shedsLoad() bool {
 	}
 }
 
-// weight counts commands; a marker counts as one, so that markers are bounded too.
+// weight returns the number of queued commands. A read barrier counts as one, so that the queue
+// limits also apply to reads.
 func (c *call) weight() int { return max(len(c.Commands)-c.taken, 1) }
 
-// end tells the caller what came of it, once. The proposer's lock is held.
+// complete wakes the caller, unless the call is already done. It requires Proposer.mu.
 func (c *call) end(err error) {
 	if c.state != callDone {
 		c.state, c.err = callDone, err
@@ -93,31 +95,44 @@ func (c *call) end(err error) {
 	}
 }
 
-// line is what waits of one session, in order.
+// sessionQueue is the FIFO of one session's calls.
 type line struct {
 	session     locktable.SessionID
 	first, last *call
-	commands    int // that wait
+	commands    int // sum of the calls' weights
 	bytes       int
-	credit      int // bytes it may still put into entries in this turn
-	turn        bool
-	prev, next  *line // in the round
+	credit      int   // deficit counter: bytes that the session may still dequeue
+	turn        bool  // the quantum for the current round has been added
+	prev, next  *line // neighbors in round-robin order
 }
 
-// queue holds all lines that are not empty. They take turns by bytes: deficit round-robin.
+// queue schedules sessions by deficit round-robin. The session at the head receives a quantum of
+// credit, dequeues calls while the credit covers them, and moves to the tail with the remainder.
+//
+// For example, session A queues calls A1 to A4 of 3 KiB each, and then session B queues B1 of 1
+// KiB:
+//
+//	round  session  credit  dequeues  remainder
+//	1      A        4 KiB   A1        1 KiB
+//	1      B        4 KiB   B1        discarded, because B is empty
+//	2      A        5 KiB   A2        2 KiB
+//	3      A        6 KiB   A3, A4    0
+//
+// Invariants: every sessionQueue in the list is non-empty, and commands, bytes and byPolicy are
+// sums over the queued calls. Proposer.mu guards all fields.
 type queue struct {
-	lines      map[locktable.SessionID]*line // those of sessions
-	head, tail *line                         // the round; head has its turn next
+	lines      map[locktable.SessionID]*line // excludes queues with session 0
+	head, tail *line                         // round-robin list; head is served next
 	commands   int
 	bytes      int
-	waiting    [inCompany + 1]int // calls, by their haste
-	due        time.Time          // when the first of those in company goes without it
-	doubts     []*call            // that say unless
+	waiting    [inCompany + 1]int // number of calls with each flushPolicy
+	due        time.Time          // valid only if byPolicy[linger] > 0
+	doubts     []*call            // the lingerIfBlocked calls; at most maxUndecided
 }
 
 func (q *queue) empty() bool { return q.head == nil }
 
-// push puts a call at the end of its line. If it waits for company, it does so until due.
+// push appends c to its session's queue. The deadline applies only if c's policy is linger.
 func (q *queue) push(c *call, due time.Time) {
 	l := q.lines[c.Session]
 	if l == nil {
@@ -146,14 +161,15 @@ func (q *queue) push(c *call, due time.Time) {
 	q.count(c, 1)
 }
 
-// expect notes when a call in company, which is not counted yet, has to go.
+// updateLingerDeadline keeps the earliest deadline. It must run before the new call is counted in
+// byPolicy.
 func (q *queue) expect(due time.Time) {
 	if q.waiting[inCompany] == 0 || due.Before(q.due) {
 		q.due = due
 	}
 }
 
-// decide ends the doubt about a call, if it still waits.
+// setPolicy resolves an undecided call, unless it has left the queue in the meantime.
 func (q *queue) decide(c *call, h haste, due time.Time) {
 	if !c.queued {
 		return
@@ -167,7 +183,6 @@ func (q *queue) decide(c *call, h haste, due time.Time) {
 	q.count(c, 1)
 }
 
-// undoubt takes a call out of the doubts.
 func (q *queue) undoubt(c *call) {
 	if c.haste == unless {
 		i := slices.Index(q.doubts, c)
@@ -175,7 +190,7 @@ func (q *queue) undoubt(c *call) {
 	}
 }
 
-// count adds a call's rest to the sums, or takes it away.
+// account adds c to the totals (sign 1) or subtracts it (sign -1).
 func (q *queue) count(c *call, sign int) {
 	n, size := sign*c.weight(), sign*c.size
 	c.line.commands += n
@@ -185,7 +200,7 @@ func (q *queue) count(c *call, sign int) {
 	q.waiting[c.haste] += sign
 }
 
-// remove takes a call out of its line, if it is there.
+// remove dequeues c if it is queued.
 func (q *queue) remove(c *call) {
 	if !c.queued {
 		return
@@ -199,7 +214,8 @@ func (q *queue) remove(c *call) {
 	}
 }
 
-// unlink takes out a call whose predecessor is known, and its line if that was all of it.
+// unlink dequeues c, whose predecessor is prev, and deletes the session's queue if it becomes
+// empty.
 func (q *queue) unlink(before, c *call) {
 	l := c.line
 	q.count(c, -1)
@@ -219,7 +235,7 @@ func (q *queue) unlink(before, c *call) {
 	}
 }
 
-// enter puts a line at the end of the round.
+// appendSession adds sq to the tail of the round-robin list.
 func (q *queue) enter(l *line) {
 	l.prev, l.next = q.tail, nil
 	if q.tail == nil {
@@ -230,7 +246,7 @@ func (q *queue) enter(l *line) {
 	q.tail = l
 }
 
-// leave takes a line out of the round.
+// removeSession removes sq from the round-robin list.
 func (q *queue) leave(l *line) {
 	if l.prev == nil {
 		q.head = l.next
@@ -245,8 +261,8 @@ func (q *queue) leave(l *line) {
 	l.prev, l.next = nil, nil
 }
 
-// fill moves calls into an entry, line by line, until the entry is full or nothing waits. A line
-// whose call did not fit keeps its turn for the next entry.
+// fill moves calls into e until e is full or the queue is empty. A session whose call does not fit
+// stays at the head and keeps its credit. A call is split only if it exceeds an empty entry.
 func (q *queue) fill(e *entry) {
 	for q.head != nil {
 		l := q.head
@@ -260,7 +276,7 @@ func (q *queue) fill(e *entry) {
 				return
 			}
 			if q.take(e, c); c.queued {
-				return // it is larger than an entry; the rest goes into the next one
+				return // c was split and e is full
 			}
 		}
 		if l.first != nil {
@@ -271,7 +287,7 @@ func (q *queue) fill(e *entry) {
 	}
 }
 
-// take moves a call into an entry, or as much of it as there is room for.
+// moveToEntry moves as much of c as fits into e. The call must be first in its session's queue.
 func (q *queue) take(e *entry, c *call) {
 	n, size := e.add(c)
 	if c.flying++; c.state == callWaiting {
@@ -289,7 +305,7 @@ func (q *queue) take(e *entry, c *call) {
 	q.count(c, 1)
 }
 
-// drain takes out everything and passes it to f.
+// drain removes every call and passes it to f.
 func (q *queue) drain(f func(*call)) {
 	for q.head != nil {
 		c := q.head.first

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer/logtest"
 )
 
-// ends tells a test when sessions and grants end by time.
+// expiryObserver wraps a proposer and reports sessions and grants that end.
 type ends struct {
 	*proposer.Proposer
 	ended func(locktable.Event)
@@ -29,14 +29,14 @@ func (e ends) Applied(a proposer.Applied) {
 	e.Proposer.Applied(a)
 }
 
-// client keeps what HF-2.9 lets a client believe.
+// client tracks a session's local deadline as an SDK does (HF-2.9).
 type client struct {
 	session  locktable.SessionID
 	trusted  time.Time
 	deadline locktable.Millis
 }
 
-// anchor takes in an answer to what was sent at s.
+// extend updates the local deadline from a response with cluster time t.
 func (c *client) anchor(s time.Time, t, deadline locktable.Millis) {
 	c.deadline = max(c.deadline, deadline)
 	left := time.Duration(c.deadline-t) * time.Millisecond
@@ -45,9 +45,9 @@ func (c *client) anchor(s time.Time, t, deadline locktable.Millis) {
 	}
 }
 
-// HF-2.6 against the lock table: sessions are opened, renewed by luck, and end, while the leader
-// stalls, is stopped, loses its quorum and its leadership, and its clock goes up to 1 % wrong.
-func TestSessionsOfTheLockTableNeverEndEarly(t *testing.T) {
+// HF-2.6 with the real lock table: sessions are opened and renewed at random while the leader
+// stalls, pauses, loses leadership and drifts by up to 1%.
+func TestSessionsNeverExpireEarly(t *testing.T) {
 	ended, late := 0, time.Duration(0)
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestSessionsOfTheLockTableNeverEndEarly(t *testing.T) {
 						c := clients[id]
 						delete(clients, id)
 						if c == nil {
-							continue // its opening was never answered
+							continue // the client never received the OpenSession response
 						}
 						ended++
 						early := c.trusted.Sub(clock.client())
@@ -136,15 +136,14 @@ func TestSessionsOfTheLockTableNeverEndEarly(t *testing.T) {
 			log.Close()
 		})
 	}
-	t.Logf("%d sessions ended, the latest %v after its client stopped trusting it", ended, late)
+	t.Logf("%d sessions expired, at most %v after their local deadline", ended, late)
 	if ended < 300 {
-		t.Errorf("only %d sessions ended: the test shows little", ended)
+		t.Errorf("only %d sessions expired, want at least 300 for coverage", ended)
 	}
 }
 
-// HF-2.7: without faults a session ends within a tick or two of its deadline, and then nothing is
-// proposed any more.
-func TestASessionEndsOnTimeAndThenAllIsQuiet(t *testing.T) {
+// HF-2.7: without faults, a session expires within about one tick of its deadline.
+func TestSessionExpiresOnTimeAndTicksStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := proposer.New(proposer.Config{NodeID: "n1"})
 		at := make(chan time.Time, 10)
@@ -162,13 +161,13 @@ func TestASessionEndsOnTimeAndThenAllIsQuiet(t *testing.T) {
 		}
 		time.Sleep(6 * time.Second)
 		if took := (<-at).Sub(start); took < 5*time.Second || took > 5*time.Second+tick+2*latency {
-			t.Errorf("a ttl of 5s ended after %v", took)
+			t.Errorf("session with a TTL of 5s expired after %v", took)
 		}
-		time.Sleep(time.Hour) // whatever is kept about the session is forgotten
+		time.Sleep(time.Hour) // wait out the retention of ended sessions
 		before := len(log.Proposed())
 		time.Sleep(time.Hour)
 		if n := len(log.Proposed()) - before; n != 0 {
-			t.Errorf("%d entries in an idle hour", n)
+			t.Errorf("got %d entries in an idle hour, want 0", n)
 		}
 		p.Close(t.Context())
 		log.Close()

@@ -6,13 +6,12 @@ import (
 	"net/http/pprof"
 )
 
-// adminHandler serves the admin port: health for whatever runs the process, metrics, profiles. It is asked while
-// the node still reads its data or waits for a cluster to join, and whoever restarts what is not healthy must be
-// told then that it is.
+// adminHandler serves health checks, metrics and profiles. /healthz succeeds even while the node is
+// loading its data or waiting for a cluster, so that a liveness probe does not kill a slow start.
 func (s *Server) adminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprintln(w, "ok") // the caller has gone
+		_, _ = fmt.Fprintln(w, "ok") // fails only if the client has disconnected
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if why := s.unready(); why != "" {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-// startSmall starts a node that has memory for some twenty streams, or fewer connections.
+// startLowMemory starts a node whose memory limit allows 19 streams or 16 connections.
 func startSmall(t *testing.T) *serve.Server {
 	t.Helper()
 	node, err := serve.Start(t.Context(), serve.Config{
@@ -32,8 +32,9 @@ func startSmall(t *testing.T) *serve.Server {
 	return node
 }
 
-// HF-10.6 Streams and waits get half of a node's memory, and whoever needs neither is served beside them.
-func TestStreamsAndWaitsAreBounded(t *testing.T) {
+// HF-10.6: streams and blocking calls share half of the memory limit. Other requests are still
+// served when that budget is exhausted.
+func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
 	node := startSmall(t)
 	c := newClient(t, node.ClientURL())
 	watch := func(ctx context.Context) error {
@@ -57,14 +58,14 @@ func TestStreamsAndWaitsAreBounded(t *testing.T) {
 	_, waitRefused := c.Acquire(t.Context(), wait)
 	for _, err := range []error{refused, waitRefused} {
 		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_RATE_LIMITED || !strings.Contains(got.GetMessage(), "memory") {
-			t.Errorf("refused with %v", got)
+			t.Errorf("got %v, want RATE_LIMITED due to memory", got)
 		}
 	}
 	newClient(t, node.ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
 
 	endStreams()
-	waitFor(t, "there is room for a stream", func() bool { return watch(t.Context()) == nil })
-	for range 30 { // each gives its room back
+	waitFor(t, "a new stream is admitted", func() bool { return watch(t.Context()) == nil })
+	for range 30 { // would exhaust the budget if calls leaked their reservations
 		got := c.acquired(wait)
 		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
 			t.Fatal(err)
@@ -72,8 +73,9 @@ func TestStreamsAndWaitsAreBounded(t *testing.T) {
 	}
 }
 
-// HF-10.6 A program that forgets its connections keeps nobody out, and a connection that is in use is not closed for a new one.
-func TestIdleConnectionsGiveWay(t *testing.T) {
+// HF-10.6: a client that leaks connections cannot lock out others, and active connections are never
+// evicted.
+func TestIdleConnectionsAreEvicted(t *testing.T) {
 	for _, version := range []int{1, 2} {
 		node := startSmall(t)
 		watcher, err := newClient(t, node.ClientURL()).WatchLocks(t.Context(), &v1.WatchLocksRequest{})
@@ -99,24 +101,28 @@ func TestIdleConnectionsGiveWay(t *testing.T) {
 			_, _ = io.Copy(io.Discard, response.Body)
 			return response.Body.Close() == nil
 		}
-		const room = 15 // beside the watcher
+		const room = 15 // excluding the watcher's connection
 		waitFor(t, "the first connection is served", forget)
-		<-time.After(time.Second) // the server notes that it is idle only after its answer: one right behind it may seem older
+		// The server marks a connection idle only after responding. Wait, so that the first
+		// connection is clearly the oldest.
+		<-time.After(time.Second)
 		for range room {
 			waitFor(t, "a new connection is served", forget)
 		}
-		closed := func(c net.Conn) bool { return c.SetWriteDeadline(time.Time{}) != nil } // by its client, who has seen its end
+		closed := func(c net.Conn) bool { return c.SetWriteDeadline(time.Time{}) != nil } // the transport closes it on EOF
 		waitFor(t, "the oldest connection is closed", func() bool { return closed(conns[0]) })
 		if closed(conns[room-1]) {
 			t.Errorf("HTTP/%d: more connections were closed than necessary", version)
 		}
-		waiter := newClient(t, node.ClientURL()) // one for each try would keep the node full of connections too new to close
-		waitFor(t, "a call that may wait is served", func() bool {
+		// Reuse one client. A new one per attempt would fill the node with connections that are too
+		// young to evict.
+		waiter := newClient(t, node.ClientURL())
+		waitFor(t, "a blocking acquire is served", func() bool {
 			_, err := waiter.Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Second)})
 			return err == nil
 		})
 		if !watcher.Receive() {
-			t.Errorf("HTTP/%d: the stream has ended: %v", version, watcher.Err())
+			t.Errorf("HTTP/%d: active stream was closed: %v", version, watcher.Err())
 		}
 	}
 }

@@ -1,5 +1,6 @@
-// Package serve puts one node together: its peer port, the Raft node, the proposer, the services,
-// and the three ports on which they are reached.
+// Package serve assembles a Holdfast node from the Raft node, the proposer and the RPC services. It
+// serves the client, peer and admin ports, and manages startup, cluster membership and shutdown.
+// See DESIGN.md.
 package serve
 
 import (
@@ -15,63 +16,65 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// Config of a node.
+// Config configures a node.
 type Config struct {
-	// Dir is the data directory. The node's identity lives in it.
+	// Dir is the data directory, which also stores the node and cluster IDs. It is required.
 	Dir string
 	// Name is the prefix of the node ID (default: "n"). It has no effect if Dir already has an identity.
 	Name string
 
-	// ClientAddr, PeerAddr and AdminAddr are what the node listens on, host:port; port 0 chooses
-	// one. AdminAddr may be empty: no admin port.
+	// ClientAddr, PeerAddr and AdminAddr are the host:port addresses to bind. Port 0 selects a free
+	// port. An empty AdminAddr disables the admin port.
 	ClientAddr string
 	PeerAddr   string
 	AdminAddr  string
 
-	// AdvertiseClient is the base URL at which clients reach the node, AdvertisePeer the host:port
-	// at which the other nodes do. Empty means what it listens on.
+	// AdvertiseClient is the base URL that clients use, and AdvertisePeer is the host:port that
+	// other nodes dial. Both default to the bound address.
 	AdvertiseClient string
 	AdvertisePeer   string
 
-	// Bootstrap founds a single-node cluster. Join lists peer addresses of the cluster to join. With
-	// BootstrapExpect, the nodes in Join found a cluster if there are exactly that many and none has
-	// state (HF-10.9). A node that already has a cluster stays in it.
+	// Bootstrap creates a single-node cluster. Join lists peer addresses of the cluster to join.
+	// With BootstrapExpect, the nodes in Join create a cluster if there are exactly that many and
+	// none has state (HF-10.9). A node that already belongs to a cluster stays in it.
 	Bootstrap       bool
 	BootstrapExpect int
 	Join            []string
-	// BootstrapWait is for how long a node listens before it makes a new cluster. If a cluster calls meanwhile, the node was
-	// its member and has lost its data, and does not start.
+	// BootstrapWait is how long Bootstrap waits before creating a cluster (default: no wait). If an
+	// existing cluster dials the node in that time, the node is a member that has lost its data,
+	// and Start fails.
 	BootstrapWait time.Duration
 
-	// AllowOrigins are the origins of web pages that may call the client port, like
-	// https://app.example.com; "*" means all of them. Empty means none.
+	// AllowOrigins lists the CORS origins allowed on the client port, such as
+	// https://app.example.com, or "*" for all (default: none).
 	AllowOrigins []string
 
-	// Timing of Raft; zero means LAN.
+	// Timing holds the Raft timeouts (default: raftnode.LAN).
 	Timing raftnode.Timing
-	// SnapshotBytes and Trailing are those of raftnode.Config.
+	// SnapshotBytes and Trailing control log compaction; see raftnode.Config.
 	SnapshotBytes int64
 	Trailing      uint64
-	// MemoryLimit is how many bytes the node may have. Its callers get a part of them; 0 means that they get any number.
+	// MemoryLimit is the node's memory limit in bytes, from which admission control derives its
+	// budgets. 0 means unlimited.
 	MemoryLimit int64
-	// MemoryInUse tells the share that lives of the memory that the node may have, from 0 to 1, as of the last
-	// collection of garbage. If it is nil, nothing is refused for lack of memory.
+	// MemoryInUse returns the fraction of the memory limit (0 to 1) in use after the last garbage
+	// collection. If it is nil, this node never sets the memory-full flag.
 	MemoryInUse func() float64
-	// Version of the server, for people.
+	// Version is reported in status responses and metrics (default: "dev").
 	Version string
-	// Logger; nil means slog.Default().
+	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 
 	// lookupHost resolves the names in Join during discovery; tests replace it.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
-// ConfigError says that a configuration makes no sense.
+// ConfigError reports an invalid or unsafe configuration.
 type ConfigError struct{ What, hint string }
 
 func (e *ConfigError) Error() string { return e.What }
 
-// Hint says what to do about it.
+// Hint suggests a fix to the operator.
 func (e *ConfigError) Hint() string { return e.hint }
 
 func (c Config) withDefaults() Config {
@@ -90,7 +93,7 @@ func (c Config) withDefaults() Config {
 
 func (c Config) check() error {
 	if c.Dir == "" {
-		return &ConfigError{"no data directory", "give one with --dir"}
+		return &ConfigError{"no data directory", "set --dir"}
 	}
 	if err := c.checkBootstrap(); err != nil {
 		return err
@@ -101,7 +104,7 @@ func (c Config) check() error {
 	}
 	for what, address := range addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return &ConfigError{fmt.Sprintf("%s address %q is not host:port", what, address), "write it like 127.0.0.1:7480"}
+			return &ConfigError{fmt.Sprintf("%s address %q is not host:port", what, address), "example: 127.0.0.1:7480"}
 		}
 	}
 	for _, origin := range c.AllowOrigins {
@@ -111,8 +114,8 @@ func (c Config) check() error {
 	}
 	for _, address := range c.Join {
 		if host, _, err := net.SplitHostPort(address); err != nil || host == "" {
-			return &ConfigError{fmt.Sprintf("%q is not the peer address of a node", address),
-				"write it like 10.0.0.1:7481; the peer port is the client port + 1"}
+			return &ConfigError{fmt.Sprintf("--join address %q is not host:port", address),
+				"example: 10.0.0.1:7481; the peer port is the client port + 1"}
 		}
 	}
 	return nil
@@ -124,7 +127,7 @@ func (c Config) checkBootstrap() error {
 	case c.Bootstrap && c.BootstrapExpect != 0:
 		return &ConfigError{"--bootstrap cannot be combined with --bootstrap-expect", hint}
 	case c.Bootstrap && len(c.Join) > 0:
-		return &ConfigError{"a node bootstraps a cluster or joins one, not both", hint}
+		return &ConfigError{"--bootstrap cannot be combined with --join", hint}
 	case c.BootstrapExpect < 0 || c.BootstrapExpect == 1:
 		return &ConfigError{fmt.Sprintf("--bootstrap-expect %d: must be at least 2", c.BootstrapExpect), hint}
 	case c.BootstrapExpect > 0 && len(c.Join) == 0:
@@ -133,8 +136,8 @@ func (c Config) checkBootstrap() error {
 	return nil
 }
 
-// advertised gives the host:port at which others reach a listener: what was configured, else what
-// it listens on, with a name in place of an address that means all interfaces.
+// advertisedAddr returns the configured address, or the bound address if none is configured. It
+// rejects wildcard addresses such as 0.0.0.0, which other hosts cannot dial.
 func advertised(configured string, listening net.Addr) (string, error) {
 	address := cmp.Or(configured, listening.String())
 	host, _, err := net.SplitHostPort(address)
@@ -146,12 +149,12 @@ func advertised(configured string, listening net.Addr) (string, error) {
 		return address, nil
 	}
 	return "", &ConfigError{
-		fmt.Sprintf("the node listens on %s, an address by which nobody can be told to reach it", address),
-		"give the address of this machine with --advertise",
+		fmt.Sprintf("cannot advertise wildcard address %s", address),
+		"set --advertise to an address that clients and other nodes can reach",
 	}
 }
 
-// advertisedURL gives the base URL at which clients reach the node.
+// advertisedURL returns the base URL for clients.
 func advertisedURL(configured string, listening net.Addr) (string, error) {
 	if configured == "" {
 		address, err := advertised("", listening)
@@ -160,18 +163,18 @@ func advertisedURL(configured string, listening net.Addr) (string, error) {
 	u, err := url.Parse(configured)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return "", &ConfigError{fmt.Sprintf("advertised client URL %q is not a URL", configured),
-			"write it like http://10.0.0.1:7480"}
+			"example: http://10.0.0.1:7480"}
 	}
 	return strings.TrimRight(configured, "/"), nil
 }
 
-// The pace of what the node does by itself.
+// Intervals and timeouts of background tasks.
 const (
-	pollEvery     = time.Second            // it asks the other members how they are
-	pollTimeout   = 500 * time.Millisecond // for one of them to answer
-	hashEvery     = 5 * time.Second        // it compares state hashes
-	joinEvery     = 100 * time.Millisecond // it asks to be a member, to be a voter
-	joinPauseMost = 2 * time.Second        // between two such tries
-	reachLimit    = 3 * time.Second        // for a new connection to a node that is to be added, and its answer
-	transferLimit = 3 * time.Second        // to hand leadership over when it stops
+	pollEvery     = time.Second            // between polls of the other members
+	pollTimeout   = 500 * time.Millisecond // for one member's response
+	hashEvery     = 5 * time.Second        // between state hash comparisons
+	joinEvery     = 100 * time.Millisecond // between discovery rounds and join attempts
+	joinPauseMost = 2 * time.Second
+	reachLimit    = 3 * time.Second // to dial a node and call Describe
+	transferLimit = 3 * time.Second // for leadership transfers and the node's own commands
 )

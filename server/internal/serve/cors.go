@@ -10,11 +10,11 @@ import (
 	"github.com/rs/cors"
 )
 
-// preflightAge is how long a browser need not ask again; browsers allow two hours at most.
+// preflightMaxAge is how long browsers may cache a preflight response. Chromium allows at most 2h.
 const preflightAge = 2 * time.Hour
 
-// allowOrigins lets pages of other origins call a handler. Without origins it is left as it is, and
-// browsers keep them out. Cookies and the like are never asked for.
+// withCORS allows cross-origin requests from origins, without credentials such as cookies. If
+// origins is empty, it sends no CORS headers, so browsers block such requests.
 func allowOrigins(origins []string, handler http.Handler) http.Handler {
 	if len(origins) == 0 {
 		return handler
@@ -28,7 +28,7 @@ func allowOrigins(origins []string, handler http.Handler) http.Handler {
 	}).Handler(handler)
 }
 
-// checkOrigin says what is wrong with an origin.
+// checkOrigin accepts "*" or an HTTP(S) origin without a path.
 func checkOrigin(origin string) error {
 	if origin == "*" {
 		return nil
@@ -36,7 +36,7 @@ func checkOrigin(origin string) error {
 	u, err := url.Parse(origin)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || origin != u.Scheme+"://"+u.Host {
 		return &ConfigError{fmt.Sprintf("%q is not an origin", origin),
-			"write it as a browser does, like https://app.example.com, or * for all"}
+			"use scheme://host[:port], such as https://app.example.com, or * for all origins"}
 	}
 	return nil
 }

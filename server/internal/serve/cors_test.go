@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-// Pages of the origins that are allowed may call the client port, pages of others may not.
 func TestAllowedOrigins(t *testing.T) {
 	const ours, other = "https://app.example.com", "https://other.example.com"
 	for _, test := range []struct {
@@ -31,7 +30,7 @@ func TestAllowedOrigins(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, "ready", srv.Ready)
+		waitFor(t, "the node is ready", srv.Ready)
 		url := srv.ClientURL() + "/holdfast.v1.LockService/Acquire"
 
 		status, asked := do(t, http.MethodOptions, url, "", map[string]string{
@@ -39,7 +38,7 @@ func TestAllowedOrigins(t *testing.T) {
 			"Access-Control-Request-Headers": "connect-protocol-version,connect-timeout-ms,content-type,traceparent",
 		})
 		if got := asked.Get("Access-Control-Allow-Origin"); got != test.want {
-			t.Errorf("%v: a page of %s that asks may come as %q, want %q", test.allowed, test.origin, got, test.want)
+			t.Errorf("allowed %v: preflight from %s: Allow-Origin = %q, want %q", test.allowed, test.origin, got, test.want)
 		}
 		if test.want != "" {
 			if got := asked.Get("Access-Control-Allow-Methods"); status != 204 || got != "POST" {
@@ -54,17 +53,17 @@ func TestAllowedOrigins(t *testing.T) {
 			"Origin": test.origin, "Content-Type": "application/json",
 		})
 		if status != 200 || called.Get("Access-Control-Allow-Origin") != test.want {
-			t.Errorf("%v: a call from %s: %d, may be read by %q", test.allowed, test.origin, status,
+			t.Errorf("allowed %v: POST from %s: status %d, Allow-Origin %q", test.allowed, test.origin, status,
 				called.Get("Access-Control-Allow-Origin"))
 		}
 		if got := called.Get("Access-Control-Allow-Credentials"); got != "" {
-			t.Errorf("credentials: %q", got)
+			t.Errorf("Allow-Credentials = %q, want none", got)
 		}
 		srv.Kill()
 	}
 }
 
-// do makes an HTTP request as a browser does.
+// do sends an HTTP request and returns the response's status and headers.
 func do(t *testing.T, method, url, body string, header map[string]string) (int, http.Header) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))

@@ -16,10 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
-// Discovery is how a node without state gets a cluster (HF-10.9, ADR 38). In each round it asks
-// every address in Config.Join. If a node there has a cluster, this node joins it. Otherwise, with
-// BootstrapExpect = N, the node with the lowest ID founds a cluster of N voters once all N report
-// that they have no state and see the same N nodes.
+// A node without state finds its cluster by discovery (HF-10.9, ADR 38). In each round, it calls
+// Describe on every address in Config.Join. If any node belongs to a cluster, this node joins that
+// cluster. Otherwise, with BootstrapExpect = N, the node with the lowest ID bootstraps a cluster of
+// N voters once all N report that they have no state and see the same N nodes.
 
 const (
 	maxDiscoveryInterval = 500 * time.Millisecond
@@ -46,14 +46,14 @@ func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
 		}
 		enter, err := s.decide(ctx, dir, found)
 		if err == nil {
-			s.discovery.Store(nil) // stop reporting "no state" before there is any
+			s.discovery.Store(nil) // stop reporting "no state" before writing state
 			if err := enter(); err != nil {
 				return err
 			}
 			s.port.SetClusterID(dir.ClusterID())
 			return nil
 		}
-		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")) // errors.Join uses one line each
+		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")) // errors.Join separates with newlines
 		state.waitingFor, state.candidates = err, found.candidates()
 		s.discovery.Store(new(state))
 		if time.Since(s.started) > discoveryWarnAfter && err.Error() != logged {
@@ -68,27 +68,27 @@ func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
 	}
 }
 
-// decide returns the step that records this node's cluster, or the reason to keep waiting.
+// decide returns a function that persists this node's cluster, or the reason to keep waiting.
 func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey) (enter func() error, wait error) {
 	clusterID, founders, err := found.existingCluster()
 	if err != nil {
 		return nil, err
 	}
 	if clusterID != "" {
-		s.log.Info("joining", "cluster", clusterID)
+		s.log.Info("joining cluster", "cluster", clusterID)
 		if slices.ContainsFunc(founders, func(f datadir.InitialMember) bool { return f.ID == dir.NodeID() }) {
 			return func() error { return dir.BootstrapWith(clusterID, founders) }, nil
 		}
 		return func() error { return dir.Join(clusterID) }, nil
 	}
 	if s.config.BootstrapExpect == 0 {
-		return nil, errors.Join(errors.New("no member of a cluster responds at the addresses in --join"), found.unreachable)
+		return nil, errors.Join(errors.New("no cluster member is reachable at the addresses in --join"), found.unreachable)
 	}
 	if founders, err = found.founders(s.config.BootstrapExpect); err != nil {
 		return nil, err
 	}
 	if first := founders[0]; first.ID != dir.NodeID() {
-		return nil, fmt.Errorf("node %s at %s is to found the cluster; see its log", first.ID, first.Address)
+		return nil, fmt.Errorf("node %s at %s is responsible for bootstrapping; check its log", first.ID, first.Address)
 	}
 	for _, f := range founders[1:] {
 		if err := (members{s}).reach(ctx, f.ID, f.Address); err != nil {
@@ -96,14 +96,14 @@ func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey) (en
 		}
 	}
 	clusterID = datadir.NewClusterID()
-	s.log.Info("founding a cluster", "cluster", clusterID, "voters", founders)
+	s.log.Info("bootstrapping cluster", "cluster", clusterID, "voters", founders)
 	return func() error { return dir.BootstrapWith(clusterID, founders) }, nil
 }
 
 func (v survey) nodeIDs() []string { return slices.Sorted(maps.Keys(v.nodes)) }
 
-// candidates returns the nodes with which this one would found a cluster. There are none while an
-// address is unreachable, because the node there may have state.
+// candidates returns the nodes with which this node is willing to bootstrap. It returns nil while
+// any address is unreachable, because the node at that address may have state.
 func (v survey) candidates() []string {
 	if v.unreachable != nil {
 		return nil
@@ -111,15 +111,15 @@ func (v survey) candidates() []string {
 	return v.nodeIDs()
 }
 
-// existingCluster returns the cluster that the surveyed nodes belong to, if any, and its founders
-// if one of the nodes knows them.
+// existingCluster returns the cluster that the surveyed nodes belong to, if any, and its initial
+// members if one of the nodes reports them.
 func (v survey) existingCluster() (clusterID string, founders []datadir.InitialMember, err error) {
 	var member *peerv1.DescribeResponse
 	for _, id := range v.nodeIDs() {
 		switch node := v.nodes[id]; {
 		case node.GetClusterId() == "":
 		case member != nil && node.GetClusterId() != member.GetClusterId():
-			return "", nil, fmt.Errorf("--join leads to different clusters: %s is in %s, %s is in %s",
+			return "", nil, fmt.Errorf("--join lists nodes of different clusters: %s is in %s, %s is in %s",
 				member.GetPeerAddress(), member.GetClusterId(), node.GetPeerAddress(), node.GetClusterId())
 		case len(member.GetFounders()) == 0:
 			member = node
@@ -131,15 +131,15 @@ func (v survey) existingCluster() (clusterID string, founders []datadir.InitialM
 	return member.GetClusterId(), founders, nil
 }
 
-// founders returns the voters of a new cluster, sorted by ID, or the reason why none may be founded.
-// The caller has checked that no surveyed node has a cluster.
+// initialMembers returns the voters of a new cluster, sorted by ID, or an error if bootstrapping is
+// not safe yet. The caller has checked that no surveyed node has a cluster.
 func (v survey) founders(expect int) ([]datadir.InitialMember, error) {
 	ids := v.nodeIDs()
 	if v.unreachable != nil {
 		return nil, fmt.Errorf("found %d of %d nodes, and every address in --join must respond: %w", len(ids), expect, v.unreachable)
 	}
 	if len(ids) != expect {
-		return nil, fmt.Errorf("--bootstrap-expect is %d, but --join leads to %d distinct nodes, counting this one", expect, len(ids))
+		return nil, fmt.Errorf("--bootstrap-expect is %d, but --join resolves to %d distinct nodes, including this one", expect, len(ids))
 	}
 	var founders []datadir.InitialMember
 	for _, id := range ids {
@@ -162,7 +162,7 @@ func (v survey) founders(expect int) ([]datadir.InitialMember, error) {
 	return founders, nil
 }
 
-// survey asks all addresses in Config.Join concurrently.
+// survey calls Describe on all addresses in Config.Join concurrently.
 func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) survey {
 	nodes := make([][]*peerv1.DescribeResponse, len(s.config.Join))
 	errs := make([]error, len(s.config.Join))
@@ -173,7 +173,7 @@ func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) surv
 	all.Wait()
 	found := survey{nodes: map[string]*peerv1.DescribeResponse{self.GetNodeId(): self}, unreachable: errors.Join(errs...)}
 	for _, node := range slices.Concat(nodes...) {
-		// A node with several addresses may have got a cluster between two of its responses.
+		// A node with several addresses may have joined a cluster between two of its responses.
 		if node != nil && found.nodes[node.GetNodeId()].GetClusterId() == "" {
 			found.nodes[node.GetNodeId()] = node
 		}
@@ -181,10 +181,11 @@ func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) surv
 	return found
 }
 
-// describeAll asks every IP address of host:port; the response of one that failed is nil. It returns
-// an error unless all IPv4 or all IPv6 addresses responded: nodes often listen on only one family.
+// describeAll calls Describe on every IP address of host:port. Failed calls leave a nil response.
+// It returns an error unless all IPv4 or all IPv6 addresses responded, since nodes often listen on
+// only one address family.
 func (s *Server) describeAll(ctx context.Context, address string) ([]*peerv1.DescribeResponse, error) {
-	host, port, _ := net.SplitHostPort(address) // validated by Config.check
+	host, port, _ := net.SplitHostPort(address) // checked by Config.validate
 	lookup, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	ips, err := s.config.lookupHost(lookup, host)
@@ -198,7 +199,7 @@ func (s *Server) describeAll(ctx context.Context, address string) ([]*peerv1.Des
 	var all sync.WaitGroup
 	for i, ip := range ips {
 		all.Go(func() {
-			// Not a pooled connection: it would outlive the handshake's check of the cluster ID.
+			// A pooled connection would outlive the handshake's check of the cluster ID.
 			nodes[i], errs[i] = s.peers.once(net.JoinHostPort(ip, port)).Describe(ctx, &peerv1.DescribeRequest{})
 		})
 	}

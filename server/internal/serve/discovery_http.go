@@ -15,7 +15,8 @@ import (
 
 const maxDescribeBytes = 4 << 10
 
-// discoveryState is what a node without a cluster tells others. It is immutable once published.
+// discoveryState is the progress that a node without a cluster reports to peers and on /readyz. It
+// is immutable once published.
 type discoveryState struct {
 	nodeID     string
 	candidates []string // from the last round; see survey.candidates
@@ -40,7 +41,7 @@ type statelessPeer struct {
 func (p statelessPeer) Describe(context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	state := p.server.discovery.Load()
 	if state == nil {
-		return nil, connect.NewError(connect.CodeUnavailable, errors.New("the node is starting"))
+		return nil, connect.NewError(connect.CodeUnavailable, errors.New("node is starting"))
 	}
 	return p.server.describeStateless(state), nil
 }

@@ -30,7 +30,7 @@ type testNode struct {
 	kill   func()
 }
 
-// expecting returns n stopped nodes with identical BootstrapExpect and Join.
+// newTestNodes returns n stopped nodes with identical BootstrapExpect and Join.
 func expecting(t *testing.T, n int) (nodes []*testNode) {
 	var join []string
 	for range n {
@@ -70,7 +70,7 @@ func launch(nodes ...*testNode) {
 
 var unpooled = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// waitsBecause waits until /readyz on one of the nodes gives the reason, and checks that none has a cluster.
+// waitForNotReady waits until /readyz on any node contains reason. It fails if a node has started.
 func waitsBecause(t *testing.T, reason string, nodes ...*testNode) {
 	t.Helper()
 	soon(t, reason, func() bool {
@@ -89,7 +89,7 @@ func waitsBecause(t *testing.T, reason string, nodes ...*testNode) {
 	})
 }
 
-// formed waits until the nodes are ready voters of one cluster, and returns its ID.
+// waitForCluster waits until the nodes are ready voters of one cluster, and returns its ID.
 func formed(t *testing.T, nodes ...*testNode) string {
 	t.Helper()
 	for _, n := range nodes {
@@ -145,7 +145,7 @@ func TestWipedNodeWaitsAndRejoins(t *testing.T) {
 
 	launch(nodes[1:]...)
 	formed(t, nodes[1:]...)
-	soon(t, "the log names the next step", log.seen)
+	soon(t, "the log suggests removing the old member", log.seen)
 	cluster := holdfastv1connect.NewClusterServiceClient(unpooled, "http://"+nodes[1].ClientAddr)
 	if _, err := cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: oldID}); err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func (h *heard) seen() bool {
 }
 
 // HF-10.9
-func TestMembersKeepRunningBesideAForeignNode(t *testing.T) {
+func TestForeignNodeDoesNotStopMembers(t *testing.T) {
 	nodes, _ := stoppedCluster(t)
 	foreign := startNode(t, Config{Dir: t.TempDir(), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
 	log := &heard{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
@@ -177,9 +177,10 @@ func TestMembersKeepRunningBesideAForeignNode(t *testing.T) {
 	added := expecting(t, 1)[0]
 	added.BootstrapExpect, added.Join = 3, nodes[0].Join
 	launch(added)
-	waitsBecause(t, "--join leads to different clusters", added)
+	waitsBecause(t, "--join lists nodes of different clusters", added)
 
-	// The foreign node cannot keep its cluster by taking the others' flags, which list its own address first.
+	// With the other nodes' flags, the foreign node must fail to start, even though the first
+	// address in Join is its own.
 	foreign.Kill()
 	nodes[0].Dir = foreign.config.Dir
 	if s, err := Start(t.Context(), nodes[0].Config); err == nil {
@@ -190,8 +191,8 @@ func TestMembersKeepRunningBesideAForeignNode(t *testing.T) {
 	}
 }
 
-// HF-10.9: in each case the first three nodes run.
-func TestNoClusterIsFoundedWithoutAgreement(t *testing.T) {
+// HF-10.9: each case lists some nodes in Join and starts the first three.
+func TestBootstrapRequiresAgreement(t *testing.T) {
 	for name, c := range map[string]struct {
 		listed int
 		change func(i int, n *testNode)
@@ -199,14 +200,14 @@ func TestNoClusterIsFoundedWithoutAgreement(t *testing.T) {
 	}{
 		"a majority is not enough": {5, func(int, *testNode) {}, "found 3 of 5 nodes"},
 		"a fourth node is down":    {4, func(_ int, n *testNode) { n.BootstrapExpect = 3 }, "every address in --join must respond"},
-		"more nodes than expected": {3, func(_ int, n *testNode) { n.BootstrapExpect = 2 }, "leads to 3 distinct nodes"},
+		"more nodes than expected": {3, func(_ int, n *testNode) { n.BootstrapExpect = 2 }, "resolves to 3 distinct nodes"},
 		"different counts":         {3, func(i int, n *testNode) { n.BootstrapExpect = []int{3, 3, 5}[i] }, "is 3 here, but 5"},
 		"one node only joins":      {3, func(i int, n *testNode) { n.BootstrapExpect = []int{3, 3, 0}[i] }, "is 3 here, but 0"},
 		"same advertised address":  {3, func(_ int, n *testNode) { n.AdvertisePeer = n.Join[0] }, "two nodes advertise"},
 		"wrong advertised address": {3, func(i int, n *testNode) { n.AdvertisePeer = n.Join[(i+1)%3] }, "check its --advertise"},
 		"one node under two names": {3, func(_ int, n *testNode) {
 			n.BootstrapExpect, n.Join = 4, append(n.Join, strings.Replace(n.Join[0], "127.0.0.1", "localhost", 1))
-		}, "leads to 3 distinct nodes"},
+		}, "resolves to 3 distinct nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := expecting(t, c.listed)[:3]
@@ -219,8 +220,8 @@ func TestNoClusterIsFoundedWithoutAgreement(t *testing.T) {
 	}
 }
 
-// Otherwise a could found a cluster with b and c while b founds one with c and d.
-func TestFoundersMustSeeTheSameNodes(t *testing.T) {
+// Otherwise two overlapping clusters, {a, b, c} and {b, c, d}, could be bootstrapped.
+func TestInitialMembersMustSeeSameNodes(t *testing.T) {
 	found := survey{nodes: map[string]*peerv1.DescribeResponse{}}
 	for _, id := range []string{"a", "b", "c"} {
 		found.nodes[id] = &peerv1.DescribeResponse{NodeId: id, PeerAddress: id + ":1", BootstrapExpect: 3, CandidateIds: []string{"a", "b", "c"}}
@@ -231,12 +232,12 @@ func TestFoundersMustSeeTheSameNodes(t *testing.T) {
 	for _, seen := range [][]string{{"b", "c", "d"}, nil} {
 		found.nodes["b"].CandidateIds = seen
 		if founders, err := found.founders(3); err == nil {
-			t.Errorf("b sees %v, but the founders are %v", seen, founders)
+			t.Errorf("b sees %v: got initial members %v, want an error", seen, founders)
 		}
 	}
 }
 
-func TestUnlistedNodesJoinAfterTheFounding(t *testing.T) {
+func TestUnlistedNodesJoinAfterBootstrap(t *testing.T) {
 	nodes := expecting(t, 5)
 	for _, n := range nodes {
 		n.BootstrapExpect, n.Join = 3, n.Join[:3]
@@ -245,9 +246,9 @@ func TestUnlistedNodesJoinAfterTheFounding(t *testing.T) {
 	formed(t, nodes...)
 }
 
-// The founder crashes after recording its decision and before writing its log. After a restart it
-// tells one other node and is then lost for good.
-func TestFoundingSurvivesCrashes(t *testing.T) {
+// The bootstrapping node crashes after persisting the initial members but before writing its log.
+// It restarts, passes the cluster ID to one other node, and then fails permanently.
+func TestBootstrapSurvivesCrashes(t *testing.T) {
 	nodes := expecting(t, 3)
 	var founders []datadir.InitialMember
 	for i, n := range slices.Backward(nodes) {
@@ -257,18 +258,18 @@ func TestFoundingSurvivesCrashes(t *testing.T) {
 		}
 		founders = append(founders, datadir.InitialMember{ID: dir.NodeID(), Address: n.PeerAddr})
 		if i == 0 {
-			err = dir.BootstrapWith("c-founded", founders)
+			err = dir.BootstrapWith("c-original", founders)
 		}
 		if err := errors.Join(err, dir.Close()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	nodes[0].Timing = raftnode.Timing{Heartbeat: time.Hour, Election: time.Hour} // it never replicates its log
+	nodes[0].Timing = raftnode.Timing{Heartbeat: time.Hour, Election: time.Hour} // never starts an election
 	launch(nodes[:2]...)
 	soon(t, "the second node has a cluster", func() bool { return nodes[1].server.Load() != nil })
 	nodes[0].kill()
 	launch(nodes[2])
-	if got := formed(t, nodes[1:]...); got != "c-founded" {
-		t.Errorf("cluster %s", got)
+	if got := formed(t, nodes[1:]...); got != "c-original" {
+		t.Errorf("cluster ID = %s, want c-original", got)
 	}
 }

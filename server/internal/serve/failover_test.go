@@ -14,11 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// HF-7.5: a wait outlives the leader it was parked at. It is told of its grant at the node it was
-// called at, which has found it again at the next leader. A command that is called while nobody
-// leads is held until somebody does (HF-10.2). It does not matter whether the leader is killed or
-// stopped in order.
-func TestFailOverDuringAWait(t *testing.T) {
+// HF-7.5: when the leader is killed or stopped, a follower resumes its forwarded blocking calls on
+// the new leader. Commands sent during the election wait for it to finish (HF-10.2).
+func TestBlockedAcquireSurvivesFailover(t *testing.T) {
 	for name, end := range map[string]func(*holdfasttest.Server){
 		"killed": (*holdfasttest.Server).Kill, "stopped": (*holdfasttest.Server).Stop,
 	} {
@@ -56,22 +54,22 @@ func testFailOverDuringAWait(t *testing.T, end func(*holdfasttest.Server)) {
 		GrantId: held.GetGrant().GetId(), SessionId: session, RequestId: 2,
 	})
 	if err != nil || released.GetDepth() != 0 {
-		t.Errorf("release while nobody leads: %v, %v", released, err)
+		t.Errorf("release during failover: %v, %v", released, err)
 	}
 	waits.Wait()
 }
 
-// waitWaiters waits until so many requests wait in the cluster.
+// waitForWaiters blocks until the cluster has exactly n waiting requests.
 func (c *client) waitWaiters(n uint64) {
 	c.t.Helper()
-	waitFor(c.t, "waiters", func() bool {
+	waitFor(c.t, "the waiter count matches", func() bool {
 		status, err := c.cluster.GetStatus(c.t.Context(), &v1.GetStatusRequest{})
 		return err == nil && status.GetWaiting() == n
 	})
 }
 
-// HF-10.2: without a quorum a command ends within 2 s, and it is said that it was not done, or that
-// nobody knows; later ones, and current reads, are refused at once. Stale reads still answer.
+// HF-10.2: without a quorum, a command fails within 2s with NO_QUORUM or OUTCOME_UNKNOWN. Later
+// commands and linearizable reads fail immediately, and stale reads still work.
 func TestNoQuorum(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader := cluster.Leader()
@@ -84,8 +82,9 @@ func TestNoQuorum(t *testing.T) {
 	c := newClient(t, others[0].URL())
 	session := c.open()
 	c.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+	// A linearizable read ensures that this follower has applied the acquire.
 	if _, err := c.GetLock(t.Context(), &v1.GetLockRequest{Name: "a"}); err != nil {
-		t.Fatal(err) // it is applied here now
+		t.Fatal(err)
 	}
 	leader.Kill()
 	others[1].Kill()
@@ -101,32 +100,32 @@ func TestNoQuorum(t *testing.T) {
 		begin := time.Now()
 		got := detail(t, call()).GetReason()
 		if took := time.Since(begin); took > most {
-			t.Errorf("%v after %v", got, took)
+			t.Errorf("%v returned too late, after %v", got, took)
 		}
 		return got
 	}
 	const noQuorum = v1.ErrorReason_ERROR_REASON_NO_QUORUM
 	got := within(3*time.Second, func() error { return acquire(2) })
 	if got != noQuorum && got != v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
-		t.Errorf("got %v", got)
+		t.Errorf("first acquire: got %v, want NO_QUORUM or OUTCOME_UNKNOWN", got)
 	}
 	if got := within(3*time.Second, look); got != noQuorum {
-		t.Errorf("a current read: %v", got)
+		t.Errorf("first read: got %v, want NO_QUORUM", got)
 	}
 	if got := within(time.Second, func() error { return acquire(3) }); got != noQuorum {
-		t.Errorf("after 2 s: %v", got)
+		t.Errorf("second acquire: got %v, want NO_QUORUM", got)
 	}
 	if got := within(time.Second, look); got != noQuorum {
-		t.Errorf("a current read after 2 s: %v", got)
+		t.Errorf("second read: got %v, want NO_QUORUM", got)
 	}
 	read, err := c.GetLock(t.Context(), &v1.GetLockRequest{Name: "a", Stale: true})
 	if err != nil || read.GetLock().GetHoldersTotal() != 1 {
-		t.Errorf("a stale read: %v, %v", read, err)
+		t.Errorf("stale read: got %v, %v; want one holder", read, err)
 	}
 }
 
-// HF-9.1: what was acknowledged by any node is seen by a current read at every other.
-func TestCurrentReadsAtFollowers(t *testing.T) {
+// HF-9.1: a linearizable read on any node sees every acknowledged write.
+func TestLinearizableReadsOnFollowers(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	writer := newClient(t, cluster.Leader().URL())
 	session := writer.open()
@@ -155,9 +154,9 @@ func TestCurrentReadsAtFollowers(t *testing.T) {
 	}
 }
 
-// A node that stops ends its waits with a word to their callers, and hands leadership over: a
-// retry with the same request id at another node finds the wait again.
-func TestShutdownEndsWaits(t *testing.T) {
+// A graceful shutdown fails blocked calls and streams. Retrying with the same request ID on another
+// node resumes the wait.
+func TestShutdownFailsBlockedCalls(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := cluster.Leader(), cluster.Follower()
 	c, other := newClient(t, leader.URL()), newClient(t, follower.URL())
@@ -171,7 +170,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 		}
 		got, err := other.Acquire(t.Context(), waiting)
 		if err != nil || got.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
-			t.Errorf("found again: %v, %v", got, err)
+			t.Errorf("retry on another node: %v, %v", got, err)
 		}
 	})
 	all.Go(func() {
@@ -181,7 +180,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 		}
 	})
 	stream, err := c.WatchLocks(t.Context(), &v1.WatchLocksRequest{})
-	if err != nil || !stream.Receive() { // it is open
+	if err != nil || !stream.Receive() { // the first message confirms the subscription
 		t.Fatal(err, stream.Err())
 	}
 	all.Go(func() {
@@ -195,7 +194,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 	begin := time.Now()
 	leader.Stop()
 	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("it took %v to stop", took)
+		t.Errorf("Stop took %v, want at most 5s", took)
 	}
 	if _, err := other.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()}); err != nil {
 		t.Error(err)
@@ -204,8 +203,8 @@ func TestShutdownEndsWaits(t *testing.T) {
 	other.waitWaiters(0)
 }
 
-// HF-4.12: when the call of an acquire without a session breaks off, the node cancels it, whoever leads by then.
-func TestBrokenCallIsCancelled(t *testing.T) {
+// HF-4.12: the request is cancelled even if the leader has changed since it was queued.
+func TestDisconnectCancelsSessionlessAcquire(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	for i, node := range []*holdfasttest.Server{cluster.Leader(), cluster.Follower(), cluster.Leader(), cluster.Follower()} {
 		c := newClient(t, node.URL())
@@ -224,7 +223,7 @@ func TestBrokenCallIsCancelled(t *testing.T) {
 		}
 		cancel()
 		if err := <-done; connect.CodeOf(err) != connect.CodeCanceled {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want code canceled", err)
 		}
 		c.waitWaiters(0)
 		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()}); err != nil {

@@ -15,25 +15,27 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
-// A node joins a cluster in three steps, each of which is found again after a restart: it learns
-// the id of the cluster from a member and notes it, asks the leader to add it as a learner, and,
-// once it has caught up, to make it a voter.
+// A node joins a cluster in three steps, and resumes at the right step after a restart:
+//
+//   1. It learns the cluster ID by discovery and persists it.
+//   2. It asks the leader to add it as a learner.
+//   3. It asks the leader to promote it to a voter, which succeeds once it has caught up.
 
-// JoinError reports that the start was cancelled while the node was waiting for a cluster.
+// JoinError reports that Start was cancelled while the node was waiting for a cluster.
 type JoinError struct{ Err error }
 
 func (e *JoinError) Error() string {
-	return fmt.Sprintf("no cluster was joined or founded: %v", e.Err)
+	return fmt.Sprintf("failed to join or bootstrap a cluster: %v", e.Err)
 }
 
 func (e *JoinError) Unwrap() error { return e.Err }
 
-// Hint says what to do about it.
+// Hint suggests a fix to the operator.
 func (e *JoinError) Hint() string {
-	return "check that the addresses given with --join are peer addresses (client port + 1) of running nodes"
+	return "check that --join lists the peer addresses (client port + 1) of running nodes"
 }
 
-// findCluster learns which cluster the node joins, if it has none.
+// findCluster runs the bootstrap safety check or, for a node without a cluster, discovery.
 func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 	if s.config.Bootstrap {
 		return s.checkUnexpected(ctx, dir)
@@ -44,8 +46,11 @@ func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 	return s.discover(ctx, dir)
 }
 
-// checkUnexpected refuses to make a second cluster where clients expect the first: it would grant them what others hold.
-// The directory remembers who has called, since they cease to when the old member is removed.
+// checkSafeToBootstrap fails if an existing cluster has a member at this node's address. A second
+// cluster at that address would grant locks that are already held in the first.
+//
+// The existing cluster's ID is persisted, so that the check keeps failing after the old member is
+// removed and the cluster stops dialing it.
 func (s *Server) checkUnexpected(ctx context.Context, dir *datadir.Dir) error {
 	if dir.ClusterID() == "" && s.config.BootstrapWait > 0 {
 		select {
@@ -62,19 +67,19 @@ func (s *Server) checkUnexpected(ctx context.Context, dir *datadir.Dir) error {
 		return nil
 	}
 	return &ConfigError{
-		fmt.Sprintf("cluster %s has looked for a member at %s, so no new cluster is made here", dir.ClusterID(), s.port.Addr()),
+		fmt.Sprintf("cannot bootstrap: cluster %s expects a member at %s", dir.ClusterID(), s.port.Addr()),
 		"if this node has lost its data, start it with --join instead of --bootstrap, and remove the old member; " +
-			"to begin anew, stop all old nodes and empty the directory",
+			"to create a new cluster, stop all old nodes and empty the data directory",
 	}
 }
 
-// checkCluster compares the cluster of a restarted node with those of the nodes in Config.Join. A node
-// that knows other members only logs a foreign node (HF-10.9). One that knows none refuses to start,
-// since it would serve as a second cluster beside the one it was told to join.
+// checkCluster looks for nodes of another cluster in Config.Join after a restart (HF-10.9). If this
+// node knows other members, a mismatch is only logged. Otherwise Start fails, because the node
+// would serve as a second cluster alongside the one it is configured to join.
 func (s *Server) checkCluster(ctx context.Context, dir *datadir.Dir) error {
 	if len(s.addresses()) > 0 {
 		if s.config.Bootstrap {
-			s.log.Warn("--bootstrap can found a second cluster if this node loses its data; use --bootstrap-expect with --join")
+			s.log.Warn("--bootstrap can create a second cluster if this node loses its data; use --bootstrap-expect with --join")
 		}
 		s.tasks.Go(func() { s.findForeignNodes(s.background) })
 		return nil
@@ -106,8 +111,8 @@ func (s *Server) findForeignNodes(ctx context.Context) (foreign string) {
 	return foreign
 }
 
-// beVoter asks to be a member, at this node's address, and then a voter. It looks again when all that is so: the log that
-// says it may be an old one.
+// joinLoop makes this node a voter at its current address. It keeps checking after it succeeds,
+// because the local Raft configuration may have been stale.
 func (s *Server) beVoter(ctx context.Context) {
 	j, said := joining{Server: s}, ""
 	for pause := joinEvery; ; {
@@ -119,7 +124,7 @@ func (s *Server) beVoter(ctx context.Context) {
 			if pause = min(2*pause, joinPauseMost); pause == joinPauseMost && err.Error() != said {
 				level, said = slog.LevelWarn, err.Error()
 			}
-			s.log.Log(ctx, level, "this node is not yet a voter at its address", "error", err)
+			s.log.Log(ctx, level, "failed to register as a voter; retrying", "error", err)
 		default:
 			pause = joinEvery
 		}
@@ -131,15 +136,16 @@ func (s *Server) beVoter(ctx context.Context) {
 	}
 }
 
-// joining is a node on its way to be a voter.
+// joiner holds the state of joinLoop.
 type joining struct {
 	*Server
-	belonged bool // to the cluster, at some time
+	belonged bool // the node has been a member at some point
 }
 
-// nextStep takes the next step towards being a voter. A node that was a member and is none any more was
-// removed, and is about to end: it must not ask to be added, or its removal would undo itself. One that was never
-// added for sure asks for it again: the leader that began to may have been replaced by one that knows nothing of it.
+// nextStep asks the leader to add, move or promote this node, whichever is needed next.
+//
+// A former member sends no request, because it would undo its own removal. A node whose addition is
+// not known to be committed asks to be added again, because a leader change may have discarded it.
 func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
 	me, belongs := j.self()
 	moved := me.Address != j.port.Addr()
@@ -155,7 +161,7 @@ func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
 	switch {
 	case !added:
 		request.Call = &peerv1.AdminRequest_AddMember{AddMember: here}
-	case moved: // and perhaps removed while it was away
+	case moved: // unlike AddMember, this fails if the node was removed while offline
 		request.Call = &peerv1.AdminRequest_MoveMember{MoveMember: here}
 	default:
 		request.Call = &peerv1.AdminRequest_PromoteMember{PromoteMember: &v1.PromoteMemberRequest{NodeId: j.node.ID()}}
@@ -174,7 +180,7 @@ func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
 	return false, nil
 }
 
-// self is this node among the members that it knows.
+// self returns this node's entry in the local Raft configuration.
 func (s *Server) self() (me raftnode.Member, belongs bool) {
 	members := s.node.Members()
 	i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == s.node.ID() })
@@ -184,7 +190,8 @@ func (s *Server) self() (me raftnode.Member, belongs bool) {
 	return members[i], true
 }
 
-// findLeader finds the peer address of the leader: what Raft knows, else what members say.
+// findLeader returns the leader's peer address. Unless Raft knows a remote leader, it queries
+// Config.Join and the other members.
 func (s *Server) findLeader(ctx context.Context) (string, error) {
 	if id, addr := s.node.Leader(); id != "" && id != s.node.ID() {
 		return addr, nil
@@ -195,7 +202,7 @@ func (s *Server) findLeader(ctx context.Context) (string, error) {
 			addrs = append(addrs[:len(addrs):len(addrs)], s.port.AddressOf(m.ID, m.Address))
 		}
 	}
-	errs := []error{errors.New("no leader is known")}
+	errs := []error{errors.New("no known leader")}
 	for _, addr := range addrs {
 		answer, err := s.ask(ctx, s.peers.Client(addr))
 		if err == nil && answer.GetLeaderAddress() != "" {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
-// startNodes starts the first node of a cluster, and others that join it.
+// startNodes bootstraps one node and starts n-1 others that join it.
 func startNodes(t *testing.T, n int, timing raftnode.Timing) (nodes []*Server) {
 	t.Helper()
 	config := Config{Timing: timing}
@@ -40,20 +40,20 @@ func startNode(t *testing.T, config Config) *Server {
 	return node
 }
 
-// soon waits until something is so.
+// waitFor polls cond, and fails the test after 20s.
 func soon(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within 20 s: %s", what)
+			t.Fatalf("timed out after 20s waiting for: %s", what)
 		}
 	}
 }
 
-// A leader that was replaced before the addition of a node was committed left that node outside for ever: it took itself
-// for a member, and asked the next leader, who knew nothing of it, for no more than its vote.
-func TestANodeWhoseAdditionWasLostIsAddedAgain(t *testing.T) {
-	long := 3 * time.Second // for which a leader without a majority leads on
+// If the leader fails before it commits a node's addition, the next leader does not know the node.
+// The node must ask to be added again, not just promoted.
+func TestJoinRetriesUncommittedAddition(t *testing.T) {
+	long := 3 * time.Second // keeps the leader in office after it loses quorum
 	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: long, Election: long, Lease: long})
 	old, others := nodes[0], nodes[1:]
 	soon(t, "three voters", func() bool { return (members{others[0]}).voters() == 3 && (members{others[1]}).voters() == 3 })
@@ -70,8 +70,8 @@ func TestANodeWhoseAdditionWasLostIsAddedAgain(t *testing.T) {
 	soon(t, "the node is a voter", func() bool { return late.IsVoter(late.NodeID()) })
 }
 
-// beginAddition makes a directory for a node that a leader without a majority has begun to add. It gets what was committed
-// before that at most, and that leader is heard of no more.
+// beginAddition makes a leader without a quorum start adding a new node, and disconnects that
+// leader once it steps down. It returns the new node's data directory and address.
 func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 	t.Helper()
 	path := t.TempDir()
@@ -91,10 +91,10 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 		t.Fatal(err)
 	}
 	go func() { _ = leader.node.AddLearner(t.Context(), node.ID(), port.Addr()) }()
-	soon(t, "the node has heard from it", func() bool { return node.Leaderless() == 0 })
-	soon(t, "the leader has given up", func() bool { return leader.node.State() != raftnode.Leader })
+	soon(t, "the leader contacts the new node", func() bool { return node.Leaderless() == 0 })
+	soon(t, "the leader steps down", func() bool { return leader.node.State() != raftnode.Leader })
 	if got := node.Members(); len(got) == 4 {
-		t.Errorf("it was sent what is not committed: %v", got)
+		t.Errorf("new node received an uncommitted configuration: %v", got)
 	}
 	if err := errors.Join(leader.port.Close(), node.Close(), port.Close()); err != nil {
 		t.Fatal(err)
@@ -102,9 +102,8 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 	return path, port.Addr()
 }
 
-// A removal does not undo itself, however often the node wants to be a voter in the moment between its
-// removal and its end.
-func TestARemovedNodeDoesNotAskToBeAdded(t *testing.T) {
+// The join loop keeps running between a node's removal and its shutdown.
+func TestRemovedNodeDoesNotRejoin(t *testing.T) {
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, gone := nodes[0], nodes[2]
 	soon(t, "three voters", func() bool { return (members{gone}).voters() == 3 })
@@ -124,12 +123,12 @@ func TestARemovedNodeDoesNotAskToBeAdded(t *testing.T) {
 	}
 }
 
-// A node that was down when it was removed was told nothing once it came back. It ran on without a leader, or was a member
-// again if its address was another one.
-func TestANodeThatWasRemovedWhileItWasDownStops(t *testing.T) {
+// The leader does not contact a removed node, so the node must detect its removal on its own.
+func TestNodeRemovedWhileOfflineStops(t *testing.T) {
+	newAddress := ports.For(t)
 	for name, address := range map[string]func(*Server) string{
-		"at its address":   (*Server).PeerAddr,
-		"at a new address": func(*Server) string { return ports.For(t) },
+		"same address": (*Server).PeerAddr,
+		"new address":  func(*Server) string { return newAddress },
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startNodes(t, 3, raftnode.LAN)
@@ -141,9 +140,9 @@ func TestANodeThatWasRemovedWhileItWasDownStops(t *testing.T) {
 			}
 			config := Config{Dir: gone.config.Dir, PeerAddr: address(gone)}
 			back := startNode(t, config)
-			soon(t, "the removed node ends", func() bool { return errors.Is(back.node.Err(), raftnode.ErrRemoved) })
+			soon(t, "the removed node stops", func() bool { return errors.Is(back.node.Err(), raftnode.ErrRemoved) })
 			if err := back.Wait(); err != nil {
-				t.Errorf("it ends with %v", err)
+				t.Errorf("Wait() = %v, want nil", err)
 			}
 			if got := leader.node.Members(); len(got) != 2 {
 				t.Errorf("members after the removal: %v", got)
@@ -151,15 +150,15 @@ func TestANodeThatWasRemovedWhileItWasDownStops(t *testing.T) {
 			config.ClientAddr, config.Logger = "127.0.0.1:0", slog.New(slog.DiscardHandler)
 			var refused *datadir.StartError
 			if _, err := Start(t.Context(), config); !errors.As(err, &refused) || refused.Failure != datadir.Removed {
-				t.Errorf("starts again: %v", err)
+				t.Errorf("second restart: got %v, want failure Removed", err)
 			}
 		})
 	}
 }
 
-// A node was elsewhere for a moment, and did not hear that the leader noted that. Back at its address it took its own log
-// for the last word, and the cluster's kept the other address.
-func TestAnAddressThatIsWrongInTheLogIsMended(t *testing.T) {
+// The leader records a different address while the node is offline. After a restart, the node's
+// stale configuration looks correct, so it must check again once it has caught up.
+func TestWrongMemberAddressIsCorrected(t *testing.T) {
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, away := nodes[0], nodes[2]
 	soon(t, "three voters", func() bool { return (members{away}).voters() == 3 })
@@ -168,14 +167,14 @@ func TestAnAddressThatIsWrongInTheLogIsMended(t *testing.T) {
 		t.Fatal(err)
 	}
 	startNode(t, Config{Dir: away.config.Dir, PeerAddr: away.PeerAddr()})
-	soon(t, "the log has its address", func() bool {
+	soon(t, "the leader has the correct address", func() bool {
 		return slices.ContainsFunc(leader.node.Members(), func(m raftnode.Member) bool { return m.Address == away.PeerAddr() })
 	})
 }
 
-// A leader without a majority may have begun a removal that never comes to be: nobody may end because of that.
-func TestOnlyACommittedRemovalIsTold(t *testing.T) {
-	long := 5 * time.Second // for which a leader without a majority leads on
+// A removal that a leader starts without a quorum may never commit, so it must not stop the node.
+func TestUncommittedRemovalIsNotReported(t *testing.T) {
+	long := 5 * time.Second // keeps the leader in office after it loses quorum
 	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: long, Election: long, Lease: long})
 	leader, gone := nodes[0], nodes[2]
 	soon(t, "three voters", func() bool { return (members{nodes[1]}).voters() == 3 && (members{gone}).voters() == 3 })
@@ -183,7 +182,7 @@ func TestOnlyACommittedRemovalIsTold(t *testing.T) {
 		return gone.peers.Client(leader.PeerAddr()).Removed(t.Context(), &peerv1.RemovedRequest{NodeId: gone.NodeID()})
 	}
 	if answer, err := ask(); err != nil || answer.GetRemoved() {
-		t.Errorf("a member hears %v, %v", answer, err)
+		t.Errorf("Removed for a member = %v, %v; want false", answer, err)
 	}
 	var killing sync.WaitGroup
 	for _, s := range nodes[1:] {
@@ -191,14 +190,14 @@ func TestOnlyACommittedRemovalIsTold(t *testing.T) {
 	}
 	killing.Wait()
 	go func() { _ = leader.node.Remove(t.Context(), gone.NodeID()) }()
-	soon(t, "the removal has begun", func() bool { return len(leader.node.Members()) == 2 })
+	soon(t, "the leader starts the removal", func() bool { return len(leader.node.Members()) == 2 })
 	if answer, err := leader.peers.Client(leader.PeerAddr()).Removed(
 		t.Context(), &peerv1.RemovedRequest{NodeId: gone.NodeID()}); err == nil {
-		t.Errorf("without a majority the leader says %v", answer)
+		t.Errorf("Removed without a quorum = %v, want an error", answer)
 	}
 }
 
-// heard is closed when something with that text is written.
+// logMatcher is an io.Writer that closes done when a line contains text.
 type heard struct {
 	text string
 	once sync.Once
@@ -212,13 +211,13 @@ func (h *heard) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A node that was started in the place of a dead one, before that was removed, waited for ever and did not say why.
-func TestANodeSaysWhyItIsNotLetIn(t *testing.T) {
+// A replacement node cannot use a dead member's address until that member is removed.
+func TestJoinLogsAddressConflict(t *testing.T) {
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, dead := nodes[0], nodes[2]
 	soon(t, "three voters", func() bool { return (members{dead}).voters() == 3 })
 	dead.Kill()
-	log := &heard{text: "is that of member " + dead.NodeID(), done: make(chan struct{})}
+	log := &heard{text: "is already used by member " + dead.NodeID(), done: make(chan struct{})}
 	next, err := Start(t.Context(), Config{
 		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: dead.PeerAddr(), Join: []string{leader.PeerAddr()},
 		Logger: slog.New(slog.NewTextHandler(log, nil)),
@@ -230,19 +229,19 @@ func TestANodeSaysWhyItIsNotLetIn(t *testing.T) {
 	select {
 	case <-log.done:
 	case <-time.After(20 * time.Second):
-		t.Error("it does not say")
+		t.Error("address conflict was not logged")
 	}
-	// Nor is leadership handed to the dead one, which would hold up all commands for each try.
-	if _, err := (members{leader}).Transfer(t.Context(), dead.NodeID()); err == nil || !strings.Contains(err.Error(), "cannot be reached") {
+	// A transfer to the dead member is rejected up front, because each attempt would block
+	// commands.
+	if _, err := (members{leader}).Transfer(t.Context(), dead.NodeID()); err == nil || !strings.Contains(err.Error(), "is unreachable") {
 		t.Errorf("transfer: %v", err)
 	}
 }
 
-// A node with a wrong --listen or --advertise was made a learner, never heard of it, and said nothing. When it was removed it
-// had itself added again.
-func TestANodeThatTheLeaderDoesNotReachIsNotLetIn(t *testing.T) {
+// A node with a wrong --listen or --advertise must log the problem and not become a learner.
+func TestJoinRejectsUnreachableNode(t *testing.T) {
 	leader := startNodes(t, 1, raftnode.LAN)[0]
-	log := &heard{text: "the leader does not reach", done: make(chan struct{})}
+	log := &heard{text: "leader cannot reach", done: make(chan struct{})}
 	lost, err := Start(t.Context(), Config{
 		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", AdvertisePeer: "127.0.0.1:1",
 		Join: []string{leader.PeerAddr()}, Logger: slog.New(slog.NewTextHandler(log, nil)),
@@ -254,15 +253,15 @@ func TestANodeThatTheLeaderDoesNotReachIsNotLetIn(t *testing.T) {
 	select {
 	case <-log.done:
 	case <-time.After(20 * time.Second):
-		t.Error("it does not say")
+		t.Error("join failure was not logged")
 	}
 	if got := leader.node.Members(); len(got) != 1 {
-		t.Errorf("members: %v", got)
+		t.Errorf("members = %v, want only the leader", got)
 	}
 }
 
-// A frozen node that was named first used up the time for all, and the directory of another cluster went unnoticed.
-func TestAForeignDirectoryIsNoticedBehindAFrozenNode(t *testing.T) {
+// An unresponsive first address in Join must not use up the timeout for the other addresses.
+func TestWrongClusterIsDetectedDespiteFrozenNode(t *testing.T) {
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -277,6 +276,6 @@ func TestAForeignDirectoryIsNoticedBehindAFrozenNode(t *testing.T) {
 		started.Kill()
 	}
 	if refused := new(datadir.StartError); !errors.As(err, &refused) || refused.Failure != datadir.WrongCluster {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want failure WrongCluster", err)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// gentle is a listener that can be closed without its connections. The listener of the peer port
-// cuts them, which comes only after the calls on them have been let finish.
+// drainingListener leaves accepted connections open when it is closed. http.Server.Shutdown closes
+// its listener first, and closing the peer port's own listener would abort in-flight requests.
 type gentle struct {
 	net.Listener
 	conns  chan net.Conn
@@ -14,14 +14,14 @@ type gentle struct {
 	once   sync.Once
 }
 
-// peerListener gives the connections of the peer service.
+// peerListener returns the listener for the peer service.
 func (s *Server) peerListener() net.Listener {
 	l := &gentle{Listener: s.port.HTTP(), conns: make(chan net.Conn), closed: make(chan struct{})}
 	s.serving.Go(l.pass)
 	return l
 }
 
-// pass passes connections on until the listener below is closed.
+// acceptLoop relays connections until the underlying listener is closed.
 func (l *gentle) pass() {
 	for {
 		c, err := l.Listener.Accept()

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 )
 
-// members changes and shows who belongs to the cluster; it is rpc.Members.
+// members implements rpc.Members.
 type members struct{ *Server }
 
 func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
@@ -24,19 +24,20 @@ func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
 }
 
 func (m members) Move(ctx context.Context, nodeID, peerAddr string) error {
-	if !m.node.Has(nodeID) { // no member has to make way for it
+	if !m.node.Has(nodeID) { // checked first, because assignAddress may displace another member
 		return m.failure(raftnode.ErrNotMember, nodeID)
 	}
 	return m.place(ctx, nodeID, peerAddr, m.node.Move)
 }
 
-// place frees an address for a node, and has it put there. The node must answer there, or it would never hear that it was.
+// assignAddress calls apply to record peerAddr as the node's address. It first checks that the node
+// is reachable at that address and that no other member uses it.
 func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(context.Context, string, string) error) error {
 	if slices.ContainsFunc(m.node.Members(), func(has raftnode.Member) bool { return has.ID == nodeID && has.Address == peerAddr }) {
 		return nil
 	}
 	if err := m.reach(ctx, nodeID, peerAddr); err != nil {
-		return rpc.InvalidFieldError("peer_address", fmt.Sprintf("the leader does not reach %s at %s: %v", nodeID, peerAddr, err),
+		return rpc.InvalidFieldError("peer_address", fmt.Sprintf("leader cannot reach %s at %s: %v", nodeID, peerAddr, err),
 			"check its --listen and --advertise, and that its peer port is open")
 	}
 	for _, member := range m.node.Members() {
@@ -44,10 +45,11 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 			continue
 		}
 		if m.port.AddressOf(member.ID, member.Address) == peerAddr {
-			return rpc.InvalidFieldError("peer_address", fmt.Sprintf("%s is that of member %s", peerAddr, member.ID),
+			return rpc.InvalidFieldError("peer_address", fmt.Sprintf("%s is already used by member %s", peerAddr, member.ID),
 				"if that member has lost its data, run: holdfast cluster remove "+member.ID)
 		}
-		// That one has moved too, perhaps to where this one was, and no two may have the same. It will ask for its new one.
+		// The other member has also moved, possibly by swapping addresses with this node. Raft
+		// requires unique addresses, so use a placeholder until that member registers its new one.
 		if err := m.node.Move(ctx, member.ID, member.ID+".invalid:0"); err != nil {
 			return m.failure(err, member.ID)
 		}
@@ -55,13 +57,13 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 	return m.failure(put(ctx, nodeID, peerAddr), nodeID)
 }
 
-// reach calls a node at an address.
+// probe checks, over a new connection, that the given node responds at peerAddr.
 func (m members) reach(ctx context.Context, nodeID, peerAddr string) error {
 	ctx, cancel := context.WithTimeout(ctx, reachLimit)
 	defer cancel()
 	there, err := m.peers.once(peerAddr).Describe(ctx, &peerv1.DescribeRequest{})
 	if err == nil && there.GetNodeId() != nodeID {
-		return fmt.Errorf("node %s is there", there.GetNodeId())
+		return fmt.Errorf("address belongs to node %s", there.GetNodeId())
 	}
 	return err
 }
@@ -74,7 +76,7 @@ func (m members) Promote(ctx context.Context, node string) error {
 	return m.failure(m.node.Promote(ctx, nodeID), nodeID)
 }
 
-// Remove refuses to leave a cluster behind that cannot commit: the removal could not even be undone.
+// Remove rejects a removal that would leave no reachable quorum, since undoing it would need one.
 func (m members) Remove(ctx context.Context, node string) error {
 	nodeID, err := resolveNode(m.node.Members(), node)
 	if err != nil {
@@ -84,8 +86,8 @@ func (m members) Remove(ctx context.Context, node string) error {
 		m.poll(ctx)
 		if reachable, voters := m.reachable(nodeID); 2*reachable <= voters {
 			return rpc.InvalidFieldError("node_id",
-				fmt.Sprintf("without %s only %d of %d voters would be reachable: no majority", nodeID, reachable, voters),
-				"bring the others back first, or remove those that are gone")
+				fmt.Sprintf("removing %s would lose quorum: only %d of the remaining %d voters are reachable", nodeID, reachable, voters),
+				"restart or remove the unreachable members first")
 		}
 	}
 	return m.failure(m.node.Remove(ctx, nodeID), nodeID)
@@ -102,10 +104,10 @@ func (m members) Transfer(ctx context.Context, node string) (leaderID string, er
 		return nodeID, nil
 	}
 	if nodeID != "" && !m.isVoter(nodeID) {
-		return "", rpc.InvalidFieldError("node_id", nodeID+" is no voter of this cluster", "`holdfast cluster status` lists the members")
+		return "", rpc.InvalidFieldError("node_id", nodeID+" is not a voter in this cluster", "`holdfast cluster status` lists the members")
 	}
-	if nodeID != "" && !m.answers(ctx, nodeID) { // each try would hold up all commands for a moment
-		return "", rpc.InvalidFieldError("node_id", nodeID+" cannot be reached", "name another voter, or none")
+	if nodeID != "" && !m.answers(ctx, nodeID) { // even a failed transfer briefly blocks all commands
+		return "", rpc.InvalidFieldError("node_id", nodeID+" is unreachable", "choose another voter, or omit the node to let the leader choose")
 	}
 	if m.voters() < 2 {
 		return "", rpc.InvalidFieldError("node_id", "there is no other voter", "add a node first")
@@ -113,29 +115,29 @@ func (m members) Transfer(ctx context.Context, node string) (leaderID string, er
 	if err := m.node.TransferLeadership(ctx, nodeID); err != nil {
 		return "", m.failure(err, nodeID)
 	}
-	leaderID, _ = m.node.Leader() // empty if there was yet another election
+	leaderID, _ = m.node.Leader() // empty if another election has started
 	return leaderID, nil
 }
 
 func (m members) Has(nodeID string) bool { return m.node.Has(nodeID) }
 
-// failure says in the words of the catalogue why a change of membership failed.
+// toAPIError converts an error from a membership change. It returns nil if err is nil.
 func (m members) failure(err error, nodeID string) error {
 	var behind *raftnode.NotCaughtUpError
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, raftnode.ErrNotMember):
-		return rpc.InvalidFieldError("node_id", nodeID+" is no member of this cluster", "`holdfast cluster status` lists the members")
+		return rpc.InvalidFieldError("node_id", nodeID+" is not a member of this cluster", "`holdfast cluster status` lists the members")
 	case errors.Is(err, raftnode.ErrLastVoter):
-		return rpc.InvalidFieldError("node_id", nodeID+" is the last voter", "a cluster needs at least one")
+		return rpc.InvalidFieldError("node_id", nodeID+" is the last voter", "a cluster needs at least one voter")
 	case errors.Is(err, raftnode.ErrStillLeader):
 		return rpc.InvalidFieldError("node_id", fmt.Sprintf("%s was not removed: %v", nodeID, err), "try again when the other voters have caught up")
 	case errors.Is(err, raftnode.ErrUnresponsive):
-		return rpc.InvalidFieldError("node_id", nodeID+" does not answer the leader", "start it, or remove it if it is gone")
+		return rpc.InvalidFieldError("node_id", nodeID+" is not responding to the leader", "restart the node, or remove it if it is permanently lost")
 	case errors.As(err, &behind):
 		return rpc.InvalidFieldError("node_id", fmt.Sprintf("%s is %d entries behind", nodeID, behind.Behind),
-			"it must have caught up; try again")
+			"try again when the node has caught up")
 	case errors.Is(err, raftnode.ErrNotLeader):
 		return rpc.NotLeaderError(m.node.ID())
 	case errors.Is(err, raftnode.ErrNotDone):
@@ -154,7 +156,7 @@ func (m members) voters() int {
 	return voters
 }
 
-// reachable counts the voters besides one, and those of them that answered when they were last asked.
+// countReachable counts the voters other than exclude, and those that responded to the last poll.
 func (m members) reachable(without string) (reachable, voters int) {
 	for _, member := range m.node.Members() {
 		if !member.Voter || member.ID == without {
@@ -168,7 +170,7 @@ func (m members) reachable(without string) (reachable, voters int) {
 	return reachable, voters
 }
 
-// answers asks a member whether it is there.
+// responds reports whether a member responds to Describe now.
 func (m members) answers(ctx context.Context, nodeID string) bool {
 	for _, member := range m.node.Members() {
 		if member.ID == nodeID {
@@ -188,7 +190,7 @@ func (m members) isVoter(nodeID string) bool {
 	return false
 }
 
-// Describe tells other nodes who this one is, and hears where they are.
+// Describe returns this node's identity and state, and records the caller's address.
 func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeResponse {
 	m.heardOf(asker.GetNodeId(), asker.GetPeerAddress())
 	leader, address := m.node.Leader()
@@ -212,7 +214,7 @@ func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeRespons
 	}
 }
 
-// StateHashes are those at recent checkpoints.
+// StateHashes returns the state hashes at recent checkpoints (HF-10.5).
 func (m members) StateHashes() []*peerv1.Checkpoint {
 	points := m.node.StateHashes()
 	out := make([]*peerv1.Checkpoint, len(points))
@@ -222,7 +224,7 @@ func (m members) StateHashes() []*peerv1.Checkpoint {
 	return out
 }
 
-// Status fills in what the node knows of the cluster besides the lock table.
+// Status polls the members and fills in the fields of resp that do not come from the lock table.
 func (m members) Status(ctx context.Context, into *v1.GetStatusResponse) {
 	m.poll(ctx)
 	leader, _ := m.node.Leader()
@@ -266,7 +268,8 @@ func role(member raftnode.Member) v1.MemberRole {
 	return v1.MemberRole_MEMBER_ROLE_LEARNER
 }
 
-// watchMembership ends a node that was removed while it was away: nobody calls it any more, so it has to ask.
+// watchRemoval stops a node that was removed while it was offline. The leader no longer contacts
+// such a node, so a node that has no leader asks whether it is still a member.
 func (s *Server) watchMembership(ctx context.Context) {
 	for {
 		select {

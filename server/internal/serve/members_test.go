@@ -18,9 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-// A node that has just been elected does not lead yet, and the third one has not heard of it: whoever is
-// asked to hand leadership over at that moment waits, and does not say that nobody leads.
-func TestLeadershipMovesAgainAtOnce(t *testing.T) {
+// Right after a transfer, the new leader is still starting its term and the third node may not know
+// it. The next transfer must wait instead of failing.
+func TestBackToBackLeadershipTransfers(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	var clients []*client
 	for _, url := range cluster.URLs() {
@@ -33,22 +33,20 @@ func TestLeadershipMovesAgainAtOnce(t *testing.T) {
 	}
 }
 
-func TestNobodyToHandLeadershipTo(t *testing.T) {
+func TestTransferFailsOnSingleNode(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
 	_, err := c.cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{})
 	if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT || got.GetField() != "node_id" {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want INVALID_ARGUMENT for node_id", got)
 	}
 }
 
-// Members are shown, leadership moves to whom the operator names, and a member that is removed
-// stops; all of it may be asked of any node.
-func TestMembers(t *testing.T) {
+func TestMembershipRPCsOnFollowers(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	follower := cluster.Follower()
 	c := newClient(t, follower.URL())
 	var status *v1.GetStatusResponse
-	waitFor(t, "three voters, as the follower sees it", func() bool {
+	waitFor(t, "the follower sees three voters", func() bool {
 		var err error
 		if status, err = c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{}); err != nil {
 			t.Fatal(err)
@@ -67,14 +65,14 @@ func TestMembers(t *testing.T) {
 	}
 	for _, m := range status.GetMembers() {
 		if m.GetClientUrl() == "" {
-			t.Errorf("member: %v", m)
+			t.Errorf("member has no client URL: %v", m)
 		}
 	}
 	moved, err := c.cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{NodeId: follower.NodeID()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "leadership", follower.IsLeader)
+	waitFor(t, "the follower becomes leader", follower.IsLeader)
 	if got := moved.GetLeaderId(); got != "" && got != follower.NodeID() {
 		t.Errorf("leadership moved to %s, not %s", got, follower.NodeID())
 	}
@@ -89,7 +87,7 @@ func TestMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := gone.Wait(); err != nil {
-		t.Errorf("a removed node ends with %v", err)
+		t.Errorf("Wait() on the removed node = %v, want nil", err)
 	}
 	waitFor(t, "two members", func() bool {
 		status, err := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
@@ -98,26 +96,26 @@ func TestMembers(t *testing.T) {
 	c.acquired(&v1.AcquireRequest{Name: "a"})
 	for what, call := range map[string]func() error{
 		"remove": func() error {
-			_, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: "nobody"})
+			_, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: "unknown"})
 			return err
 		},
 		"promote": func() error {
-			_, err := c.cluster.PromoteMember(t.Context(), &v1.PromoteMemberRequest{NodeId: "nobody"})
+			_, err := c.cluster.PromoteMember(t.Context(), &v1.PromoteMemberRequest{NodeId: "unknown"})
 			return err
 		},
 		"transfer": func() error {
-			_, err := c.cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{NodeId: "nobody"})
+			_, err := c.cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{NodeId: "unknown"})
 			return err
 		},
 	} {
 		if got := detail(t, call()); got.GetField() != "node_id" {
-			t.Errorf("%s nobody: %v", what, got)
+			t.Errorf("%s of an unknown node: got %v, want an error for node_id", what, got)
 		}
 	}
 }
 
-// A server that was stopped goes on with what it acknowledged (HF-10.1).
-func TestRestart(t *testing.T) {
+// HF-10.1
+func TestRestartPreservesAcknowledgedWrites(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	c := newClient(t, srv.URL())
 	session := c.open()
@@ -132,8 +130,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// Each way in which a start can fail is said clearly, with a hint.
-func TestStartFailures(t *testing.T) {
+func TestStartErrorsHaveMessageAndHint(t *testing.T) {
 	quiet := slog.New(slog.DiscardHandler)
 	ok := serve.Config{
 		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", Bootstrap: true, Logger: quiet,
@@ -158,8 +155,8 @@ func TestStartFailures(t *testing.T) {
 	}
 	for what, c := range map[string]serve.Config{
 		"no data directory":              with(func(c *serve.Config) { c.Dir = "" }),
-		"bootstraps a cluster or joins":  with(func(c *serve.Config) { c.Join = []string{"127.0.0.1:1"} }),
-		"cannot be combined":             with(func(c *serve.Config) { c.BootstrapExpect = 3 }),
+		"cannot be combined with --join": with(func(c *serve.Config) { c.Join = []string{"127.0.0.1:1"} }),
+		"with --bootstrap-expect":        with(func(c *serve.Config) { c.BootstrapExpect = 3 }),
 		"requires --join":                with(func(c *serve.Config) { c.Bootstrap, c.BootstrapExpect = false, 3 }),
 		"must be at least 2":             with(func(c *serve.Config) { c.Bootstrap, c.BootstrapExpect = false, 1 }),
 		"is not host:port":               with(func(c *serve.Config) { c.ClientAddr = "nowhere" }),
@@ -169,14 +166,14 @@ func TestStartFailures(t *testing.T) {
 		"is used for something else":     with(func(c *serve.Config) { c.Dir = "." }),
 		"is in use by another process":   with(func(c *serve.Config) { c.Dir = ok.Dir }),
 		"belongs to no cluster":          with(func(c *serve.Config) { c.Bootstrap = false }),
-		"nobody can be told to reach it": with(func(c *serve.Config) { c.PeerAddr = "0.0.0.0:0" }),
+		"cannot advertise wildcard":      with(func(c *serve.Config) { c.PeerAddr = "0.0.0.0:0" }),
 		"is not a URL":                   with(func(c *serve.Config) { c.AdvertiseClient = "h:1" }),
 		`"app.example.com" is not an`:    with(func(c *serve.Config) { c.AllowOrigins = []string{"app.example.com"} }),
 		`"https://a.example/" is not`:    with(func(c *serve.Config) { c.AllowOrigins = []string{"*", "https://a.example/"} }),
 		"belongs to cluster " + foreign.ClusterID() + ", not to " + running.ClusterID(): with(func(c *serve.Config) {
 			c.Dir, c.Bootstrap, c.Join = other.Dir, false, []string{running.PeerAddr()}
 		}),
-		"no cluster was joined or founded": with(func(c *serve.Config) {
+		"failed to join or bootstrap": with(func(c *serve.Config) {
 			c.Bootstrap, c.Join = false, []string{running.ClientAddr()}
 		}),
 	} {
@@ -194,7 +191,6 @@ func TestStartFailures(t *testing.T) {
 	}
 }
 
-// The admin port tells whether the process lives and whether it can serve.
 func TestAdminPort(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	newClient(t, srv.URL()).acquired(&v1.AcquireRequest{Name: "a"})
@@ -210,8 +206,8 @@ func TestAdminPort(t *testing.T) {
 	}
 }
 
-// A node that waits for its cluster lives: whatever restarts what does not must hear so.
-func TestAdminPortWhileTheNodeStarts(t *testing.T) {
+// A node that is waiting for a cluster must pass liveness probes and fail readiness probes.
+func TestAdminPortDuringDiscovery(t *testing.T) {
 	admin := ports.For(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -241,7 +237,7 @@ func TestAdminPortWhileTheNodeStarts(t *testing.T) {
 	}
 	cancel()
 	if err := <-ended; err == nil {
-		t.Error("the node joined nobody")
+		t.Error("Start succeeded without a cluster to join")
 	}
 }
 
@@ -266,9 +262,8 @@ func get(t *testing.T, url string) (status int, body string) {
 	return response.StatusCode, string(text)
 }
 
-// With one of three down, the removal of another one that works left a majority of two that nobody could reach: for
-// good, since a removal must be committed too.
-func TestARemovalLeavesAMajority(t *testing.T) {
+// With one of three nodes down, removing a healthy node would lose the quorum permanently.
+func TestRemoveMemberPreservesQuorum(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader := cluster.Leader()
 	c := newClient(t, leader.URL())
@@ -283,17 +278,18 @@ func TestARemovalLeavesAMajority(t *testing.T) {
 	for _, s := range []*holdfasttest.Server{works, leader} {
 		_, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: s.NodeID()})
 		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT || got.GetField() != "node_id" {
-			t.Errorf("got %v", got)
+			t.Errorf("got %v, want INVALID_ARGUMENT for node_id", got)
 		}
 	}
 	if _, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: down.NodeID()}); err != nil {
-		t.Errorf("removing the one that is down: %v", err)
+		t.Errorf("remove the dead node: %v", err)
 	}
 	c.acquired(&v1.AcquireRequest{Name: "a"})
 }
 
-// HF-10.3 The leader is removed by the next one, whichever node was asked, also where only that one is left.
-func TestTheLeaderIsRemoved(t *testing.T) {
+// HF-10.3: the leader transfers leadership and is removed by its successor. This works through any
+// node, and also when only one node remains.
+func TestRemoveLeader(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	left := cluster.Servers()
 	for _, askItself := range []bool{true, false} {
@@ -308,7 +304,7 @@ func TestTheLeaderIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := leader.Wait(); err != nil {
-			t.Errorf("a removed node ends with %v", err)
+			t.Errorf("Wait() on the removed node = %v, want nil", err)
 		}
 		newClient(t, left[0].URL()).acquired(&v1.AcquireRequest{Name: leader.NodeID()})
 	}

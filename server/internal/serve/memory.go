@@ -8,18 +8,21 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// All nodes hold the same, so locks that outgrow their memory would end them all, and again after each start. Before that the
-// leader lets nothing new in, by a flag in the log: every answer stays that of the lock table (HF-10.6, ADR 26).
+// Every node stores the whole lock table, so a table that outgrows memory would crash all nodes,
+// and again on every restart. To prevent this, the leader sets a memory-full flag that makes the
+// table reject new sessions, grants and waiters. The flag goes through the log, which keeps Apply
+// deterministic (HF-10.6, ADR 26).
 
-// Shares of the memory that a node may have.
+// Fractions of the memory limit at which the flag is set and cleared. The gap prevents flapping.
 const (
 	memoryFull  = 0.85
-	memoryRoomy = 0.75 // enough less that it is not full again at once
+	memoryRoomy = 0.75
 )
 
 const memoryEvery = 100 * time.Millisecond
 
-// watchMemory closes the cluster to what is new while the leader's memory is full.
+// watchMemory maintains the memory-full flag. It checks less often while the flag is set, because
+// each check then forces a garbage collection.
 func (s *Server) watchMemory(ctx context.Context) {
 	w := memoryWatch{Server: s}
 	for pause := memoryEvery; ; {
@@ -35,14 +38,14 @@ func (s *Server) watchMemory(ctx context.Context) {
 	}
 }
 
-// memoryWatch is a node that looks at its memory.
+// memoryMonitor holds the state of watchMemory.
 type memoryWatch struct {
 	*Server
-	most int // sessions, grants and waits, since memory is full
+	most int // max of sessions + grants + waiters since the flag was set
 }
 
-// look sets the flag that fits the memory, if the node leads, and then tells whether that was full before. A follower only
-// counts: it may come to lead when much has been released already.
+// check updates the flag on the leader, and reports whether it was set before. A follower returns
+// false and only tracks peakSize, which it needs if it becomes the leader.
 func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	var now locktable.Status
 	w.node.View(func(t *locktable.Table) { now = t.Status() })
@@ -56,18 +59,21 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 	}
 	if !full {
 		if w.config.MemoryInUse() > memoryFull && w.set(ctx, true) {
-			w.log.Error("memory is full: new sessions, grants and waits are refused",
+			w.log.Error("memory is full; rejecting new sessions, grants and waiters",
 				"sessions", now.Sessions, "grants", now.Grants, "waiters", now.Waiting)
 		}
 		return false
 	}
-	runtime.GC() // a node that refuses everything makes too little garbage to learn soon what was released
+	// A node that rejects requests allocates too little to trigger a collection.
+	runtime.GC()
 	enough := memoryRoomy
-	if 10*size < 9*w.most { // the gaps that this has left are in use for Go, and room for the table
+	// If the table has shrunk by over 10%, it has free slots that the Go runtime still counts as
+	// used, so usage may never fall to the low watermark.
+	if 10*size < 9*w.most {
 		enough = memoryFull
 	}
 	if w.config.MemoryInUse() < enough && w.set(ctx, false) {
-		w.log.Info("memory has room again")
+		w.log.Info("memory pressure ended; accepting new sessions, grants and waiters")
 	}
 	return true
 }
@@ -76,7 +82,7 @@ func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
 func (w *memoryWatch) set(ctx context.Context, full bool) bool {
 	err := w.submit(ctx, &locktable.SetMemoryFull{Full: full})
 	if err != nil {
-		w.log.Debug("cannot update the memory-full flag yet", "error", err)
+		w.log.Debug("failed to update the memory-full flag", "error", err)
 	}
 	return err == nil
 }

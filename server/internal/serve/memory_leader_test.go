@@ -9,10 +9,11 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// A new leader did not know how much had been released under the one before, and kept the cluster closed.
-func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
+// Usage stays between the watermarks, so the new leader can clear the flag only if it tracked the
+// table's peak size as a follower.
+func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	var percent atomic.Int32
-	long := 3 * time.Second // with two voters, one slow sync would otherwise end the first one's lead
+	long := 3 * time.Second // with two voters, one slow sync could otherwise depose the leader
 	config := Config{
 		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
 		Timing:      raftnode.Timing{Heartbeat: long, Election: long, Lease: long},
@@ -28,7 +29,7 @@ func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
 	percent.Store(90)
 	soon(t, "memory is full", next.Full)
 	since := next.Time()
-	soon(t, "the follower has had time for ten looks", func() bool { return next.Time() > since+10*memoryEvery })
+	soon(t, "ten memory check intervals", func() bool { return next.Time() > since+10*memoryEvery })
 
 	var sessions []locktable.SessionView
 	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(locktable.DefaultNamespace, 0, 1) })
@@ -38,9 +39,9 @@ func TestANewLeaderKnowsWhatWasReleasedSinceMemoryIsFull(t *testing.T) {
 	if _, err := (members{old}).Transfer(t.Context(), next.NodeID()); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the other leads", next.IsLeader)
+	soon(t, "the follower becomes leader", next.IsLeader)
 	percent.Store(80)
-	soon(t, "memory has room", func() bool { return !next.Full() })
+	soon(t, "memory is no longer full", func() bool { return !next.Full() })
 }
 
 // HF-10.6: recovering from memory pressure must not reset the operator's quotas.

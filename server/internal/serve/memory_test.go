@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-// filling is a node whose memory is as full as the test says.
+// memoryFixture is a node whose reported memory usage is set by the test.
 type filling struct {
 	*client
 	node    *serve.Server
@@ -47,7 +47,7 @@ func (f *filling) fill() {
 
 func (f *filling) awaitRoom() {
 	f.t.Helper()
-	waitFor(f.t, "memory has room", func() bool { return !f.node.Full() })
+	waitFor(f.t, "memory is no longer full", func() bool { return !f.node.Full() })
 }
 
 func (f *filling) refused(r *v1.AcquireRequest) {
@@ -55,7 +55,7 @@ func (f *filling) refused(r *v1.AcquireRequest) {
 	_, err := f.Acquire(f.t.Context(), r)
 	if got := detail(f.t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ||
 		!strings.Contains(got.GetMessage(), "memory") {
-		f.t.Errorf("%v is refused with %v", r, got)
+		f.t.Errorf("acquire %v: got %v, want QUOTA_EXCEEDED due to memory", r, got)
 	}
 }
 
@@ -66,8 +66,8 @@ func (f *filling) release(session uint64, grant int64) {
 	}
 }
 
-// HF-10.6 While memory is full nothing new comes in, and all that is there goes on.
-func TestFullMemoryRefusesOnlyWhatIsNew(t *testing.T) {
+// HF-10.6: retries, releases, existing waiters and reentrant acquires keep working.
+func TestMemoryFullRejectsOnlyNewState(t *testing.T) {
 	f := startFilling(t)
 	session := f.open()
 	first := &v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1, Owner: "holder"}
@@ -76,23 +76,23 @@ func TestFullMemoryRefusesOnlyWhatIsNew(t *testing.T) {
 
 	f.fill()
 	if status, err := f.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{}); !status.GetMemoryFull() {
-		t.Errorf("the status does not say so: %v, %v", status, err)
+		t.Errorf("status = %v, %v; want memory_full", status, err)
 	}
 	f.refused(&v1.AcquireRequest{Name: "b"})
 	f.refused(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 3})
 	if again := f.acquired(first).GetGrant().GetId(); again != held {
-		t.Errorf("a retry has grant %d instead of %d", again, held)
+		t.Errorf("retry returned grant %d, want %d", again, held)
 	}
 	f.release(session, held)
-	f.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 4, Owner: "waiter"}) // who has it now, and enters again
+	f.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 4, Owner: "waiter"}) // reentrant
 
 	f.percent.Store(70)
 	f.awaitRoom()
 	f.acquired(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 5})
 }
 
-// What is released here and there leaves gaps, which count as memory in use until they are filled again.
-func TestThereIsRoomWhereMuchWasReleased(t *testing.T) {
+// Freed slots still count as used memory, so usage need not fall to the low watermark.
+func TestMemoryFullClearsAfterTableShrinks(t *testing.T) {
 	f := startFilling(t)
 	session := f.open()
 	held := f.acquired(&v1.AcquireRequest{Name: "a", SessionId: session}).GetGrant().GetId()
@@ -102,19 +102,19 @@ func TestThereIsRoomWhereMuchWasReleased(t *testing.T) {
 	f.awaitRoom()
 }
 
-// Sessions that have ended are forgotten by cluster time, which stands still where nothing has a deadline.
-func TestTimeGoesOnWhileMemoryIsFull(t *testing.T) {
+// Ended sessions are purged by cluster time, so it must advance even if no session is open.
+func TestClusterTimeAdvancesWhileMemoryFull(t *testing.T) {
 	f := startFilling(t)
 	f.fill()
 	f.percent.Store(80)
 	since := f.node.Time()
 	waitFor(t, "a second of cluster time", func() bool { return f.node.Time() > since+time.Second })
 	if !f.node.Full() {
-		t.Error("there is room again, although nothing has gone")
+		t.Error("flag was cleared above the low watermark although the table did not shrink")
 	}
 }
 
-func TestALeaderThatDoesNotWatchItsMemoryRefusesNothing(t *testing.T) {
+func TestLeaderWithoutMemoryInUseClearsFlag(t *testing.T) {
 	f := startFilling(t)
 	f.fill()
 	f.node.Kill()

@@ -13,12 +13,15 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// The log has the address of each member, and only a leader can change it. Nodes that come back at other addresses, too many
-// for a majority at the old ones, would never have a leader again. So each says where it is whenever it asks or answers
-// who it is, and is called there (ADR 25).
+// Member addresses are stored in the Raft configuration, which only a leader can change. If a
+// majority restarted at new addresses, the cluster could never elect one. Nodes therefore exchange
+// their current addresses in every Describe call, and dial those in preference to the configured
+// ones (HF-10.8, ADR 25).
 
-// checkNoCopy refuses to take the place of a node that still runs where the log has this one: the two would have one vote,
-// and neither all that it has acknowledged. A cloned machine may even advertise the address of its original.
+// checkNotClone fails if another process with this node's ID is running at its address in the Raft
+// configuration. The two would share one vote, and each would lack entries that the other
+// acknowledged. The check also runs if the address is unchanged, because a cloned machine may
+// advertise the original's address.
 func (s *Server) checkNoCopy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -26,18 +29,18 @@ func (s *Server) checkNoCopy(ctx context.Context) error {
 	if !belongs || !s.port.HasCloneAt(ctx, me.Address) {
 		return nil
 	}
-	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s runs at %s", s.config.Dir, me.ID, me.Address),
-		"a new node begins with an empty directory and --join"}
+	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s is already running at %s", s.config.Dir, me.ID, me.Address),
+		"to add a node, start it with an empty data directory and --join"}
 }
 
-// ask asks a node who and how it is.
+// describePeer calls Describe on a node and records the address that it reports.
 func (s *Server) ask(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
 	answer, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: s.node.ID(), PeerAddress: s.port.Addr()})
 	s.heardOf(answer.GetNodeId(), answer.GetPeerAddress())
 	return answer, err
 }
 
-// heardOf notes where a node says that it is.
+// learnAddress records the address that a node reported for itself.
 func (s *Server) heardOf(nodeID, address string) {
 	if address == "" || nodeID == s.node.ID() {
 		return
@@ -45,17 +48,17 @@ func (s *Server) heardOf(nodeID, address string) {
 	known, _ := s.peers.get(nodeID)
 	members := s.node.Members()
 	switch i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == nodeID }); {
-	case i < 0: // it may have joined while this one was away
+	case i < 0: // the node may have joined while this one was offline
 		s.peers.noteStranger(address)
-	case known.reachable: // where it was: the next poll will tell whether it has moved, or this is a copy
+	case known.reachable: // possibly a clone; keep the old address until a poll fails
 	case address != s.port.AddressOf(nodeID, members[i].Address):
-		s.log.Info("a member has moved", "member", nodeID, "to", address)
+		s.log.Info("member address changed", "member", nodeID, "address", address)
 		s.port.SetAddress(nodeID, address)
 		s.pollSoon()
 	}
 }
 
-// addresses are those of the other members, as far as this node knows.
+// memberAddresses returns the last known addresses of the other members.
 func (s *Server) addresses() (all []string) {
 	for _, m := range s.node.Members() {
 		if m.ID != s.node.ID() {
@@ -65,14 +68,14 @@ func (s *Server) addresses() (all []string) {
 	return all
 }
 
-// searchMembers looks for members that do not answer.
+// searchMembers periodically looks for unreachable members at other addresses.
 func (s *Server) searchMembers(ctx context.Context) {
 	for {
 		var all sync.WaitGroup
 		for _, lead := range s.leadsToMissing() {
 			all.Go(func() {
 				for _, address := range resolve(ctx, lead) {
-					all.Go(func() { _, _ = s.ask(ctx, s.peers.once(address)) }) // it notes who answers
+					all.Go(func() { _, _ = s.ask(ctx, s.peers.once(address)) }) // records the address
 				}
 			})
 		}
@@ -85,12 +88,13 @@ func (s *Server) searchMembers(ctx context.Context) {
 	}
 }
 
-// leadsToMissing are the addresses to join, those in the log and those that the others know, but for those that are polled
-// anyway; none while all members answer.
+// searchAddresses returns the addresses at which an unreachable member might be found: those in
+// Config.Join, in the Raft configuration and known to other members, minus those that poll covers.
+// It returns nil if all members are reachable.
 func (s *Server) leadsToMissing() []string {
 	leads, missing := slices.Clone(s.config.Join), false
 	for _, m := range s.node.Members() {
-		leads = append(leads, m.Address) // another one may be where this node was
+		leads = append(leads, m.Address) // including our old address, which another node may have now
 		if known, _ := s.peers.get(m.ID); known.reachable {
 			leads = append(leads, known.GetMemberAddresses()...)
 		} else if m.ID != s.node.ID() {
@@ -105,12 +109,13 @@ func (s *Server) leadsToMissing() []string {
 	return slices.DeleteFunc(slices.Compact(leads), func(lead string) bool { return slices.Contains(polled, lead) })
 }
 
-// resolve gives all addresses of a name with a port: it may stand for all nodes, and the first may be this one.
+// resolve expands host:port to all its IP addresses. One DNS name may cover the whole cluster, so
+// dialing only the first address could reach this node every time.
 func resolve(ctx context.Context, address string) (all []string) {
 	ctx, cancel := context.WithTimeout(ctx, pollEvery)
 	defer cancel()
 	name, port, _ := net.SplitHostPort(address)
-	hosts, _ := net.DefaultResolver.LookupHost(ctx, name) // or the next time
+	hosts, _ := net.DefaultResolver.LookupHost(ctx, name) // best effort
 	for _, host := range hosts {
 		all = append(all, net.JoinHostPort(host, port))
 	}

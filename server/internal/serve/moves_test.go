@@ -32,7 +32,8 @@ func startAt(t *testing.T, dir, peerAddr string, join ...string) *serve.Server {
 	return s
 }
 
-// startInDirs starts a node in each directory, at the address of the same index or a new one. All join the first.
+// startInDirs starts a node in each directory, at addresses[i] if present and at a new address
+// otherwise. The other nodes join the first.
 func startInDirs(t *testing.T, dirs, addresses []string) (nodes []*serve.Server) {
 	t.Helper()
 	var join []string
@@ -47,7 +48,8 @@ func startInDirs(t *testing.T, dirs, addresses []string) (nodes []*serve.Server)
 	return nodes
 }
 
-// settle waits until every node is ready, and has all as voters at their addresses in its log.
+// waitForVoters waits until every node is ready and lists all nodes as voters at their current
+// addresses.
 func settle(t *testing.T, nodes ...*serve.Server) {
 	t.Helper()
 	for _, node := range nodes {
@@ -70,24 +72,23 @@ func tempDirs(t *testing.T, n int) (dirs []string) {
 	return dirs
 }
 
-// A node that comes back at another address is found there by the others.
-func TestNodeMoves(t *testing.T) {
+func TestOneNodeChangesAddress(t *testing.T) {
 	dirs := tempDirs(t, 3)
 	nodes := startInDirs(t, dirs, nil)
 	settle(t, nodes...)
 	nodes[1].Kill()
 	nodes[1] = startAt(t, dirs[1], anyAddress, nodes[0].PeerAddr())
 	settle(t, nodes...)
-	nodes[0].Kill() // now the one that has moved is needed for a majority
+	nodes[0].Kill() // the quorum now depends on the moved node
 	newClient(t, nodes[2].ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
 }
 
-// HF-10.8 Containers get new addresses, or each other's, when all are started anew. Such a cluster never had a leader again.
-func TestAllNodesMove(t *testing.T) {
+// HF-10.8: containers that restart together can get new addresses, or each other's.
+func TestAllNodesChangeAddress(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes int
 		swap  bool
-	}{"three": {3, false}, "five, of which the one that all know cannot lead": {5, false}, "to each other's": {3, true}} {
+	}{"three nodes": {3, false}, "five nodes with a stale seed": {5, false}, "swapped addresses": {3, true}} {
 		t.Run(name, func(t *testing.T) {
 			dirs := tempDirs(t, c.nodes)
 			nodes := startInDirs(t, dirs, nil)
@@ -116,7 +117,7 @@ func waitForLeader(t *testing.T, among ...*serve.Server) {
 	waitFor(t, "a leader", func() bool { return slices.ContainsFunc(among, (*serve.Server).IsLeader) })
 }
 
-// killed gives the directories and addresses of three nodes that were a cluster.
+// stoppedCluster forms a three-node cluster, kills it, and returns its directories and addresses.
 func killed(t *testing.T) (dirs, addresses []string) {
 	t.Helper()
 	dirs = tempDirs(t, 3)
@@ -129,14 +130,14 @@ func killed(t *testing.T) (dirs, addresses []string) {
 	return dirs, addresses
 }
 
-// HF-10.8 Each of them finds itself where it looks for the other.
-func TestTwoSwapWhileTheThirdIsDown(t *testing.T) {
+// HF-10.8: each node reaches itself when it dials the other's old address.
+func TestTwoNodesSwapAddressesWhileThirdIsDown(t *testing.T) {
 	dirs, at := killed(t)
 	waitForLeader(t, startAt(t, dirs[0], at[1], at[1], at[2]), startAt(t, dirs[1], at[0], at[0], at[2]))
 }
 
-// HF-10.8 The address to join is that of a service, and leads now here, now there.
-func TestTheAddressToJoinLeadsToTheNodeItselfAtFirst(t *testing.T) {
+// HF-10.8: the join address is a load balancer that initially routes the node to itself.
+func TestJoinThroughLoadBalancer(t *testing.T) {
 	dirs, _ := killed(t)
 	service, err := net.Listen("tcp", anyAddress)
 	if err != nil {
@@ -160,14 +161,14 @@ func TestTheAddressToJoinLeadsToTheNodeItselfAtFirst(t *testing.T) {
 	})
 	first := startAt(t, dirs[0], anyAddress, service.Addr().String())
 	to.Store(first)
-	waitFor(t, "it has reached itself", func() bool { return carried.Load() > 1 })
+	waitFor(t, "the node dials itself", func() bool { return carried.Load() > 1 })
 	second := startAt(t, dirs[1], anyAddress)
 	to.Store(second)
 	waitForLeader(t, first, second)
 }
 
-// HF-10.8 The one that all know has been away while they joined.
-func TestMembersAreLinkedByOneThatDoesNotKnowThem(t *testing.T) {
+// HF-10.8: the only node in Join was offline when the other two became members.
+func TestMembersFindEachOtherThroughStaleSeed(t *testing.T) {
 	dirs := tempDirs(t, 5)
 	nodes := startInDirs(t, dirs[:3], nil)
 	settle(t, nodes...)
@@ -181,7 +182,7 @@ func TestMembersAreLinkedByOneThatDoesNotKnowThem(t *testing.T) {
 	}
 	nodes = startInDirs(t, []string{dirs[0], dirs[3], dirs[4]}, nil)
 	c := newClient(t, nodes[1].ClientURL())
-	waitFor(t, "the two reach each other", func() bool {
+	waitFor(t, "the two new members reach each other", func() bool {
 		status, _ := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
 		return slices.ContainsFunc(status.GetMembers(), func(m *v1.Member) bool {
 			return m.GetNodeId() == nodes[2].NodeID() && m.GetReachable()
@@ -189,9 +190,9 @@ func TestMembersAreLinkedByOneThatDoesNotKnowThem(t *testing.T) {
 	})
 }
 
-// The first node is often started with --bootstrap for good. With a new disk it began a second cluster, and granted its
-// clients what others held.
-func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
+// Operators often leave --bootstrap set on the first node. If that node loses its disk, it must not
+// create a second cluster and grant locks that are already held.
+func TestWipedMemberDoesNotBootstrapSecondCluster(t *testing.T) {
 	nodes := startInDirs(t, tempDirs(t, 3), nil)
 	settle(t, nodes...)
 	nodes[0].Kill()
@@ -203,20 +204,21 @@ func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
 		t.Helper()
 		if s, err := serve.Start(t.Context(), anew); err == nil {
 			s.Kill()
-			t.Fatal("it has made a cluster")
-		} else if !strings.Contains(err.Error(), nodes[1].ClusterID()+" has looked for a member") {
+			t.Fatal("wiped member bootstrapped a second cluster")
+		} else if !strings.Contains(err.Error(), nodes[1].ClusterID()+" expects a member") {
 			t.Fatal(err)
 		}
 	}
 	refused()
 
-	// Once the old member is removed nobody calls any more, and whatever restarts the node does so with the same flags.
+	// After the old member is removed, the cluster stops dialing it. A restart with the same flags
+	// must still fail.
 	waitForLeader(t, nodes[1:]...)
 	removal := &v1.RemoveMemberRequest{NodeId: nodes[0].NodeID()}
 	c := newClient(t, nodes[1].ClientURL())
-	waitFor(t, "the removal, for which both have to be quick", func() bool {
+	waitFor(t, "the old member is removed", func() bool {
 		_, err := c.cluster.RemoveMember(t.Context(), removal)
-		return err == nil || strings.Contains(err.Error(), "is no member")
+		return err == nil || strings.Contains(err.Error(), "is not a member")
 	})
 	anew.BootstrapWait = time.Millisecond
 	refused()
@@ -225,13 +227,13 @@ func TestAMemberThatHasLostItsDataMakesNoSecondCluster(t *testing.T) {
 	anew.Dir, anew.PeerAddr = t.TempDir(), anyAddress
 	s, err := serve.Start(t.Context(), anew)
 	if err != nil {
-		t.Fatalf("where nobody expects it: %v", err)
+		t.Fatalf("bootstrap at an unused address: %v", err)
 	}
 	s.Kill()
 }
 
-// A machine is cloned to have one node more. The clone took the place of its original, which went on beside it.
-func TestACopyOfANodeThatRunsDoesNotStart(t *testing.T) {
+// A cloned machine must not take over the identity of its running original.
+func TestCloneOfRunningNodeFailsToStart(t *testing.T) {
 	dirs, at := killed(t)
 	clone := t.TempDir()
 	if err := os.CopyFS(clone, os.DirFS(dirs[1])); err != nil {
@@ -239,15 +241,15 @@ func TestACopyOfANodeThatRunsDoesNotStart(t *testing.T) {
 	}
 	nodes := startInDirs(t, dirs, at)
 	settle(t, nodes...)
-	for _, advertise := range []string{"", at[1]} { // an address of its own, or the flags of the original
+	for _, advertise := range []string{"", at[1]} { // its own address, then the original's
 		s, err := serve.Start(t.Context(), serve.Config{
 			Dir: clone, ClientAddr: anyAddress, PeerAddr: anyAddress, AdvertisePeer: advertise, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err == nil {
 			s.Kill()
-			t.Fatalf("it has started as %s", s.PeerAddr())
+			t.Fatalf("clone started at %s", s.PeerAddr())
 		}
-		if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" runs at "+at[1]) {
+		if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" is already running at "+at[1]) {
 			t.Error(err)
 		}
 	}

@@ -13,9 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
-// observers hands what happens in the log to all who want to know: first the proposer, which
-// parks the calls whose requests were queued, then the waiters, which the events of the same entry
-// may end, then those who watch.
+// observers fans out notifications from the Raft node. The proposer must come before waiters: it
+// parks the calls that an entry queues, and events in the same entry may complete them.
 type observers struct {
 	proposer *proposer.Proposer
 	waiters  *waiters.Waiters
@@ -23,9 +22,7 @@ type observers struct {
 	metrics  *metrics.Metrics
 	epoch    atomic.Uint32
 	leading  func(leads bool)
-	announce func() // set before this node proposes anything
-
-	operations atomic.Uint64 // see Server.Operations
+	announce func() // raftnode.Node.Announce; set before this node proposes
 }
 
 func (o *observers) Applied(a raftnode.Applied) {
@@ -35,24 +32,20 @@ func (o *observers) Applied(a raftnode.Applied) {
 		o.hub.Restored(watch.Incarnation{ClusterID: a.ClusterID, Epoch: a.Epoch}, a.Effects.Index)
 		return
 	}
-	operations := uint64(len(a.Commands))
 	for i, command := range a.Commands {
-		switch c := command.(type) {
-		case *locktable.RenewSession:
-			operations--
-		case *locktable.RaiseEpoch:
-			if a.Effects.Results[i].Outcome == locktable.Done {
-				o.epoch.Store(c.Epoch)
-			}
+		if c, ok := command.(*locktable.RaiseEpoch); ok && a.Effects.Results[i].Outcome == locktable.Done {
+			o.epoch.Store(c.Epoch)
 		}
 	}
-	o.operations.Add(operations)
 	applied := proposer.Applied{Proposal: a.Proposal, Commands: a.Commands, Effects: a.Effects}
 	o.proposer.Applied(applied)
 	o.waiters.Applied(applied)
 	o.hub.Applied(applied)
+	// SkipBlockers is false only on the node that proposed the entry.
 	if !a.SkipBlockers && o.hub.HasRemoteOutcome(a.Effects.Events) {
-		o.announce() // the next entry may be the release that this grant leads to
+		// Followers normally learn of a commit with the next entry. On a contended lock, that entry
+		// is the release by the client that is still waiting for this outcome.
+		o.announce()
 	}
 	o.metrics.Applied(len(a.Commands))
 }
@@ -71,7 +64,7 @@ func (o *observers) Following() {
 	o.leading(false)
 }
 
-// raftLog is the Raft node as the proposer sees it.
+// raftLog adapts raftnode.Node to proposer.Log.
 type raftLog struct{ node *raftnode.Node }
 
 func (l raftLog) Propose(e proposer.Entry) proposer.Future {
@@ -84,7 +77,7 @@ func (l raftLog) View(f func(proposer.Table)) {
 
 func (l raftLog) Leader() (id, addr string) { return l.node.Leader() }
 
-// future says in the proposer's words what became of an entry.
+// future translates raftnode errors to the errors of proposer.Future.
 type future struct{ of *raftnode.Future }
 
 func (f future) Err() error {

@@ -19,20 +19,9 @@ func observing(announce func()) *observers {
 	}
 }
 
-// However many clients do nothing but live, their node is at rest.
-func TestRenewalsOfSessionsAreNoOperations(t *testing.T) {
-	s := &Server{observers: observing(nil)}
-	commands := []locktable.Command{&locktable.Acquire{}, &locktable.RenewSession{}, &locktable.Release{}}
-	s.observers.Applied(raftnode.Applied{
-		SkipBlockers: true, Commands: commands, Effects: locktable.Effects{Index: 1, Results: make([]locktable.Result, len(commands))},
-	})
-	if got := s.Operations(); got != 2 {
-		t.Errorf("%d operations, want 2", got)
-	}
-}
-
-// Behind a load balancer a hot lock had a fifth of its hand-offs: most waiters listen at followers.
-func TestOnlyOutcomesThatAreHeardElsewhereAreAnnounced(t *testing.T) {
+// Behind a load balancer, most waiters are connected to followers. Without the announcement, each
+// handoff of a contended lock would wait for the next Raft message.
+func TestCommitIsAnnouncedOnlyForRemoteOutcomes(t *testing.T) {
 	const here, elsewhere = 1, 2
 	announced := false
 	o := observing(func() { announced = true })
@@ -47,17 +36,17 @@ func TestOnlyOutcomesThatAreHeardElsewhereAreAnnounced(t *testing.T) {
 		unheard bool
 		want    bool
 	}{
-		{"an outcome for a session elsewhere", locktable.Event{Kind: locktable.EventOutcome, Session: elsewhere}, false, true},
-		{"for one that listens here", locktable.Event{Kind: locktable.EventOutcome, Session: here}, false, false},
-		{"of another node's entry", locktable.Event{Kind: locktable.EventOutcome, Session: elsewhere}, true, false},
-		{"the end of a session", locktable.Event{Kind: locktable.EventSessionEnded, Session: elsewhere}, false, false},
+		{"outcome for a remote session", locktable.Event{Kind: locktable.EventOutcome, Session: elsewhere}, false, true},
+		{"outcome for a local session", locktable.Event{Kind: locktable.EventOutcome, Session: here}, false, false},
+		{"entry proposed by another node", locktable.Event{Kind: locktable.EventOutcome, Session: elsewhere}, true, false},
+		{"session ended", locktable.Event{Kind: locktable.EventSessionEnded, Session: elsewhere}, false, false},
 	} {
 		announced = false
 		o.Applied(raftnode.Applied{
 			SkipBlockers: c.unheard, Effects: locktable.Effects{Index: uint64(i + 1), Events: []locktable.Event{c.event}},
 		})
 		if announced != c.want {
-			t.Errorf("%s: announced: %v", c.what, announced)
+			t.Errorf("%s: announced = %v", c.what, announced)
 		}
 	}
 }

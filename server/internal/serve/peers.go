@@ -17,33 +17,35 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
-// peers are the other nodes: how to call them, and what they last said of themselves.
+// peers holds RPC clients for other nodes and the results of polling them. It is safe for
+// concurrent use.
 type peers struct {
 	client *http.Client
-	anew   *http.Client // keeps no connections
+	anew   *http.Client
 
 	mu      sync.RWMutex
 	clients map[string]peerv1connect.PeerServiceClient // by peer address
-	known   map[string]peer                            // by node id
-	strange []string                                   // addresses of the last nodes that were heard of and are no members
+	known   map[string]peer                            // by node ID
+	strange []string                                   // addresses of recently seen non-members, oldest first
 }
 
-// peer is what a node said of itself.
+// peer is a member's last Describe response, which is nil if it has never responded.
 type peer struct {
 	*peerv1.DescribeResponse
-	reachable bool // it answered the last time it was asked
+	reachable bool // the last poll succeeded
 }
 
-// unready says why a node that has applied so much, and may lag so many entries, cannot serve while this one leads.
+// notReadyReason returns why a follower of leader p is not ready, or "" if it is. The follower's
+// applied index may be at most maxLag entries behind the leader's.
 func (p peer) unready(applied uint64, mayLag int64) string {
 	behind := int64(p.GetAppliedIndex()) - int64(applied)
 	switch {
 	case !p.reachable:
-		return "the leader has not answered yet"
+		return "leader is not responding"
 	case p.GetTakingOver():
-		return "the leader is taking over"
+		return "leader is applying entries from earlier terms"
 	case behind > mayLag:
-		return fmt.Sprintf("the node lacks %d of the leader's entries", behind)
+		return fmt.Sprintf("applied index is %d behind the leader", behind)
 	}
 	return ""
 }
@@ -56,13 +58,13 @@ func newPeers(port *peerport.Port) *peers {
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := port.DialContext(ctx, network, address)
 			if err != nil {
-				// What was never sent was surely not done.
+				// ErrNotSent lets the router retry even a request that is not idempotent.
 				return nil, fmt.Errorf("%w to %s: %w", router.ErrNotSent, address, err)
 			}
 			return conn, nil
 		},
 		HTTP2: &http.HTTP2Config{
-			// A leader that is cut off is noticed by the calls that wait there.
+			// Pings make calls fail that are blocked on a partitioned leader.
 			SendPingTimeout: time.Second,
 			PingTimeout:     time.Second,
 		},
@@ -78,7 +80,7 @@ func newPeers(port *peerport.Port) *peers {
 	}
 }
 
-// Client gives the peer service at an address.
+// Client returns a pooled client for the peer service at addr.
 func (p *peers) Client(addr string) peerv1connect.PeerServiceClient {
 	p.mu.RLock()
 	c := p.clients[addr]
@@ -95,14 +97,14 @@ func (p *peers) Client(addr string) peerv1connect.PeerServiceClient {
 	return p.clients[addr]
 }
 
-// ClientURL gives the base URL at which clients reach a node.
+// ClientURL returns a node's advertised client URL, or "" if it is unknown.
 func (p *peers) ClientURL(nodeID string) string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.known[nodeID].GetClientUrl()
 }
 
-// get gives what a node last said of itself.
+// get returns the result of the last poll of a member.
 func (p *peers) get(nodeID string) (peer, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -110,12 +112,13 @@ func (p *peers) get(nodeID string) (peer, bool) {
 	return known, ok
 }
 
-// once gives the peer service of whoever is at an address now: a connection that is kept stays with who was there first.
+// unpooledClient returns a client that dials for every call. A pooled connection would keep
+// reaching the same node after the address has started to route to another.
 func (p *peers) once(addr string) peerv1connect.PeerServiceClient {
 	return peerv1connect.NewPeerServiceClient(p.anew, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
 }
 
-// describe asks a node who and how it is, and says who asks.
+// describe calls Describe with pollTimeout.
 func describe(ctx context.Context, node peerv1connect.PeerServiceClient, asker *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -124,7 +127,8 @@ func describe(ctx context.Context, node peerv1connect.PeerServiceClient, asker *
 
 const strangersMost = 8
 
-// noteStranger keeps the address of a node that is no member, as far as this one knows.
+// addNonMember records the address of a node that is not in the local Raft configuration. Describe
+// passes it on, so that members can find each other through a node whose configuration is stale.
 func (p *peers) noteStranger(addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,7 +143,7 @@ func (p *peers) strangers() []string {
 	return slices.Clone(p.strange)
 }
 
-// note keeps what came of asking a node.
+// recordPoll stores a poll result. After a failure, it keeps the previous response.
 func (p *peers) note(nodeID string, answer *peerv1.DescribeResponse, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -152,7 +156,7 @@ func (p *peers) note(nodeID string, answer *peerv1.DescribeResponse, err error) 
 	p.known[nodeID] = peer{DescribeResponse: answer, reachable: true}
 }
 
-// forget drops what is known of nodes that are no members any more.
+// prune deletes the poll results of former members.
 func (p *peers) forget(isMember func(nodeID string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

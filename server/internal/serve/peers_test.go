@@ -9,9 +9,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// After all nodes were killed the new leader may need seconds for what the log holds. Meanwhile none of them serves,
-// and a load balancer must not hear that its followers do.
-func TestFollowersAreReadyWhenTheirLeaderServes(t *testing.T) {
+// After a full restart, the new leader can take seconds to apply its log. Its followers must not
+// report ready to a load balancer in that time.
+func TestFollowerReadiness(t *testing.T) {
 	const applied = 5000
 	says := func(index uint64, takingOver bool) *peerv1.DescribeResponse {
 		return &peerv1.DescribeResponse{AppliedIndex: index, TakingOver: takingOver}
@@ -21,13 +21,13 @@ func TestFollowersAreReadyWhenTheirLeaderServes(t *testing.T) {
 		mayLag int64
 		why    string
 	}{
-		"it serves":                       {peer{says(applied, false), true}, 0, ""},
-		"one ahead of a node that starts": {peer{says(applied+1, false), true}, 0, "the node lacks 1 of the leader's entries"},
-		"a little ahead":                  {peer{says(applied+readyBehind, false), true}, readyBehind, ""},
-		"far ahead":                       {peer{says(applied+readyBehind+1, false), true}, readyBehind, "the node lacks 1025 of the leader's entries"},
-		"it applies what came first":      {peer{says(100, true), true}, 0, "the leader is taking over"},
-		"nothing was heard":               {peer{}, 0, "the leader has not answered yet"},
-		"it does not answer now":          {peer{says(applied, false), false}, 0, "the leader has not answered yet"},
+		"caught up":      {peer{says(applied, false), true}, 0, ""},
+		"lag at startup": {peer{says(applied+1, false), true}, 0, "applied index is 1 behind the leader"},
+		"lag at limit":   {peer{says(applied+readyBehind, false), true}, readyBehind, ""},
+		"lag over limit": {peer{says(applied+readyBehind+1, false), true}, readyBehind, "applied index is 1025 behind the leader"},
+		"new leader":     {peer{says(100, true), true}, 0, "leader is applying entries from earlier terms"},
+		"never polled":   {peer{}, 0, "leader is not responding"},
+		"poll failed":    {peer{says(applied, false), false}, 0, "leader is not responding"},
 	} {
 		if why := test.leader.unready(applied, test.mayLag); why != test.why {
 			t.Errorf("%s: %q, want %q", name, why, test.why)
@@ -35,24 +35,25 @@ func TestFollowersAreReadyWhenTheirLeaderServes(t *testing.T) {
 	}
 }
 
-// A client that left while the status was put together made a healthy follower unready for a second.
-func TestCallerWhoLeavesSaysNothingAboutMembers(t *testing.T) {
+// Otherwise a client could make a healthy follower fail /readyz by cancelling GetStatus.
+func TestCancelledPollKeepsMembersReachable(t *testing.T) {
 	nodes := startNodes(t, 2, raftnode.LAN)
 	leader, follower := nodes[0].NodeID(), nodes[1]
 	soon(t, "the follower is ready", follower.Ready)
-	follower.halt() // from here on nobody else asks
+	follower.halt() // stop background polls
 	follower.tasks.Wait()
 	follower.peers.note(leader, &peerv1.DescribeResponse{NodeId: leader}, nil)
 	ctx, leave := context.WithCancel(t.Context())
 	leave()
 	members{follower}.Status(ctx, &v1.GetStatusResponse{Stamp: &v1.Stamp{}})
 	if known, _ := follower.peers.get(leader); !known.reachable {
-		t.Error("the leader is taken for unreachable")
+		t.Error("leader was marked unreachable")
 	}
 }
 
-// HF-10.5 One that has gone wrong, and is at the address of another member too, would outvote a node that is right.
-func TestStateHashesOfAnotherNodeAreNotTaken(t *testing.T) {
+// HF-10.5: a diverged node that also responds at another member's address could otherwise outvote a
+// correct node.
+func TestFetchHashesRejectsWrongNode(t *testing.T) {
 	nodes := startNodes(t, 2, raftnode.LAN)
 	for id, taken := range map[string]bool{nodes[1].NodeID(): true, "n-elsewhere": false} {
 		_, err := nodes[0].askHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].PeerAddr()})

@@ -6,7 +6,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 )
 
-// HF-10.7: a version is switched on when every member can apply it, and no higher one.
+// HF-10.7: the cluster uses the highest version that every member supports.
 func TestCommonSemantics(t *testing.T) {
 	member := func(version uint32) *peerv1.DescribeResponse {
 		return &peerv1.DescribeResponse{SemanticsVersionMax: version}

@@ -2,6 +2,8 @@ package serve_test
 
 import (
 	"context"
+	"errors"
+	"flag"
 	"net/http"
 	"sync"
 	"testing"
@@ -16,9 +18,16 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// These tests mostly wait for timeouts, so parallelism need not depend on the number of CPUs.
+	// An explicit -parallel flag is parsed later and takes precedence.
+	if err := flag.Set("test.parallel", "4"); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
 
-// client calls one node, with connections of its own that end with the test.
+// client bundles the RPC clients for one node. Each client has its own connection pool.
 type client struct {
 	t testing.TB
 	holdfastv1connect.LockServiceClient
@@ -52,7 +61,7 @@ func (c *client) open() uint64 {
 	return r.GetSessionId()
 }
 
-// outcome acquires and expects an outcome.
+// wantOutcome calls Acquire and fails the test unless the outcome is want.
 func (c *client) outcome(r *v1.AcquireRequest, want v1.Outcome) *v1.AcquireResponse {
 	c.t.Helper()
 	got, err := c.Acquire(c.t.Context(), r)
@@ -70,12 +79,12 @@ func (c *client) acquired(r *v1.AcquireRequest) *v1.AcquireResponse {
 	return c.outcome(r, v1.Outcome_OUTCOME_GRANTED)
 }
 
-// detail gives the error of the catalogue that an error carries.
+// errorDetail extracts the v1.Error from a Connect error.
 func detail(t testing.TB, err error) *v1.Error {
 	t.Helper()
 	failed := new(connect.Error)
-	if !asConnect(err, &failed) || len(failed.Details()) != 1 {
-		t.Fatalf("not an error of the catalogue: %v", err)
+	if !errors.As(err, &failed) || len(failed.Details()) != 1 {
+		t.Fatalf("got %v, want a Connect error with one detail", err)
 	}
 	value, err := failed.Details()[0].Value()
 	if err != nil {
@@ -84,8 +93,7 @@ func detail(t testing.TB, err error) *v1.Error {
 	return value.(*v1.Error)
 }
 
-// A client of each protocol, with each encoding, acquires and releases.
-func TestProtocols(t *testing.T) {
+func TestAllProtocolsAndEncodings(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	for name, options := range map[string][]connect.ClientOption{
 		"connect":       nil,
@@ -107,7 +115,7 @@ func TestProtocols(t *testing.T) {
 			}
 			_, err = c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: session})
 			if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_HOLDER {
-				t.Errorf("released twice: %v", got)
+				t.Errorf("second release: got %v, want NOT_HOLDER", got)
 			}
 			if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
 				t.Error(err)
@@ -116,8 +124,8 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// HF-2.1: a cluster is made anew where one was, and a client of the old one goes on. It does not reach a session of
-// the new one, though each was the first of its cluster.
+// HF-2.1: after a cluster is recreated, an old client's session ID must not match a new session,
+// even if each was the first session of its cluster.
 func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
 	stale := newClient(t, holdfasttest.Start(t).URL()).open()
 	c := newClient(t, holdfasttest.Start(t).URL())
@@ -143,8 +151,8 @@ func TestMistypedSessionIsNotFound(t *testing.T) {
 	}
 }
 
-// Every node serves every call: a wait through one follower is ended by a release through another.
-func TestAnyNodeServes(t *testing.T) {
+// Acquires block on all three nodes, and a release through one node unblocks them in sequence.
+func TestEveryNodeServesBlockingAcquires(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	var clients []*client
 	for _, url := range cluster.URLs() {
@@ -180,7 +188,7 @@ func TestAnyNodeServes(t *testing.T) {
 	waits.Wait()
 }
 
-// waitFor waits until something that is only seen by looking is so.
+// waitFor polls cond, and fails the test after 20s.
 func waitFor(t testing.TB, what string, is func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -189,7 +197,7 @@ func waitFor(t testing.TB, what string, is func() bool) {
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-ctx.Done():
-			t.Fatalf("not within 20 s: %s", what)
+			t.Fatalf("timed out after 20s waiting for: %s", what)
 		}
 	}
 }

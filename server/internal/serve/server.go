@@ -27,14 +27,14 @@ import (
 // maxAdminConnections bounds the file descriptors that the admin port can use (HF-10.6).
 const maxAdminConnections = 128
 
-// Server is one running node.
+// Server is a running node. It is safe for concurrent use.
 type Server struct {
 	config    Config
 	log       *slog.Logger
 	started   time.Time
 	clientURL string
 
-	clients, admin net.Listener // admin is nil if there is no admin port
+	clients, admin net.Listener // adminListener is nil if disabled
 	port           *peerport.Port
 	node           *raftnode.Node
 	proposer       *proposer.Proposer
@@ -48,25 +48,26 @@ type Server struct {
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
 	serving                         sync.WaitGroup
-	opened                          atomic.Bool // everything above is there; the admin port is served before
-	caughtUp                        atomic.Bool // the node has had all that its leader had, once
+	opened                          atomic.Bool // handlers may use node and services only once this is set
+	caughtUp                        atomic.Bool // the node has been ready at least once
 
 	openedSignal chan struct{}                  // closed after opened is set
 	discovery    atomic.Pointer[discoveryState] // nil unless the node is waiting for a cluster
 
-	background context.Context // of what the node does by itself; ends when it stops
+	background context.Context // context of background tasks; cancelled when shutdown begins
 	halt       context.CancelFunc
 	tasks      sync.WaitGroup
 	pollNow    chan struct{}
 
 	stopOnce sync.Once
-	ended    chan struct{} // closed when the node has stopped, for whatever reason
+	ended    chan struct{} // closed after shutdown, once stopErr is set
 	endErr   error
-	failed   chan error // gets the first reason for which the node cannot go on
+	failed   chan error // receives the first fatal error
 }
 
-// Start starts a node and returns once it can be called. It may not have a leader yet: see Ready.
-// The context bounds the start only, which is long only while the node waits for a cluster.
+// Start starts a node and returns once it accepts requests. It may not have a leader yet; see
+// Ready. A node without state blocks until discovery finds its cluster or ctx ends. The context has
+// no effect after Start returns.
 func Start(ctx context.Context, config Config) (*Server, error) {
 	config = config.withDefaults()
 	if err := config.check(); err != nil {
@@ -93,7 +94,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 	return s, nil
 }
 
-// open opens everything from the bottom up.
+// open creates the node's components in dependency order. On error, the caller must call abort.
 func (s *Server) open(ctx context.Context) error {
 	var err error
 	if s.clients, err = listen("client", s.config.ClientAddr); err != nil {
@@ -146,7 +147,7 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 	return err
 }
 
-// openNode opens the Raft node and puts on top of it what turns it into a lock service.
+// openNode opens the Raft node and creates the proposer, observers and RPC services.
 func (s *Server) openNode(dir *datadir.Dir) error {
 	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID()})
 	s.waiters = waiters.New(s.proposer, waiters.Config{})
@@ -189,7 +190,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	return nil
 }
 
-// ListenError says that a port could not be opened.
+// ListenError reports a failure to bind the client or admin port.
 type ListenError struct {
 	What, Addr string
 	InUse      bool
@@ -198,14 +199,14 @@ type ListenError struct {
 
 func (e *ListenError) Error() string {
 	if e.InUse {
-		return fmt.Sprintf("%s port %s is taken by another process", e.What, e.Addr)
+		return fmt.Sprintf("%s port %s is already in use", e.What, e.Addr)
 	}
 	return fmt.Sprintf("cannot listen on %s port %s: %v", e.What, e.Addr, e.Err)
 }
 
 func (e *ListenError) Unwrap() error { return e.Err }
 
-// Hint says what to do about it.
+// Hint suggests a fix to the operator.
 func (e *ListenError) Hint() string {
 	if e.InUse {
 		return "stop the other process (is this node running already?) or choose another port"
@@ -221,7 +222,7 @@ func listen(what, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// serve begins to answer clients and other nodes.
+// serve starts handling client and peer requests.
 func (s *Server) serve() {
 	s.opened.Store(true)
 	close(s.openedSignal)
@@ -241,7 +242,7 @@ func (s *Server) run(handler http.Handler, on net.Listener, limit *admission.Con
 	if limit != nil {
 		limit.Install(server)
 	}
-	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // broken connections and the like
+	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // mostly broken connections
 	s.serving.Go(func() {
 		if err := server.Serve(on); !errors.Is(err, http.ErrServerClosed) {
 			s.fail(fmt.Errorf("serve %s: %w", on.Addr(), err))
@@ -250,34 +251,33 @@ func (s *Server) run(handler http.Handler, on net.Listener, limit *admission.Con
 	return server
 }
 
-// leading is called when the node has begun or ceased to lead.
-func (s *Server) leading(leads bool) {
-	what := "this node has ceased to lead"
-	if leads {
-		what = "this node leads now"
+func (s *Server) onLeadershipChange(isLeader bool) {
+	if isLeader {
+		s.log.Info("became leader")
+	} else {
+		s.log.Info("no longer leader")
 	}
-	s.log.Info(what)
 	s.pollSoon()
 }
 
-// fail makes the node stop because it cannot go on (HF-10.4).
+// fail reports a fatal error, which stops the node (HF-10.4). It does not block.
 func (s *Server) fail(err error) {
 	select {
 	case s.failed <- err:
-	default: // it is about to stop already
+	default: // an earlier error is already pending
 	}
 }
 
-// ClientURL is the base URL at which clients reach the node.
+// ClientURL returns the advertised base URL for clients.
 func (s *Server) ClientURL() string { return s.clientURL }
 
-// ClientAddr is the host:port that it listens on for clients.
+// ClientAddr returns the bound address of the client port.
 func (s *Server) ClientAddr() string { return s.clients.Addr().String() }
 
-// PeerAddr is the host:port at which other nodes reach it.
+// PeerAddr returns the advertised address of the peer port.
 func (s *Server) PeerAddr() string { return s.port.Addr() }
 
-// AdminURL is the base URL of its admin port; empty if it has none.
+// AdminURL returns the base URL of the admin port, or "" if it is disabled.
 func (s *Server) AdminURL() string {
 	if s.admin == nil {
 		return ""
@@ -285,42 +285,40 @@ func (s *Server) AdminURL() string {
 	return "http://" + s.admin.Addr().String()
 }
 
-// NodeID is the node's id, which lives in its data directory.
+// NodeID returns the node's ID, which is stable across restarts.
 func (s *Server) NodeID() string { return s.node.ID() }
 
-// ClusterID is the id of its cluster.
+// ClusterID returns the ID of the node's cluster.
 func (s *Server) ClusterID() string { return s.node.ClusterID() }
 
-// IsLeader tells whether the node leads.
+// IsLeader reports whether the node is the leader and accepts commands.
 func (s *Server) IsLeader() bool { return s.proposer.IsLeader() }
 
-// Operations counts the commands that the node has applied since its start, without the renewals of sessions.
-func (s *Server) Operations() uint64 { return s.observers.operations.Load() }
-
-// IsVoter tells whether a node is a voter of the cluster, as far as this one knows.
+// IsVoter reports whether the given node ID is a voter in this node's Raft configuration.
 func (s *Server) IsVoter(node string) bool { return members{s}.isVoter(node) }
 
-// Ready tells whether the node can serve: it knows a leader that serves, and its own state is not far behind.
+// Ready reports whether the cluster has a working leader and this node has caught up with it; see
+// maxReadyLag.
 func (s *Server) Ready() bool { return s.unready() == "" }
 
-// unready says why the node is not ready.
+// notReadyReason returns the body of a failing /readyz response, or "" if the node is ready.
 func (s *Server) unready() string {
 	if state := s.discovery.Load(); state != nil {
 		return "waiting for a cluster: " + state.waitingFor.Error()
 	}
 	switch {
 	case s.background.Err() != nil:
-		return "the node is stopping"
+		return "node is shutting down"
 	case !s.opened.Load():
-		return "the node is starting"
+		return "node is starting"
 	}
 	leader, _ := s.node.Leader()
 	switch {
 	case leader == "":
-		return "no leader is known"
+		return "no known leader"
 	case leader == s.node.ID():
 		if !s.proposer.IsLeader() {
-			return "the node is taking over as the leader"
+			return "leader is applying entries from earlier terms"
 		}
 		s.caughtUp.Store(true)
 		return ""
@@ -337,7 +335,7 @@ func (s *Server) unready() string {
 	return why
 }
 
-// state is what the gauges show.
+// metricsState samples the node's state for a metrics scrape.
 func (s *Server) state() metrics.State {
 	if s.node == nil {
 		return metrics.State{}
@@ -362,7 +360,7 @@ func (s *Server) state() metrics.State {
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()
 		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)
-		out.Full = status.MemoryFull
+		out.MemoryFull = status.MemoryFull
 		out.SemanticsVersion = t.SemanticsVersion()
 		out.ClusterTime = time.Duration(t.Time()) * time.Millisecond
 	})

@@ -2,7 +2,7 @@ package serve
 
 import "time"
 
-// What the gauges of a node show, for tests outside of this package.
+// Accessors for tests in package serve_test.
 
-func (s *Server) Full() bool          { return s.state().Full }
+func (s *Server) Full() bool          { return s.state().MemoryFull }
 func (s *Server) Time() time.Duration { return s.state().ClusterTime }

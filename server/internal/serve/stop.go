@@ -9,14 +9,16 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// Stop stops the node in order: it takes no more calls, ends those that wait with a word to their
-// callers, hands leadership over, and lets what is under way finish. What has not ended when ctx
-// does is cut off. It returns when the node has stopped; Wait tells whether all was well.
+// Stop shuts down gracefully: it rejects new requests, fails blocked calls, transfers leadership
+// and waits for in-flight requests. Requests still running when ctx ends are aborted. Stop blocks
+// until the node has stopped; use Wait to get the error.
 func (s *Server) Stop(ctx context.Context) {
 	s.stopOnce.Do(func() {
-		s.halt() // not ready any more
+		s.halt() // also fails /readyz
 		s.services.Stop()
-		s.waiters.Close(ctx) // whoever called cancels what nobody can find again
+		// The router then cancels the waits that clients cannot resume, so the proposer must still
+		// be open.
+		s.waiters.Close(ctx)
 		s.handOver(ctx)
 		s.hub.Close()
 		s.shutdown(ctx)
@@ -26,7 +28,7 @@ func (s *Server) Stop(ctx context.Context) {
 	<-s.ended
 }
 
-// handOver hands leadership to another node, if there is one.
+// transferLeadership does nothing unless this node is the leader and there is another voter.
 func (s *Server) handOver(ctx context.Context) {
 	if !s.proposer.IsLeader() || (members{s}).voters() < 2 {
 		return
@@ -34,17 +36,17 @@ func (s *Server) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, transferLimit)
 	defer cancel()
 	if err := s.node.TransferLeadership(ctx, ""); err != nil && !errors.Is(err, raftnode.ErrNotLeader) {
-		s.log.Warn("leadership could not be handed over", "error", err)
+		s.log.Warn("failed to transfer leadership before shutdown", "error", err)
 	}
 }
 
-// shutdown lets the calls that are under way finish.
+// drainHTTP shuts down the HTTP servers, waiting for in-flight requests until ctx ends.
 func (s *Server) shutdown(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, server := range s.servers() {
 		all.Go(func() {
 			if server.Shutdown(ctx) != nil {
-				_ = server.Close() // time is up
+				_ = server.Close()
 			}
 		})
 	}
@@ -61,14 +63,14 @@ func (s *Server) servers() []*http.Server {
 	return out
 }
 
-// Kill stops the node at once, as if its process had ended: for tests.
+// Kill stops the node without draining or transferring leadership. Tests use it to simulate a
+// crash.
 func (s *Server) Kill() {
 	s.abort(nil)
 	<-s.ended
 }
 
-// abort stops the node at once; err is the reason, if it is none of those for which a node should
-// stop.
+// abort stops the node immediately and makes Wait return err. The node may be only partly opened.
 func (s *Server) abort(err error) {
 	s.stopOnce.Do(func() {
 		s.halt()
@@ -89,7 +91,7 @@ func (s *Server) abort(err error) {
 	})
 }
 
-// close closes what is left, from the top down.
+// close is the last step of both Stop and abort. It releases resources and waits for goroutines.
 func (s *Server) close(err error) {
 	if s.node != nil {
 		if closeErr := s.node.Close(); err == nil {
@@ -98,7 +100,7 @@ func (s *Server) close(err error) {
 	}
 	for _, l := range []interface{ Close() error }{s.clients, s.admin} {
 		if l != nil {
-			_ = l.Close() // the HTTP server has closed it before, if there was one
+			_ = l.Close() // may already be closed by its HTTP server
 		}
 	}
 	if s.port != nil {
@@ -113,12 +115,12 @@ func (s *Server) close(err error) {
 	close(s.ended)
 }
 
-// Wait waits until the node has stopped. The error is nil if it was stopped in order or was
-// removed from its cluster, else the reason for which it could not go on.
+// Wait blocks until the node has stopped. It returns the fatal error that stopped it or, after
+// Stop, Kill or removal from the cluster, any error from closing the Raft node.
 func (s *Server) Wait() error {
 	<-s.ended
 	return s.endErr
 }
 
-// Done is closed when the node has stopped.
+// Done returns a channel that is closed when the node has stopped.
 func (s *Server) Done() <-chan struct{} { return s.ended }

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// nextEvent gives the next message of a stream that is of some kind.
+// nextEvent skips to the next message of the given kind.
 func nextEvent(t testing.TB, s *connect.ServerStreamForClient[v1.EventsResponse], kind v1.SessionEventKind) *v1.EventsResponse {
 	t.Helper()
 	for s.Receive() {
@@ -34,9 +34,7 @@ func nextLockEvent(t testing.TB, s *connect.ServerStreamForClient[v1.WatchLocksR
 	return nil
 }
 
-// The client of a session learns the outcome of what it queued, at any node, and after its stream
-// broke it goes on at another one from where it was.
-func TestEventsGoOnAtAnotherNode(t *testing.T) {
+func TestEventsResumeOnAnotherNode(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	here, there := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
 	session := here.open()
@@ -77,7 +75,7 @@ func TestEventsGoOnAtAnotherNode(t *testing.T) {
 	if outcome.GetRequestId() != 1 || outcome.GetOutcome() != v1.Outcome_OUTCOME_GRANTED || outcome.GetGrant().GetToken() == 0 {
 		t.Errorf("outcome: %v", outcome)
 	}
-	_ = events.Close() // it breaks
+	_ = events.Close() // simulate a broken stream
 
 	release(second)
 	events, err = here.sessions.Events(t.Context(), &v1.EventsRequest{SessionId: session, Cursor: outcome.GetCursor()})
@@ -98,12 +96,11 @@ func TestEventsGoOnAtAnotherNode(t *testing.T) {
 	for events.Receive() {
 	}
 	if events.Err() != nil {
-		t.Errorf("a stream that is over ends with %v", events.Err())
+		t.Errorf("stream ended with %v, want nil", events.Err())
 	}
 }
 
-// A stream of a session that has ended, or never was, says so.
-func TestEventsOfNoSession(t *testing.T) {
+func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
 	session := c.open()
 	if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
@@ -125,8 +122,8 @@ func TestEventsOfNoSession(t *testing.T) {
 	}
 }
 
-// HF-9.3: who watches a prefix sees what happens there and nothing else; from a cursor on nothing
-// is missed, and a cursor of another history is refused.
+// HF-9.3: a watch delivers only events under its prefix, resumes from a cursor without gaps, and
+// rejects a cursor from another cluster.
 func TestWatchLocks(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	here, there := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
@@ -137,7 +134,7 @@ func TestWatchLocks(t *testing.T) {
 	from, index := stream.Msg().GetCursor(), stream.Msg().GetStamp().GetIndex()
 	here.acquired(&v1.AcquireRequest{Name: "ab"})
 	held := here.acquired(&v1.AcquireRequest{Name: "a/1"})
-	revoke := &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId(), Reason: "why"}
+	revoke := &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId(), Reason: "test"}
 	if _, err := here.admin.RevokeGrant(t.Context(), revoke); err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +151,7 @@ func TestWatchLocks(t *testing.T) {
 	check(stream)
 	again, err := here.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a", Cursor: from})
 	if err != nil || !again.Receive() || again.Msg().GetStamp().GetIndex() != index {
-		t.Fatalf("it does not go on from %d: %v, %v", index, again.Msg(), err)
+		t.Fatalf("watch did not resume at index %d: %v, %v", index, again.Msg(), err)
 	}
 	check(again)
 
@@ -167,6 +164,6 @@ func TestWatchLocks(t *testing.T) {
 	}
 	if got := detail(t, lost.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_COMPACTED ||
 		connect.CodeOf(lost.Err()) != connect.CodeOutOfRange {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want COMPACTED with code out_of_range", got)
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
-// readyBehind is how many entries a node may fall behind the leader and still be ready. One that starts must have
-// them all first: an entry may have thousands of commands.
+// maxReadyLag is the number of entries by which a ready follower may lag behind the leader. After a
+// start, it must first catch up completely, because one entry can hold thousands of commands.
 const readyBehind = 1024
 
-// runTasks starts what the node does by itself.
+// startTasks starts the background goroutines.
 func (s *Server) runTasks() {
 	s.tasks.Go(func() { s.pollMembers(s.background) })
 	s.tasks.Go(func() { s.searchMembers(s.background) })
@@ -26,18 +26,18 @@ func (s *Server) runTasks() {
 	s.tasks.Go(func() { s.watchMembership(s.background) })
 	s.tasks.Go(func() { s.watchMemory(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
-	go s.watchOver() // not a task: it ends the node, which waits for the tasks
+	go s.watchOver() // not in s.tasks, because shutdown waits for those
 }
 
-// watchOver stops the node when it cannot go on.
+// supervise stops the node after a fatal error or its removal from the cluster.
 func (s *Server) watchOver() {
 	var err error
 	select {
 	case err = <-s.failed:
 	case <-s.node.Done():
 		if err = s.node.Err(); errors.Is(err, raftnode.ErrRemoved) {
-			s.log.Info("this node was removed from its cluster and stops; its data directory is of no more use")
-			// In order: whoever asked for it may have asked here, and waits for the answer.
+			s.log.Info("node was removed from the cluster; shutting down (its data directory cannot be reused)")
+			// Stop gracefully, because this node may still be serving the RemoveMember request.
 			ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
 			defer cancel()
 			s.Stop(ctx)
@@ -46,19 +46,19 @@ func (s *Server) watchOver() {
 	case <-s.ended:
 	}
 	if err != nil {
-		s.log.Error("the node stops", "error", err)
+		s.log.Error("fatal error; shutting down", "error", err)
 		s.abort(err)
 	}
 }
 
-// pollMembers keeps asking the other members who and how they are.
+// pollMembers periodically refreshes s.peers and checks for a semantics upgrade.
 func (s *Server) pollMembers(ctx context.Context) {
 	for {
 		s.poll(ctx)
 		s.raiseSemantics(ctx)
 		pause := pollEvery
 		if !s.Ready() {
-			pause = pollEvery / 20 // the leader is to be found
+			pause = pollEvery / 20 // readiness depends on a poll of the leader
 		}
 		select {
 		case <-time.After(pause):
@@ -69,7 +69,7 @@ func (s *Server) pollMembers(ctx context.Context) {
 	}
 }
 
-// pollSoon makes the next poll come at once.
+// pollSoon wakes pollMembers without blocking.
 func (s *Server) pollSoon() {
 	select {
 	case s.pollNow <- struct{}{}:
@@ -77,7 +77,7 @@ func (s *Server) pollSoon() {
 	}
 }
 
-// poll asks all other members at once.
+// poll calls Describe on all other members concurrently and records the results.
 func (s *Server) poll(ctx context.Context) {
 	present := map[string]bool{}
 	var all sync.WaitGroup
@@ -88,7 +88,7 @@ func (s *Server) poll(ctx context.Context) {
 		}
 		all.Go(func() {
 			answer, err := s.ask(ctx, s.peers.Client(s.port.AddressOf(m.ID, m.Address)))
-			if err == nil || ctx.Err() == nil { // a caller who leaves says nothing about the member
+			if err == nil || ctx.Err() == nil { // a cancelled poll does not mean that the member is down
 				s.peers.note(m.ID, answer, err)
 			}
 		})
@@ -97,14 +97,14 @@ func (s *Server) poll(ctx context.Context) {
 	s.peers.forget(func(id string) bool { return present[id] })
 }
 
-// askHashes asks another member for its checkpoints (HF-10.5).
+// fetchHashes returns another member's state hashes (HF-10.5).
 func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.Checkpoint, error) {
 	answer, err := s.peers.Client(s.port.AddressOf(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
 	if err != nil {
 		return nil, err
 	}
-	if other := answer.GetNodeId(); other != "" && other != m.ID { // its hashes must not count twice
-		return nil, fmt.Errorf("node %s is at the address of node %s", other, m.ID)
+	if other := answer.GetNodeId(); other != "" && other != m.ID { // do not count one node's hashes twice
+		return nil, fmt.Errorf("found node %s at the address of node %s", other, m.ID)
 	}
 	points := make([]raftnode.Checkpoint, len(answer.GetCheckpoints()))
 	for i, p := range answer.GetCheckpoints() {
@@ -113,8 +113,8 @@ func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.C
 	return points, nil
 }
 
-// raiseSemantics switches on the highest semantics version that every member can apply (HF-10.7).
-// The leader does, and only when it has heard from all.
+// upgradeSemantics activates the highest semantics version that all members support (HF-10.7). It
+// does nothing unless this node is the leader and all members responded to the last poll.
 func (s *Server) raiseSemantics(ctx context.Context) {
 	if !s.proposer.IsLeader() {
 		return
@@ -136,11 +136,14 @@ func (s *Server) raiseSemantics(ctx context.Context) {
 	if version <= present {
 		return
 	}
-	err := s.submit(ctx, &locktable.SetSemantics{Version: version})
-	s.log.Info("semantics version", "from", present, "to", version, "error", err)
+	if err := s.submit(ctx, &locktable.SetSemantics{Version: version}); err != nil {
+		s.log.Info("failed to upgrade semantics version; retrying", "from", present, "to", version, "error", err)
+		return
+	}
+	s.log.Info("upgraded semantics version", "from", present, "to", version)
 }
 
-// submit has a command of the leader's own applied.
+// submit proposes a command on the node's own behalf and waits until it is applied.
 func (s *Server) submit(ctx context.Context, command locktable.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, transferLimit)
 	defer cancel()
@@ -148,7 +151,7 @@ func (s *Server) submit(ctx context.Context, command locktable.Command) error {
 	return err
 }
 
-// commonSemantics is the highest version that all can apply.
+// commonSemantics returns the highest version supported by this node and all others.
 func commonSemantics(own uint32, others []*peerv1.DescribeResponse) uint32 {
 	for _, o := range others {
 		own = min(own, o.GetSemanticsVersionMax())

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// queue puts an acquire into the queue by Execute.
+// queue sends an acquire through Execute and checks that it is queued.
 func (c *client) queue(session, request uint64, owner, name string) {
 	c.t.Helper()
 	r, err := c.Execute(c.t.Context(), &v1.ExecuteRequest{SessionId: session, Operations: []*v1.Operation{
@@ -24,8 +24,8 @@ func (c *client) queue(session, request uint64, owner, name string) {
 	}
 }
 
-// HF-9.1, HF-9.2: a lock shows its holders and its queue, and a wait what it waits for.
-func TestLooking(t *testing.T) {
+// HF-9.1, HF-9.2: GetLock lists holders and waiters, and ExplainWait lists a waiter's blockers.
+func TestGetLockAndExplainWait(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := newClient(t, cluster.Follower().URL())
 	holder, err := c.sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{Metadata: "the holder"})
@@ -67,12 +67,11 @@ func TestLooking(t *testing.T) {
 		t.Errorf("cancel: %v, %v", cancelled, err)
 	}
 	if why, err := c.ExplainWait(t.Context(), &v1.ExplainWaitRequest{SessionId: waiting, RequestId: 7}); err != nil || why.GetWaiting() {
-		t.Errorf("explain what waits no more: %v, %v", why, err)
+		t.Errorf("explain after cancel: %v, %v", why, err)
 	}
 }
 
-// Lists come in pages, in order, whole.
-func TestPages(t *testing.T) {
+func TestPagination(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
 	want := []string{"p"}
 	session := c.open()
@@ -112,11 +111,11 @@ func TestPages(t *testing.T) {
 		token = page.GetNextPageToken()
 	}
 	if count != 26 {
-		t.Errorf("%d sessions", count)
+		t.Errorf("listed %d sessions, want 26", count)
 	}
 }
 
-// HF-8.4: the victim of a deadlock is told the cycle, and operators find it in the report.
+// HF-8.4: the cycle appears both in the victim's response and in ListDeadlocks.
 func TestDeadlockIsReported(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
 	one, two := c.open(), c.open()
@@ -138,7 +137,7 @@ func TestDeadlockIsReported(t *testing.T) {
 	}
 }
 
-// A batch is applied in order, each operation with a result of its own; a retry changes nothing.
+// Execute applies operations in order, returns one result for each, and deduplicates retries.
 func TestExecute(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := newClient(t, cluster.Follower().URL())
@@ -173,6 +172,6 @@ func TestExecute(t *testing.T) {
 	reused := &v1.ReleaseRequest{GrantId: grant.GetId(), SessionId: session, RequestId: 1}
 	_, err = c.Release(t.Context(), reused)
 	if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_REQUEST_ID_REUSED {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want REQUEST_ID_REUSED", got)
 	}
 }

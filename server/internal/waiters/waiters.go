@@ -1,8 +1,8 @@
-// Package waiters parks the calls that wait on this node for a lock, and ends each when the log
-// says what came of its request (HF-4.7: nobody polls, and nobody else is woken).
+// Package waiters parks blocking Acquire and Convert calls until the log delivers their outcome.
+// Calls do not poll, and an outcome wakes only the calls for that request (HF-4.7).
 //
-// A wait belongs to the state, not to its call. A call is only a place where somebody listens, so
-// ending a call changes nothing.
+// The waiting request is replicated state, whereas a parked call is local to this node. Ending a
+// call does not cancel its request, and retries can park several calls on the same request.
 package waiters
 
 import (
@@ -17,69 +17,73 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
-// Submitter is what proposes commands.
+// Submitter is implemented by *proposer.Proposer.
 type Submitter interface {
 	Submit(context.Context, proposer.Batch) (proposer.Response, error)
 }
 
-// Config sets up parked calls. Zero values stand for the defaults.
+// Config configures Waiters. Zero values select the defaults.
 type Config struct {
-	// RetryWindow is for how long a call that lingers stays when its caller has gone; 2 s.
+	// RetryWindow is how long a call with AwaitRetry stays parked after its context ends (default:
+	// 2s).
 	RetryWindow time.Duration
-	// IdleTimeout is how long a call stays parked on a node that applies nothing; 2 s. A parked call
-	// has a session, a session has a deadline, and while there is one a leader that has a quorum
-	// proposes ten times a second: a silent node is cut off or stuck.
+	// IdleTimeout fails all parked calls if no entry is applied for this long (default: 2s). A
+	// healthy leader proposes every 100ms while any session exists, so a node that applies no
+	// entries is partitioned or stalled.
 	IdleTimeout time.Duration
 }
 
 // Call is an acquire or a conversion that may wait.
 type Call struct {
 	Command locktable.Command // Acquire or Convert
-	// AwaitRetry is for a call whose caller may come back at once, over another connection. If nobody
-	// has when the call ends, and the request still waits, the error is ErrAbandoned; unless the
-	// leader has changed meanwhile, so that the caller may have come back at another node.
+	// AwaitRetry keeps the call parked for RetryWindow after its context ends, so that the caller
+	// can reconnect. If the request is then still waiting and has no other parked call, Await
+	// returns ErrAbandoned. It does not if this node lost leadership during the call, because the
+	// retry may have gone to another node.
 	AwaitRetry bool
 }
 
-// ErrAbandoned says that a request waits for somebody who has gone.
-var ErrAbandoned = fmt.Errorf("%w: nobody asks for it any more", proposer.ErrOutcomeUnknown)
+// ErrAbandoned means that a request is still waiting but its caller has disconnected. It wraps
+// proposer.ErrOutcomeUnknown.
+var ErrAbandoned = fmt.Errorf("%w: caller disconnected and did not retry", proposer.ErrOutcomeUnknown)
 
 // Response is the final outcome of a call.
 type Response struct {
 	Result locktable.Result
-	Index  uint64           // Raft index of the entry that brought it
-	Time   locktable.Millis // its cluster time T
+	Index  uint64           // Raft index of the entry that decided the outcome
+	Time   locktable.Millis // cluster time of that entry
 }
 
-// Waiters are the parked calls of this node. It is an observer of the log, after the proposer:
-// the proposer parks a call whose command was queued by a batch, and then the events of that very
-// batch are looked at for its outcome.
+// Waiters holds the parked calls of a node. It is safe for concurrent use.
+//
+// It must observe each entry after the proposer does. One entry can both queue and grant a request,
+// so the proposer has to park the call before Applied scans the entry's events.
 type Waiters struct {
 	cfg    Config
 	submit Submitter
 
-	mu     sync.Mutex
-	parked map[locktable.Index]map[*wait]struct{} // by arrival of the request
-	count  int
-	reigns int // of this node, that have ended
+	mu     sync.Mutex                             // guards the fields below and every parkedCall
+	parked map[locktable.Index]map[*wait]struct{} // by the request's arrival index; no set is empty
+	count  int                                    // total size of the sets in parked
+	reigns int                                    // number of times this node lost leadership
 	closed bool
-	closes chan struct{}  // closed then
-	calls  sync.WaitGroup // that have not returned
-	last   time.Time      // when something was applied
-	silent *time.Timer    // looks whether that is long ago, while something is parked
+	closes chan struct{}  // closed by Close
+	calls  sync.WaitGroup // running Await calls
+	last   time.Time      // maintained only while count > 0
+	silent *time.Timer    // runs checkIdle
 }
 
-// wait is one parked call.
+// parkedCall is the state of one Await.
 type wait struct {
 	arrival locktable.Index
-	reigns  int // that had ended when it began
+	reigns  int // Waiters.stepDowns at the start of the call
 	done    chan struct{}
-	over    bool // it has its answer, or its caller has gone
+	over    bool // response and err are final, and done is closed
 	answer  Response
 	err     error
 }
 
-// New makes an empty set of parked calls.
+// New returns a Waiters that proposes commands through submitter.
 func New(submit Submitter, cfg Config) *Waiters {
 	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, 2*time.Second)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Second)
@@ -88,11 +92,11 @@ func New(submit Submitter, cfg Config) *Waiters {
 	}
 }
 
-// Await submits an acquire or a conversion and waits for its final outcome, which a refusal is
-// too. Its errors are those of proposer.Submit. proposer.ErrOutcomeUnknown also means that the
-// request waits, or did when it was last heard of, and that the call ended first: ctx ended, the
-// node stops, or the node has heard nothing for too long. A retry with the same request id or
-// nonce finds it, on any node.
+// Await submits the command and blocks until it has a final outcome, which may be a rejection.
+//
+// It returns the errors of Proposer.Submit. It also returns proposer.ErrOutcomeUnknown if the call
+// ends while the request may still be waiting: when ctx ends, on Close or Restored, or after
+// IdleTimeout. A retry with the same request ID or nonce resumes the wait on any node.
 func (w *Waiters) Await(ctx context.Context, call Call) (Response, error) {
 	w.mu.Lock()
 	if w.closed {
@@ -104,7 +108,7 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Response, error) {
 	w.mu.Unlock()
 	defer w.calls.Done()
 
-	session := sessionOf(call.Command)
+	session := call.Command.Subject().Session
 	_, err := w.submit.Submit(ctx, proposer.Batch{
 		Session:   session,
 		Commands:  []locktable.Command{call.Command},
@@ -129,7 +133,7 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Response, error) {
 	return mine.answer, mine.err
 }
 
-// linger waits for the outcome of a request for somebody else.
+// waitForRetry blocks for RetryWindow, or until the call completes or w is closed.
 func (w *Waiters) linger(mine *wait) {
 	select {
 	case <-mine.done:
@@ -138,18 +142,8 @@ func (w *Waiters) linger(mine *wait) {
 	}
 }
 
-func sessionOf(command locktable.Command) locktable.SessionID {
-	switch c := command.(type) {
-	case *locktable.Acquire:
-		return c.Session
-	case *locktable.Convert:
-		return c.Session
-	}
-	return 0
-}
-
-// park takes the first answer to a call: it is final, or the call is parked. It runs on the
-// goroutine that applies the log, before anything later is looked at.
+// park parks the call if its request was queued, and completes it otherwise. It runs on the apply
+// goroutine before Applied sees the same entry.
 func (w *Waiters) park(mine *wait, a proposer.Response) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -176,7 +170,7 @@ func (w *Waiters) park(mine *wait, a proposer.Response) {
 	w.listen()
 }
 
-// Applied ends the calls whose requests got their final outcome.
+// Applied completes the calls whose requests reached a final outcome in this entry.
 func (w *Waiters) Applied(a proposer.Applied) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -202,27 +196,27 @@ func (w *Waiters) Applied(a proposer.Applied) {
 	}
 }
 
-// Leading changes nothing for calls that are parked.
+// Leading implements proposer.Observer and does nothing.
 func (w *Waiters) Leading(uint64) {}
 
-// Following leaves them parked too: a follower applies the same log a little later. If it is cut
-// off, the silence ends the calls.
+// Following records the loss of leadership. Calls stay parked, because a follower applies the same
+// entries. If the node is partitioned, IdleTimeout ends them.
 func (w *Waiters) Following() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reigns++
 }
 
-// Restored tells that the table was replaced by a snapshot. The outcomes of parked calls may have
-// come in between, untold, so all of them end; their retries find what there is.
+// Restored fails all parked calls after a snapshot restore, which may have skipped their outcome
+// events. Callers retry to learn the current state.
 func (w *Waiters) Restored() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.endAll(fmt.Errorf("%w: the node was given a snapshot", proposer.ErrOutcomeUnknown))
+	w.endAll(fmt.Errorf("%w: node restored a snapshot", proposer.ErrOutcomeUnknown))
 }
 
-// resultOf is the final answer that an event stands for. It shares nothing with the event, which is
-// good only until the next entry is applied.
+// resultOf converts an outcome event to a result. It copies the claims and the cycle, because the
+// event is valid only until the next entry is applied.
 func resultOf(e *locktable.Event) locktable.Result {
 	grant := e.Grant
 	grant.Claims = slices.Clone(grant.Claims)
@@ -233,7 +227,7 @@ func resultOf(e *locktable.Event) locktable.Result {
 	}
 }
 
-// end answers a call, once.
+// complete wakes the caller, unless the call is already complete. It requires Waiters.mu.
 func (m *wait) end(a Response, err error) {
 	if !m.over {
 		m.over, m.answer, m.err = true, a, err
@@ -241,8 +235,8 @@ func (m *wait) end(a Response, err error) {
 	}
 }
 
-// leave ends a call whose caller waits no longer, unless it has its answer. It tells whether it was surely
-// the last one that listened to a request.
+// cancel fails the call with err unless it is already complete. It reports whether the request is
+// now certain to have no parked call on any node.
 func (w *Waiters) leave(mine *wait, err error) (last bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -262,7 +256,7 @@ func (w *Waiters) leave(mine *wait, err error) (last bool) {
 	return len(set) == 0 && mine.reigns == w.reigns
 }
 
-// listen begins to look out for silence.
+// armIdleTimer starts the idle timer when the first call is parked. It requires w.mu.
 func (w *Waiters) listen() {
 	w.last = time.Now()
 	if w.count > 1 {
@@ -275,7 +269,7 @@ func (w *Waiters) listen() {
 	w.silent.Reset(w.cfg.IdleTimeout)
 }
 
-// checkSilence ends all calls if nothing has been applied for too long.
+// checkIdle fails all parked calls if IdleTimeout has expired, and reschedules itself otherwise.
 func (w *Waiters) checkSilence() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -286,7 +280,7 @@ func (w *Waiters) checkSilence() {
 		w.silent.Reset(left)
 		return
 	}
-	w.endAll(fmt.Errorf("%w: nothing was applied for %v", proposer.ErrOutcomeUnknown, w.cfg.IdleTimeout))
+	w.endAll(fmt.Errorf("%w: no log entry applied for %v", proposer.ErrOutcomeUnknown, w.cfg.IdleTimeout))
 }
 
 func (w *Waiters) endAll(err error) {
@@ -299,12 +293,10 @@ func (w *Waiters) endAll(err error) {
 	w.count = 0
 }
 
-// errStopped is the answer to the calls that Close ends.
 var errStopped = fmt.Errorf("%w: %w", proposer.ErrOutcomeUnknown, proposer.ErrShuttingDown)
 
-// Close answers all parked calls with proposer.ErrOutcomeUnknown, since their requests still wait
-// and a retry elsewhere finds them (the error is a proposer.ErrShuttingDown too, to say why). Then
-// it waits until all calls have returned or ctx ends.
+// Close fails all parked calls and blocks until they have returned or ctx ends. Their requests stay
+// queued, so the error matches both proposer.ErrOutcomeUnknown and proposer.ErrShuttingDown.
 func (w *Waiters) Close(ctx context.Context) {
 	w.mu.Lock()
 	if !w.closed {
@@ -327,7 +319,7 @@ func (w *Waiters) Close(ctx context.Context) {
 	}
 }
 
-// Parked tells how many calls are parked.
+// Parked returns the number of parked calls.
 func (w *Waiters) Parked() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const latency = 2 * time.Millisecond
 
-// observers are in the order in which a node has them.
+// observers delivers entries in the same order as package serve.
 type observers struct {
 	*proposer.Proposer
 	waiters *waiters.Waiters
@@ -34,7 +34,7 @@ func (o observers) Applied(a proposer.Applied) {
 	o.hub.Applied(a)
 }
 
-// rig is a node without Raft: proposer, parked calls and a lock table on a log in memory.
+// fixture is a node with a real lock table and an in-memory log, running in virtual time.
 type rig struct {
 	*testing.T
 	*waiters.Waiters
@@ -82,7 +82,7 @@ func (r *rig) open() locktable.SessionID {
 	return r.do(0, &locktable.OpenSession{Namespace: "default", TTL: 24 * 3600 * 1000}).Session
 }
 
-// acquire is a request for X on a name, with a long wait limit.
+// acquire returns an exclusive acquire with a wait limit of one hour.
 func acquire(session locktable.SessionID, request uint64, name string) *locktable.Acquire {
 	return &locktable.Acquire{
 		Caller:    locktable.Caller{Session: session, Request: request},
@@ -91,7 +91,7 @@ func acquire(session locktable.SessionID, request uint64, name string) *locktabl
 	}
 }
 
-// anonymous is such a request without a session.
+// sessionless returns an acquire that opens an implicit session.
 func anonymous(nonce, name string) *locktable.Acquire {
 	a := acquire(0, 0, name)
 	a.Namespace, a.TTL, a.Nonce = "default", 30_000, nonce
@@ -104,8 +104,8 @@ type outcome struct {
 	at     time.Time
 }
 
-// await begins a call and lets it get as far as it can while the log makes one pass, for which an acquire
-// that must wait may wait a little.
+// await calls Await in a goroutine, and sleeps long enough for the command to linger in the
+// proposer and be applied.
 func (r *rig) await(ctx context.Context, call waiters.Call) <-chan outcome {
 	done := make(chan outcome, 1)
 	go func() {
@@ -130,19 +130,19 @@ func (r *rig) want(o outcome, want locktable.Outcome) {
 func (r *rig) wantUnknown(o outcome) {
 	r.Helper()
 	if !errors.Is(o.err, proposer.ErrOutcomeUnknown) {
-		r.Fatalf("%+v, want outcome unknown", o)
+		r.Fatalf("got %+v, want ErrOutcomeUnknown", o)
 	}
 }
 
 // HF-4.7
-func TestAParkedCallEndsWithTheEntryThatGrantsIt(t *testing.T) {
+func TestParkedCallCompletesWithGrantingEntry(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		first := <-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "orders/42")})
 		r.want(first, locktable.Granted)
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "orders/42")})
 		if r.Parked() != 1 {
-			t.Fatalf("%d calls are parked", r.Parked())
+			t.Fatalf("Parked() = %d, want 1", r.Parked())
 		}
 		release := r.do(a, &locktable.Release{
 			Caller: locktable.Caller{Session: a, Request: 2}, Grant: first.answer.Result.Grant.ID,
@@ -150,19 +150,19 @@ func TestAParkedCallEndsWithTheEntryThatGrantsIt(t *testing.T) {
 		o := <-parked
 		r.want(o, locktable.Granted)
 		if o.answer.Index != release.At.Entry {
-			t.Errorf("granted at %d, freed at %d", o.answer.Index, release.At.Entry)
+			t.Errorf("granted at index %d, want the index of the release, %d", o.answer.Index, release.At.Entry)
 		}
 		got := o.answer.Result
 		if got.Session != b || got.Grant.Token <= first.answer.Result.Grant.Token || got.Grant.Deadlines.Session == 0 {
-			t.Errorf("%+v", got)
+			t.Errorf("wrong session, token or deadline: %+v", got)
 		}
 		if o.answer.Time == 0 && got.At.Entry == 0 {
-			t.Error("the answer has no place")
+			t.Error("response has neither a cluster time nor a log index")
 		}
 	})
 }
 
-func TestRefusalsAndFinalOutcomesAreNotParked(t *testing.T) {
+func TestImmediateOutcomesAreNotParked(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), locktable.Granted)
@@ -173,7 +173,7 @@ func TestRefusalsAndFinalOutcomesAreNotParked(t *testing.T) {
 	})
 }
 
-func TestAWaitLimitEndsAParkedCall(t *testing.T) {
+func TestWaitLimitCompletesParkedCall(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), locktable.Granted)
@@ -183,18 +183,17 @@ func TestAWaitLimitEndsAParkedCall(t *testing.T) {
 		o := <-r.await(r.Context(), waiters.Call{Command: short})
 		r.want(o, locktable.WaitLimitReached)
 		if took := o.at.Sub(start); took < time.Second-10*time.Millisecond || took > 1300*time.Millisecond {
-			t.Errorf("it took %v", took)
+			t.Errorf("Await took %v, want about 1s", took)
 		}
 	})
 }
 
-// The request is queued and granted by one and the same entry; the call must not miss it.
 func TestQueuedAndGrantedInOneEntry(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		r.log.Hold()
-		plugs := []<-chan outcome{ // so that what follows goes into one entry
+		plugs := []<-chan outcome{ // fill the pipeline, so that the next commands share an entry
 			r.await(r.Context(), waiters.Call{Command: acquire(a, 7, "plug/1")}),
 			r.await(r.Context(), waiters.Call{Command: acquire(a, 8, "plug/2")}),
 		}
@@ -217,7 +216,7 @@ func TestQueuedAndGrantedInOneEntry(t *testing.T) {
 }
 
 // HF-7.5
-func TestARetryOfAWaitParksBesideTheFirstCall(t *testing.T) {
+func TestRetryParksOnSameRequest(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
@@ -228,10 +227,10 @@ func TestARetryOfAWaitParksBesideTheFirstCall(t *testing.T) {
 		o := <-first
 		r.wantUnknown(o)
 		if !errors.Is(o.err, context.Canceled) {
-			t.Errorf("the cause is lost: %v", o.err)
+			t.Errorf("error = %v, want it to wrap context.Canceled", o.err)
 		}
 		if r.Parked() != 1 {
-			t.Errorf("%d calls are parked, want the second", r.Parked())
+			t.Errorf("Parked() = %d, want 1", r.Parked())
 		}
 		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
 		r.want(<-second, locktable.Granted)
@@ -239,8 +238,8 @@ func TestARetryOfAWaitParksBesideTheFirstCall(t *testing.T) {
 	})
 }
 
-// HF-7.5: a broken call that names a session cancels nothing.
-func TestABrokenCallWithASessionLeavesItsWait(t *testing.T) {
+// HF-7.5
+func TestCancelledCallLeavesRequestQueued(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
@@ -253,9 +252,10 @@ func TestABrokenCallWithASessionLeavesItsWait(t *testing.T) {
 	})
 }
 
-// HF-4.12: the connection of a node may break, and the node ask again. Only if it does not has its caller gone.
-func TestALingeringCallIsForThoseWhoComeBack(t *testing.T) {
-	for _, midway := range []bool{false, true} { // whether it breaks off before the request is applied
+// HF-4.12: a forwarding node retries when its connection breaks, so a disconnect alone does not
+// mean that the client is gone.
+func TestRequestIsAbandonedOnlyWithoutRetry(t *testing.T) {
+	for _, midway := range []bool{false, true} {
 		bubble(t, func(r *rig) {
 			a := r.open()
 			grant := r.do(a, acquire(a, 1, "x")).Grant.ID
@@ -275,23 +275,24 @@ func TestALingeringCallIsForThoseWhoComeBack(t *testing.T) {
 			o := <-first
 			r.wantUnknown(o)
 			if errors.Is(o.err, waiters.ErrAbandoned) {
-				t.Error("somebody has come back")
+				t.Error("got ErrAbandoned although a retry is parked")
 			}
 			start := time.Now()
 			cancel()
 			o = <-second
 			if took := o.at.Sub(start); !errors.Is(o.err, waiters.ErrAbandoned) || took != 2*time.Second {
-				t.Errorf("after %v: %v", took, o.err)
+				t.Errorf("returned after %v with %v, want ErrAbandoned after 2s", took, o.err)
 			}
-			third := r.await(r.Context(), call) // it still waits: whoever was told cancels it
+			third := r.await(r.Context(), call) // ErrAbandoned does not itself cancel the request
 			r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
 			r.want(<-third, locktable.Granted)
 		})
 	}
 }
 
-// HF-10.3 The node that had brought the call was elected, parked it itself, and gave the leadership back. Its wait was cancelled.
-func TestALingeringCallIsNotDesertedIfAnotherHasLed(t *testing.T) {
+// HF-10.3: the forwarding node can become leader, park the call locally and transfer leadership
+// back. Its request must not be cancelled.
+func TestRequestIsNotAbandonedAfterLeaderChange(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.open()
 		r.do(a, acquire(a, 1, "x"))
@@ -303,12 +304,12 @@ func TestALingeringCallIsNotDesertedIfAnotherHasLed(t *testing.T) {
 		o := <-parked
 		r.wantUnknown(o)
 		if errors.Is(o.err, waiters.ErrAbandoned) {
-			t.Error("its caller may listen at another node")
+			t.Error("got ErrAbandoned although a retry may be parked on another node")
 		}
 	})
 }
 
-func TestALingeringCallEndsWithTheOutcome(t *testing.T) {
+func TestOutcomeDuringRetryWindowIsReturned(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
@@ -320,7 +321,7 @@ func TestALingeringCallEndsWithTheOutcome(t *testing.T) {
 	})
 }
 
-func TestACallThatEndsBeforeItWasProposed(t *testing.T) {
+func TestTimeoutBeforeProposalReturnsNoQuorum(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.open()
 		r.log.Hold()
@@ -332,7 +333,7 @@ func TestACallThatEndsBeforeItWasProposed(t *testing.T) {
 		defer cancel()
 		o := <-r.await(ctx, waiters.Call{Command: anonymous("n", "x")})
 		if !errors.Is(o.err, proposer.ErrNoQuorum) {
-			t.Errorf("%v", o.err)
+			t.Errorf("error = %v, want ErrNoQuorum", o.err)
 		}
 		r.log.Release()
 		for _, p := range plugs {
@@ -341,8 +342,8 @@ func TestACallThatEndsBeforeItWasProposed(t *testing.T) {
 	})
 }
 
-// HF-7.5: the old leader goes on applying, so its parked calls can stay.
-func TestACallStaysParkedThroughAChangeOfLeaders(t *testing.T) {
+// HF-7.5: a former leader keeps applying entries, so it still sees the outcome.
+func TestCallStaysParkedAcrossLeaderChange(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
@@ -356,26 +357,26 @@ func TestACallStaysParkedThroughAChangeOfLeaders(t *testing.T) {
 	})
 }
 
-func TestACallDoesNotHangOnANodeThatIsCutOff(t *testing.T) {
+func TestIdleTimeoutFailsCallsOnPartitionedNode(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
-		time.Sleep(time.Minute) // a long wait is no reason to end
+		time.Sleep(time.Minute)
 		if r.Parked() != 1 {
-			t.Fatal("it was ended while the node was well")
+			t.Fatal("call ended while the node was healthy")
 		}
 		r.log.Depose(false)
 		start := time.Now()
 		o := <-parked
 		r.wantUnknown(o)
 		if took := o.at.Sub(start); took > 2*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("call failed after %v, want at most 2s", took)
 		}
 	})
 }
 
-func TestASnapshotEndsParkedCalls(t *testing.T) {
+func TestSnapshotRestoreFailsParkedCalls(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
@@ -385,7 +386,7 @@ func TestASnapshotEndsParkedCalls(t *testing.T) {
 	})
 }
 
-func TestCloseEndsParkedCalls(t *testing.T) {
+func TestCloseFailsParkedCalls(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
@@ -406,47 +407,45 @@ func TestCloseEndsParkedCalls(t *testing.T) {
 		}
 		o := <-r.await(r.Context(), waiters.Call{Command: acquire(b, 2, "y")})
 		if !errors.Is(o.err, proposer.ErrShuttingDown) {
-			t.Errorf("%v", o.err)
+			t.Errorf("error = %v, want ErrShuttingDown", o.err)
 		}
 	})
 }
 
-// Calls come, are granted, give up and retry all at once; in the end every request has had exactly
-// one outcome, told alike to all who asked.
-func TestParkCompleteAndBreakRace(t *testing.T) {
+// Sessions compete for one lock while their calls time out and retry at random. Every request must
+// be granted and released.
+func TestConcurrentParkGrantAndCancel(t *testing.T) {
 	for seed := range uint64(20) {
 		bubble(t, func(r *rig) {
 			rng := rand.New(rand.NewPCG(seed, 7))
 			const sessions, rounds = 8, 12
-			type end struct{ granted, told int }
-			ends := make(chan end, sessions)
-			for i := range sessions {
+			grantCounts := make(chan int, sessions)
+			for range sessions {
 				pauses := make([]time.Duration, 4*rounds)
 				for j := range pauses {
 					pauses[j] = time.Duration(rng.IntN(5000)) * time.Microsecond
 				}
 				id := r.open()
 				go func() {
-					var e end
+					granted := 0
 					for n := range rounds {
-						e.granted += r.useLock(id, uint64(2*n+1), pauses[4*n:], &e.told)
+						granted += r.useLock(id, uint64(2*n+1), pauses[4*n:])
 					}
-					ends <- end{e.granted, e.told}
+					grantCounts <- granted
 				}()
-				_ = i
 			}
 			for range sessions {
-				if e := <-ends; e.granted != rounds {
-					t.Errorf("seed %d: %d of %d requests were granted", seed, e.granted, rounds)
+				if granted := <-grantCounts; granted != rounds {
+					t.Errorf("seed %d: %d of %d requests were granted", seed, granted, rounds)
 				}
 			}
 		})
 	}
 }
 
-// useLock acquires with calls that break off at any time, until one of them is told; then it
-// releases.
-func (r *rig) useLock(id locktable.SessionID, request uint64, pauses []time.Duration, told *int) int {
+// useLock retries an acquire with short timeouts until it is granted, and then releases the lock.
+// It returns 1 if the release succeeded and 0 otherwise.
+func (r *rig) useLock(id locktable.SessionID, request uint64, pauses []time.Duration) int {
 	ctx := context.Background()
 	var grant locktable.GrantID
 	for try := 0; grant == 0; try++ {
@@ -459,7 +458,6 @@ func (r *rig) useLock(id locktable.SessionID, request uint64, pauses []time.Dura
 		cancel()
 		if err == nil && a.Result.Outcome == locktable.Granted {
 			grant = a.Result.Grant.ID
-			*told++
 		}
 	}
 	time.Sleep(pauses[2])

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
-// BenchmarkApplied is what one event costs the goroutine that applies the log.
+// BenchmarkApplied measures the cost per event on the apply goroutine.
 func BenchmarkApplied(b *testing.B) {
 	for _, c := range []struct{ sessions, prefixes int }{{0, 0}, {10_000, 0}, {0, 1}} {
 		b.Run(fmt.Sprintf("sessions=%d/prefixes=%d", c.sessions, c.prefixes), func(b *testing.B) {

@@ -8,13 +8,13 @@ import (
 	"math"
 )
 
-// ErrMalformedCursor is the answer to a cursor that no node ever made.
+// ErrMalformedCursor means that a cursor cannot be parsed.
 var ErrMalformedCursor = errors.New("malformed cursor")
 
-// place is a place in the total order of events: everything up to it has been seen.
+// position identifies an event in the total order shared by all nodes.
 type place struct {
-	index uint64 // Raft index of a batch
-	seq   uint32 // event of that batch, from 0; wholeBatch: all of them
+	index uint64 // Raft index of the entry
+	seq   uint32 // zero-based event number within the entry, or endOfEntry
 }
 
 const wholeBatch = math.MaxUint32
@@ -23,7 +23,8 @@ func (p place) compare(q place) int {
 	return cmp.Or(cmp.Compare(p.index, q.index), cmp.Compare(p.seq, q.seq))
 }
 
-// Incarnation is what indexes belong to. They mean nothing in another one.
+// Incarnation identifies a cluster incarnation. Raft indexes, and therefore cursors, are comparable
+// only within one incarnation.
 type Incarnation struct {
 	ClusterID string
 	Epoch     uint32
@@ -31,12 +32,12 @@ type Incarnation struct {
 
 const (
 	cursorVersion  = 1
-	cursorUsual    = 64  // bytes; a cursor of no more is made on the stack
-	clusterIDBytes = 128 // at most, in a cursor that is worth reading
+	cursorUsual    = 64  // cursors up to this size are built on the stack
+	clusterIDBytes = 128 // bounds the input that parseCursor decodes
 )
 
-// cursor writes a place for clients to give back. To them it is opaque; inside are a version, the
-// epoch, the place, and the cluster id.
+// cursor encodes p as an opaque string: base64url of a version byte, the epoch, index and seq as
+// uvarints, and the cluster ID.
 func (h Incarnation) cursor(p place) string {
 	b := make([]byte, 0, cursorUsual)
 	b = append(b, cursorVersion)
@@ -47,7 +48,7 @@ func (h Incarnation) cursor(p place) string {
 	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 2*cursorUsual), b))
 }
 
-// parseCursor reads what cursor wrote.
+// parseCursor is the inverse of Incarnation.cursor.
 func parseCursor(s string) (Incarnation, place, error) {
 	if len(s) > base64.RawURLEncoding.EncodedLen(32+clusterIDBytes) {
 		return Incarnation{}, place{}, ErrMalformedCursor

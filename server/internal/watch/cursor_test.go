@@ -8,20 +8,20 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-func TestCursorsOfAnotherHistoryAreCompacted(t *testing.T) {
+func TestCursorFromOtherIncarnationIsCompacted(t *testing.T) {
 	f, other := newFeed(t, Config{}), New(Config{})
 	f.events(outcomeOf(7, 1))
 	cursor := f.session(7, "").Cursor()
 	other.Restored(Incarnation{ClusterID: "c2"}, 1)
 	if _, err := other.Session(7, cursor); !errors.Is(err, ErrCompacted) {
-		t.Errorf("another cluster: %v", err)
+		t.Errorf("cursor from another cluster: got %v, want ErrCompacted", err)
 	}
 	f.batch(&locktable.RaiseEpoch{Epoch: 3})
 	if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
-		t.Errorf("before a restore: %v", err)
+		t.Errorf("cursor from an older epoch: got %v, want ErrCompacted", err)
 	}
 	if s := f.session(7, f.session(7, "").Cursor()); s.hub.history.Epoch != 3 {
-		t.Errorf("%+v", s.hub.history)
+		t.Errorf("incarnation = %+v, want epoch 3", s.hub.history)
 	}
 }
 
@@ -30,7 +30,7 @@ func TestMalformedCursors(t *testing.T) {
 	good := f.session(7, "").Cursor()
 	for _, cursor := range []string{"!", "AA", "AQ", good[:4], "Ag" + good[2:], good + "=", strings.Repeat("A", 1<<16)} {
 		if _, err := f.Session(7, cursor); !errors.Is(err, ErrMalformedCursor) {
-			t.Errorf("%.20q: %v", cursor, err)
+			t.Errorf("cursor %.20q: got %v, want ErrMalformedCursor", cursor, err)
 		}
 	}
 }

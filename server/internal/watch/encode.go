@@ -6,19 +6,20 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// Parts of an event that most events do not have.
+// Flags for the optional field groups of an encoded event. They must fit in one byte.
 const (
 	withGrant   = 1 << iota // Grant
-	withClaims              // Claims, unless they are those of the grant
-	sameClaims              // Claims are those of the grant
+	withClaims              // Claims, if distinct from Grant.Claims
+	sameClaims              // Claims aliases Grant.Claims
 	withCycle               // Cycle and Victim
 	withWords               // Ended and Detail
 	withWait                // Outcome, Arrival and Converts
-	withLimits              // the deadlines of the grant's lease and longest hold
-	withParents             // the parents of the grant
+	withLimits              // Grant.Deadlines.Lease and MaxHold
+	withParents             // Grant.Parents
 )
 
-// appendEvent writes an event as a ring keeps it. What is written is read by the same program only.
+// appendEvent encodes e for storage in a ring. The format never leaves the process, so it is
+// unversioned and can change freely.
 func appendEvent(b []byte, e *locktable.Event) []byte {
 	parts := partsOf(e)
 	b = append(b, byte(e.Kind), byte(parts))
@@ -94,7 +95,7 @@ func partsOf(e *locktable.Event) (parts int) {
 	return parts
 }
 
-// appendLarge writes a number of a kind that soon has many bytes: all eight at once are quicker than some of them one by one.
+// appendFixed64 encodes values that are usually large, for which a varint would be slower.
 func appendLarge(b []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(b, v) }
 
 func appendIndex(b []byte, i locktable.Index) []byte {
@@ -130,13 +131,13 @@ func appendCycle(b []byte, cycle []locktable.CycleStep) []byte {
 	return b
 }
 
-// eventReader reads what appendEvent wrote.
+// eventReader decodes the output of appendEvent. It does not validate its input.
 type eventReader struct {
 	data []byte
-	text string // the same, so that all texts of an event share one allocation
+	text string // copy of the whole input; decoded strings are slices of it
 }
 
-// readEvent reads an event; it shares nothing with the ring.
+// readEvent decodes an event. The result does not alias data.
 func readEvent(data []byte) (e locktable.Event) {
 	r := eventReader{data: data, text: string(data)}
 	e.Kind = locktable.EventKind(r.byte())

@@ -7,33 +7,34 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// Item is one event with what a client needs to know about it.
+// Item is an event with the metadata that clients receive.
 type Item struct {
 	Event       locktable.Event
-	Time        locktable.Millis // cluster time of its batch
+	Time        locktable.Millis // cluster time of the event's entry
 	Incarnation Incarnation
 	place       place
 }
 
-// Cursor is the place just after the event; a subscription resumes from it.
+// Cursor returns a cursor that resumes immediately after this event.
 func (i Item) Cursor() string { return i.Incarnation.cursor(i.place) }
 
-// ring keeps the last events, numbered from 0 on as they come. It keeps them as bytes: most are never
-// read, and a hundred thousand of them without a pointer cost the garbage collector nothing.
+// ring is a bounded FIFO of events, numbered consecutively from 0. Events are stored encoded,
+// because most are never read and the garbage collector does not scan byte slices. Hub.mu guards
+// all fields.
 type ring struct {
-	slots    []slot // event n is in slot n modulo the length, which is a power of two
-	from, to uint64 // numbers that are kept: from <= n < to
-	floor    place  // every event after it is kept
+	slots    []slot // event n is in slots[n%len]; len is a power of two
+	from, to uint64 // event n is retained if from <= n < to
+	floor    place  // no event after this position has been evicted
 	bytes    int
 	countMax int
 	bytesMax int
 
-	chunks [][]byte // the events, the oldest chunk first
-	begun  uint32   // chunks before those
-	spare  []byte   // a chunk that is empty again
+	chunks [][]byte // encoded events, oldest first
+	begun  uint32   // chunk number of chunks[0]
+	spare  []byte   // an evicted chunk kept for reuse
 }
 
-// slot tells where an event is, and what is asked for most often.
+// slot locates an encoded event, and holds the fields needed to seek and filter without decoding.
 type slot struct {
 	place   place
 	session locktable.SessionID
@@ -49,14 +50,14 @@ const (
 
 func (r *ring) at(n uint64) *slot { return &r.slots[n&uint64(len(r.slots)-1)] }
 
-// appendItem writes an event with what else an item has of it, as rings keep it.
+// appendItem encodes an event with its cluster time and epoch.
 func appendItem(b []byte, e *locktable.Event, time locktable.Millis, epoch uint32) []byte {
 	b = binary.AppendUvarint(b, uint64(time))
 	b = binary.AppendUvarint(b, uint64(epoch))
 	return appendEvent(b, e)
 }
 
-// item gives event n.
+// item decodes event n. The caller fills in the cluster ID.
 func (r *ring) item(n uint64) Item {
 	s := r.at(n)
 	data := r.chunks[s.chunk-r.begun][s.offset : s.offset+s.size]
@@ -67,7 +68,7 @@ func (r *ring) item(n uint64) Item {
 	}
 }
 
-// add keeps one more event, which appendItem has written; there must be room.
+// add appends an event encoded by appendItem. The ring must not be full.
 func (r *ring) add(event []byte, session locktable.SessionID, at place) {
 	if int(r.to-r.from) == len(r.slots) {
 		r.grow()
@@ -86,7 +87,7 @@ func (r *ring) add(event []byte, session locktable.SessionID, at place) {
 	r.bytes += slotBytes + len(event)
 }
 
-// empty gives an empty chunk with room for some bytes at least.
+// newChunk returns an empty chunk with a capacity of at least size bytes.
 func (r *ring) empty(size int) []byte {
 	chunk := r.spare
 	r.spare = nil
@@ -104,12 +105,12 @@ func (r *ring) grow() {
 	}
 }
 
-// full tells whether the oldest event must go before another one comes.
+// full reports whether an event must be evicted before the next add.
 func (r *ring) full() bool {
 	return r.from < r.to && (int(r.to-r.from) >= r.countMax || r.bytes >= r.bytesMax)
 }
 
-// drop forgets the oldest event.
+// evict removes the oldest event, and its chunk if no other event uses it.
 func (r *ring) drop() {
 	s := r.at(r.from)
 	r.bytes -= slotBytes + int(s.size)
@@ -126,7 +127,7 @@ func (r *ring) drop() {
 	r.begun++
 }
 
-// clear forgets everything up to a place.
+// clear evicts all events and sets the floor.
 func (r *ring) clear(floor place) {
 	for r.from < r.to {
 		r.drop()
@@ -134,7 +135,7 @@ func (r *ring) clear(floor place) {
 	r.floor = floor
 }
 
-// after finds the first event that comes after a place.
+// after returns the number of the first event after p, or r.to if there is none.
 func (r *ring) after(p place) uint64 {
 	n := sort.Search(int(r.to-r.from), func(i int) bool {
 		return r.at(r.from+uint64(i)).place.compare(p) > 0

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// fill gives every field below v a value of its own.
+// fill recursively sets every field of v to a distinct value.
 func fill(v reflect.Value, next *uint64) {
 	*next++
 	switch v.Kind() {
@@ -32,12 +32,12 @@ func fill(v reflect.Value, next *uint64) {
 	case reflect.Uint8:
 		v.SetUint(*next % 256)
 	default:
-		panic("an event has a field of a new kind: " + v.Type().String())
+		panic("unsupported field type in Event: " + v.Type().String())
 	}
 }
 
-// What is kept of an event is all of it, whatever is set and whatever is not.
-func TestARingKeepsAllOfAnEvent(t *testing.T) {
+// This test fails if a field is added to locktable.Event but not to the encoding.
+func TestRingRoundTripsEveryEventField(t *testing.T) {
 	var full locktable.Event
 	fill(reflect.ValueOf(&full).Elem(), new(uint64))
 	events := []locktable.Event{{}, full}
@@ -58,7 +58,7 @@ func TestARingKeepsAllOfAnEvent(t *testing.T) {
 	for i, want := range events {
 		item := r.item(uint64(i))
 		if !reflect.DeepEqual(item.Event, want) {
-			t.Errorf("%+v was kept as %+v", want, item.Event)
+			t.Errorf("stored %+v, read back %+v", want, item.Event)
 		}
 		if item.Time != int64(i)*10 || item.Incarnation.Epoch != 3 || item.place != (place{index: uint64(i), seq: 7}) {
 			t.Errorf("event %d: %+v", i, item)
@@ -66,8 +66,7 @@ func TestARingKeepsAllOfAnEvent(t *testing.T) {
 	}
 }
 
-// A ring uses the room of what it forgets again, and takes events of any size.
-func TestARingIsBounded(t *testing.T) {
+func TestRingMemoryIsBounded(t *testing.T) {
 	r := ring{countMax: 1000, bytesMax: 1 << 20}
 	for i := range uint64(20_000) {
 		for r.full() {
@@ -80,7 +79,7 @@ func TestARingIsBounded(t *testing.T) {
 		r.add(appendItem(nil, &e, 1, 1), 0, place{index: i})
 		for _, n := range []uint64{r.from, (r.from + r.to) / 2, r.to - 1} {
 			if got := r.item(n).Event; got.Request != n || n == i && got.Detail != e.Detail {
-				t.Fatalf("event %d reads %d, %d bytes of text", n, got.Request, len(got.Detail))
+				t.Fatalf("event %d: got request %d with %d bytes of detail", n, got.Request, len(got.Detail))
 			}
 		}
 		if room := len(r.chunks) * chunkBytes; room > r.bytesMax+4*chunkBytes {
@@ -89,6 +88,6 @@ func TestARingIsBounded(t *testing.T) {
 	}
 	r.clear(place{index: 20_000})
 	if r.bytes != 0 || len(r.chunks) != 0 {
-		t.Errorf("%d bytes in %d chunks are left", r.bytes, len(r.chunks))
+		t.Errorf("%d bytes in %d chunks remain after clear", r.bytes, len(r.chunks))
 	}
 }

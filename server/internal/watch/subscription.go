@@ -11,48 +11,53 @@ import (
 )
 
 const (
-	scanMax      = 2048     // events looked at under one lock
-	portionBytes = 16 << 10 // some 150 usual events; the last one may go beyond
+	scanMax      = 2048     // events examined per Read while catching up
+	portionBytes = 16 << 10 // about 150 typical events; the last event may exceed it
 )
 
-// Subscription is one reader of the hub. It is used by one goroutine.
+// Subscription reads the events of one session or prefix. It is not safe for concurrent use.
+//
+// Its goroutine may modify it while holding Hub.mu for reading, because other goroutines access it
+// only while holding Hub.mu for writing.
 type Subscription struct {
 	hub       *Hub
 	ring      *ring
-	session   locktable.SessionID // 0: it is about a prefix
+	session   locktable.SessionID // 0 for a prefix subscription
 	namespace string
 	prefix    string
 
-	topic  *topic // nil while it reads the ring to catch up
-	among  int    // its place among the subscriptions of the topic
-	next   uint64 // number of the first event not yet looked at
-	seen   place  // everything up to it has been given or does not concern it
+	topic  *topic // nil while catching up from a cursor
+	among  int    // topic.subs[topicIndex] is this subscription
+	next   uint64 // number of the next event to examine
+	seen   place  // events up to here were delivered or do not match; never decreases
 	era    int
 	closed bool
 	asleep bool
 	alarm  chan struct{}
 }
 
-// portion is what is read at once.
+// readBuffer holds the decoded events of one Read.
 type portion struct {
 	items []Item
-	bytes int // that they have in the ring
+	bytes int // encoded size of items
 }
 
-// portions are shared. A subscription that sleeps has none: there are thousands.
+// readBuffers are pooled, so that thousands of idle subscriptions hold no buffers.
 var portions = sync.Pool{New: func() any { return new(portion) }}
 
 func (p *portion) full() bool { return p.bytes >= portionBytes }
 
-// Session subscribes to what happens to a session: final outcomes of its waits, grants that ended
-// otherwise than by release, its own end. An empty cursor begins now; otherwise the events after
-// the cursor come first. Look at the session only after subscribing, then nothing is missed.
+// Session subscribes to a session's events: outcomes of waiting requests, grants that ended other
+// than by release, and the end of the session. It starts after cursor, or with the next event if
+// cursor is empty. To avoid a gap, subscribe before reading the session's state.
+//
+// It returns ErrMalformedCursor, ErrCompacted or ErrClosed.
 func (h *Hub) Session(id locktable.SessionID, cursor string) (*Subscription, error) {
 	return h.subscribe(&Subscription{ring: &h.lives, session: id}, cursor)
 }
 
-// Prefix subscribes to what happens to the locks at and below a name; all of the namespace if it
-// is empty.
+// Prefix subscribes to the events of locks at or below prefix. An empty prefix matches the whole
+// namespace. The cursor and errors are the same as for Session.
 func (h *Hub) Prefix(namespace, prefix, cursor string) (*Subscription, error) {
 	return h.subscribe(&Subscription{ring: &h.locks, namespace: namespace, prefix: prefix}, cursor)
 }
@@ -86,9 +91,11 @@ func (h *Hub) gone() error {
 	return nil
 }
 
-// Read calls each with some of the events that there are, in order, and takes a millisecond or so. Unless there may be more, it is time to Wait.
-// An item is good until each returns. The error is that of each, ErrClosed, or ErrCompacted if events were lost because
-// the reader was too slow or the node was given a snapshot. There is no reading on after one.
+// Read passes up to about 16 KiB of pending events to fn, in order, without waiting for new ones.
+// An item is valid only until fn returns. If more is false, call Wait before reading again.
+//
+// It returns the error from fn, ErrClosed or ErrCompacted. After an error, the subscription must be
+// closed.
 func (s *Subscription) Read(each func(*Item) error) (more bool, err error) {
 	p := portions.Get().(*portion)
 	defer portions.Put(p)
@@ -104,7 +111,8 @@ func (s *Subscription) Read(each func(*Item) error) (more bool, err error) {
 	return len(p.items) > 0, err
 }
 
-// Wait waits until there may be something to Read, or a tick comes. Its error is the cause of ctx or of end.
+// Wait blocks until events may be available or tick fires. If either context ends, it returns that
+// context's cause.
 func (s *Subscription) Wait(ctx, end context.Context, tick <-chan time.Time) (ticked bool, err error) {
 	select {
 	case <-s.alarm:
@@ -118,8 +126,9 @@ func (s *Subscription) Wait(ctx, end context.Context, tick <-chan time.Time) (ti
 	}
 }
 
-// Cursor is the place up to which everything has been given by Read. It moves on even if nothing
-// happens that concerns the subscription, so send it from time to time.
+// Cursor returns a cursor that resumes after all events delivered so far. It also advances past
+// events that do not match, so sending it periodically keeps an idle client's cursor from being
+// compacted.
 func (s *Subscription) Cursor() string {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
@@ -129,7 +138,7 @@ func (s *Subscription) Cursor() string {
 	return s.hub.history.cursor(s.seen)
 }
 
-// Index is that of the batch in which the last Cursor stands. No event that is yet to be read has a lower one.
+// Index returns the Raft index of the last Cursor. No unread event has a lower index.
 func (s *Subscription) Index() uint64 { return s.seen.index }
 
 // Close ends the subscription.
@@ -143,7 +152,8 @@ func (s *Subscription) Close() {
 	}
 }
 
-// read takes what there is, or goes to sleep if it is not catching up.
+// read fills buf. If an attached subscription has no pending events, read marks it as asleep under
+// the same lock, so no wakeup is lost.
 func (s *Subscription) read(p *portion) error {
 	h := s.hub
 	h.mu.RLock()
@@ -169,7 +179,7 @@ func (s *Subscription) read(p *portion) error {
 	return nil
 }
 
-// scan reads some of the ring itself.
+// scan catches up by filtering at most maxScanEvents events from the ring.
 func (s *Subscription) scan(p *portion) error {
 	if s.next < s.ring.from {
 		return ErrCompacted
@@ -184,7 +194,7 @@ func (s *Subscription) scan(p *portion) error {
 	return nil
 }
 
-// concerns tells whether event n is one for the subscription.
+// matches reports whether event n belongs to the subscription's session or prefix.
 func (s *Subscription) concerns(n uint64) (found bool) {
 	if s.session != 0 {
 		return s.ring.at(n).session == s.session
@@ -195,7 +205,7 @@ func (s *Subscription) concerns(n uint64) (found bool) {
 	return found
 }
 
-// take adds event n, unless a cursor says that it was seen on another node.
+// collect adds event n to buf, unless the cursor shows that another node already delivered it.
 func (s *Subscription) take(p *portion, n uint64) {
 	if at := s.ring.at(n); at.place.compare(s.seen) > 0 {
 		item := s.ring.item(n)
@@ -205,13 +215,13 @@ func (s *Subscription) take(p *portion, n uint64) {
 	s.pass(n)
 }
 
-// pass notes that event n has been dealt with.
+// advancePast marks event n as examined.
 func (s *Subscription) pass(n uint64) {
 	s.next = n + 1
 	s.see(s.ring.at(n).place)
 }
 
-// skip notes that everything there is has been dealt with.
+// advanceToHead marks all events as examined.
 func (s *Subscription) skip() {
 	s.next = s.ring.to
 	s.see(s.hub.head)
@@ -223,14 +233,14 @@ func (s *Subscription) see(p place) {
 	}
 }
 
-// unread are the events of the topic that were not looked at.
+// unread returns the numbers of the topic's events that s has not examined.
 func (s *Subscription) unread() []uint64 {
 	numbers := s.topic.numbers
 	i := sort.Search(len(numbers), func(i int) bool { return numbers[i] >= s.next })
 	return numbers[i:]
 }
 
-// attach makes a subscription that has caught up one that is woken.
+// attachIfCaughtUp adds s to its topic if it has reached the end of the ring.
 func (s *Subscription) attach() {
 	h := s.hub
 	h.mu.Lock()
@@ -257,7 +267,7 @@ func (h *Hub) attach(s *Subscription) {
 	t.subs = append(t.subs, s)
 }
 
-// detach leaves the topic, which goes with its last subscription.
+// detach removes s from its topic, and deletes the topic if s was its last subscription.
 func (h *Hub) detach(s *Subscription) {
 	t := s.topic
 	s.topic = nil

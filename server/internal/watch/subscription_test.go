@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// next waits for events, and gives at least one.
+// next blocks until it can return at least one event or an error.
 func next(ctx context.Context, s *Subscription) (items []Item, err error) {
 	for {
 		more, err := s.Read(func(i *Item) error { items = append(items, *i); return nil })
@@ -20,7 +20,7 @@ func next(ctx context.Context, s *Subscription) (items []Item, err error) {
 	}
 }
 
-// have reads what there is without waiting.
+// drain returns all pending events without blocking.
 func have(t *testing.T, s *Subscription) (items []Item) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -37,8 +37,8 @@ func have(t *testing.T, s *Subscription) (items []Item) {
 	}
 }
 
-// HF-10.6 A hundred watchers who did not read kept 256 events each, of whatever size: 1.6 GiB.
-func TestLargeEventsAreReadFewAtATime(t *testing.T) {
+// HF-10.6: with a limit on the event count alone, stalled watchers could pin gigabytes.
+func TestReadIsLimitedByBytes(t *testing.T) {
 	f := newFeed(t, Config{})
 	subscriptions := []*Subscription{f.prefix("", ""), f.prefix("", f.startCursor())}
 	for range 10 {
@@ -52,14 +52,14 @@ func TestLargeEventsAreReadFewAtATime(t *testing.T) {
 	}
 }
 
-// One that catches up has a turn for each read, while others wait.
-func TestAReadLooksAtAPartOfTheRing(t *testing.T) {
+// Each Read must be short, so that a subscription that is catching up cannot starve others.
+func TestCatchUpScanIsBounded(t *testing.T) {
 	f := newFeed(t, Config{})
 	for range scanMax + 1 {
 		f.events(grantedAt("busy"))
 	}
 	s := f.prefix("quiet", f.startCursor())
 	if more, err := s.Read(nil); !more || err != nil || s.next != scanMax {
-		t.Errorf("after %d events there is more: %v, %v", s.next, more, err)
+		t.Errorf("Read examined %d events and returned %v, %v; want maxScanEvents, true, nil", s.next, more, err)
 	}
 }

@@ -1,6 +1,6 @@
-// Package watch keeps the recent events of the log and hands them to those who watch: the client
-// of a session, or whoever looks at the locks below a prefix (HF-9.3). Every node has the same
-// events in the same order, so a subscription that breaks resumes at any node.
+// Package watch buffers recent events and delivers them to subscribers of a session or a lock name
+// prefix (HF-9.3). All nodes see the same events in the same order, so a subscription can resume on
+// any node. See DESIGN.md.
 package watch
 
 import (
@@ -13,53 +13,55 @@ import (
 )
 
 var (
-	// ErrCompacted: events that the subscriber has not seen are gone. Begin anew without a cursor,
-	// and look at the present state after subscribing.
+	// ErrCompacted means that unread events were evicted or skipped by a snapshot restore, or that
+	// the cursor is from another incarnation. Subscribe again without a cursor, and then read the
+	// current state.
 	ErrCompacted = errors.New("compacted")
-	// ErrClosed: the hub or the subscription was closed.
+	// ErrClosed means that the hub or the subscription is closed.
 	ErrClosed = errors.New("closed")
 )
 
-// Config bounds what is kept for sessions, and as much again for prefixes. Zero values stand for
-// the defaults.
+// Config limits each of the hub's two rings. Zero values select the defaults.
 type Config struct {
-	MaxEvents int // 65,536
-	MaxBytes  int // of those events, about; 32 MiB
+	MaxEvents int // default: 65,536
+	MaxBytes  int // approximate encoded size (default: 32 MiB)
 }
 
-// Hub is the recent events and those who wait for more. It is an observer of the log. Events that
-// sessions must hear of are rare beside those of busy locks and are kept apart from them, so that
-// a session that comes back after a break finds its own.
+// Hub stores recent events and wakes their subscribers. It implements proposer.Observer and is safe
+// for concurrent use.
+//
+// Session events have their own ring, so that traffic on busy locks cannot evict the events that a
+// reconnecting client needs.
 type Hub struct {
 	mu       sync.RWMutex
-	lives    ring // what concerns sessions
-	locks    ring // what happens to locks
+	lives    ring // see isSessionEvent
+	locks    ring // all events except EventSessionEnded
 	history  Incarnation
-	head     place                          // everything up to it has come by
-	era      int                            // counts the gaps
-	sessions map[locktable.SessionID]*topic // who waits for a session
-	prefixes map[string]map[string]*topic   // namespace, prefix: who waits for what is there
-	event    []byte                         // the one at hand, as rings keep it
-	found    []*topic                       // its topics
-	watched  []topicEvent                   // of prefixes, the oldest first
+	head     place // end of the last applied entry
+	era      int   // incremented by Restored to invalidate subscriptions
+	sessions map[locktable.SessionID]*topic
+	prefixes map[string]map[string]*topic // by namespace, then prefix
+	event    []byte                       // scratch: the current event, encoded
+	found    []*topic                     // scratch for matchingTopics
+	watched  []topicEvent                 // references from prefix topics to lockEvents, oldest first
 	closed   bool
 }
 
-// topicEvent is an event that a topic has.
+// topicEvent records that a topic references an event, so that eviction need not decode the event.
 type topicEvent struct {
 	number uint64
 	topic  *topic
 }
 
-// topic is what some subscriptions have in common, as long as there are any.
+// topic indexes the events of one session or prefix. It exists only while it has subscriptions.
 type topic struct {
-	numbers []uint64 // of its events in the ring
-	lost    uint64   // one more than the number of its last event that is gone
+	numbers []uint64 // matching events in the ring, ascending
+	lost    uint64   // number of the last evicted matching event plus 1, or 0
 	subs    []*Subscription
 }
 
-// New makes an empty hub. It must see the log from its beginning, or be told by Restored where
-// what it sees begins.
+// New returns an empty hub. Unless the hub will observe the log from its first entry, call Restored
+// before Applied.
 func New(cfg Config) *Hub {
 	kept := ring{countMax: cmp.Or(cfg.MaxEvents, 64<<10), bytesMax: cmp.Or(cfg.MaxBytes, 32<<20)}
 	return &Hub{
@@ -70,8 +72,7 @@ func New(cfg Config) *Hub {
 	}
 }
 
-// Applied takes in the events of a batch and wakes those whom they concern, and nobody else. It keeps
-// nothing of what it is given.
+// Applied stores an entry's events and wakes the matching subscriptions. It does not retain a.
 func (h *Hub) Applied(a proposer.Applied) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -90,7 +91,8 @@ func (h *Hub) Applied(a proposer.Applied) {
 	h.head = place{index: a.Effects.Index, seq: wholeBatch}
 }
 
-// HasRemoteOutcome tells whether a wait has ended of a session that nobody listens to at this node.
+// HasRemoteOutcome reports whether events include an outcome for a session that has no subscription
+// on this node. That session's client is probably waiting on another node.
 func (h *Hub) HasRemoteOutcome(events []locktable.Event) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -102,7 +104,7 @@ func (h *Hub) HasRemoteOutcome(events []locktable.Event) bool {
 	return false
 }
 
-// keepLife keeps an event that its session must hear of, in the place of the oldest if need be.
+// addSessionEvent appends h.encoded to the session ring, evicting old events as needed.
 func (h *Hub) keepLife(e *locktable.Event, at place) {
 	r := &h.lives
 	for r.full() {
@@ -117,8 +119,7 @@ func (h *Hub) keepLife(e *locktable.Event, at place) {
 	r.add(h.event, e.Session, at)
 }
 
-// keepLock keeps an event of locks, in the place of the oldest if need be. If nobody watches locks,
-// nobody looks at their names.
+// addLockEvent appends h.encoded to the lock ring, evicting old events as needed.
 func (h *Hub) keepLock(e *locktable.Event, at place) {
 	r := &h.locks
 	for r.full() {
@@ -137,10 +138,10 @@ func (h *Hub) keepLock(e *locktable.Event, at place) {
 	r.add(h.event, e.Session, at)
 }
 
-// follow keeps up with which history it is.
+// updateIncarnation tracks changes of the cluster ID and epoch.
 func (h *Hub) follow(a proposer.Applied) {
 	for i, command := range a.Commands {
-		switch c := command.(type) {
+		switch c := command.(type) { //nolint:gochecksumtype // no other command changes the incarnation
 		case *locktable.Bootstrap:
 			if h.history.ClusterID == "" {
 				h.history = Incarnation{ClusterID: c.ClusterID, Epoch: h.history.Epoch}
@@ -153,14 +154,14 @@ func (h *Hub) follow(a proposer.Applied) {
 	}
 }
 
-// Leading does nothing: events are the same on every node.
+// Leading implements proposer.Observer. Events do not depend on leadership.
 func (h *Hub) Leading(uint64) {}
 
-// Following does nothing.
+// Following implements proposer.Observer.
 func (h *Hub) Following() {}
 
-// Restored tells that the table was replaced by a snapshot of it at an index, at the start or by
-// the leader. What happened up to there is not known: whoever waits for it is told ErrCompacted.
+// Restored resets the hub after the table was restored from a snapshot at index. Existing
+// subscriptions, and cursors before index, fail with ErrCompacted.
 func (h *Hub) Restored(history Incarnation, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -181,7 +182,6 @@ func (h *Hub) Close() {
 	h.all((*topic).wake)
 }
 
-// all calls f with every topic.
 func (h *Hub) all(f func(*topic)) {
 	for _, t := range h.sessions {
 		f(t)
@@ -193,8 +193,8 @@ func (h *Hub) all(f func(*topic)) {
 	}
 }
 
-// topics finds the topics of an event's names, some perhaps more than once. What it returns
-// lasts until the next call.
+// matchingTopics returns the prefix topics that match e, possibly with duplicates. The result is
+// valid until the next call.
 func (h *Hub) topics(e *locktable.Event) []*topic {
 	h.found = h.found[:0]
 	prefixes := h.prefixes[e.Namespace]
@@ -217,19 +217,21 @@ func (h *Hub) topics(e *locktable.Event) []*topic {
 	return h.found
 }
 
-// concernsSession tells whether the client of the event's session must hear of it: what it learns
-// from the answers to its commands it need not hear again.
+// isSessionEvent reports whether e goes to its session's stream, which omits changes that the
+// client learns from the responses to its own commands.
 func concernsSession(e *locktable.Event) bool {
+	//exhaustive:enforce
 	switch e.Kind {
 	case locktable.EventOutcome, locktable.EventSessionEnded:
 		return true
 	case locktable.EventGrantEnded:
 		return e.Ended != locktable.Released
+	case locktable.EventQueued, locktable.EventGranted, locktable.EventConverted, locktable.EventDeadlock:
 	}
 	return false
 }
 
-// names calls f with every lock name that an event is about.
+// forEachName calls f with every lock name in e.
 func names(e *locktable.Event, f func(string)) {
 	claims := e.Claims
 	if len(claims) == 0 {
@@ -245,7 +247,8 @@ func names(e *locktable.Event, f func(string)) {
 	}
 }
 
-// below tells whether a name is the prefix or below it, by whole segments.
+// hasPathPrefix matches whole segments: "a/b" has the prefixes "", "a" and "a/b", but "ab" does not
+// have the prefix "a".
 func below(name, prefix string) bool {
 	n := len(prefix)
 	return n == 0 || len(name) >= n && name[:n] == prefix && (len(name) == n || name[n] == '/')
@@ -271,14 +274,15 @@ func (t *topic) reset() {
 	t.wake()
 }
 
-// wake wakes the subscriptions that sleep; those that do not will find what is new by themselves.
+// wake signals sleeping subscriptions without blocking. The others see new events in their next
+// Read.
 func (t *topic) wake() {
 	for _, s := range t.subs {
 		if s.asleep {
 			s.asleep = false
 			select {
 			case s.alarm <- struct{}{}:
-			default: // of an earlier sleep that ended otherwise
+			default: // an earlier wakeup is still pending
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// feed is a hub and the log that it sees.
+// feed applies synthetic entries to a hub.
 type feed struct {
 	*testing.T
 	*Hub
@@ -32,7 +32,7 @@ func newFeed(t *testing.T, cfg Config) *feed {
 	return f
 }
 
-// batch applies a command, or none, with events.
+// batch applies an entry with the given events. The command may be nil.
 func (f *feed) batch(command locktable.Command, events ...locktable.Event) {
 	f.index++
 	a := proposer.Applied{Effects: locktable.Effects{Index: f.index, Time: int64(f.index) * 10, Events: events}}
@@ -99,17 +99,17 @@ func wantErr(t *testing.T, s *Subscription, want error) {
 	for {
 		items, err := next(t.Context(), s)
 		if err == nil {
-			t.Logf("first %d events", len(items))
+			t.Logf("read %d events before the error", len(items))
 			continue
 		}
 		if !errors.Is(err, want) {
-			t.Fatalf("error is %v, want %v", err, want)
+			t.Fatalf("error = %v, want %v", err, want)
 		}
 		return
 	}
 }
 
-func TestASessionHearsItsOwn(t *testing.T) {
+func TestSessionSubscriptionFiltersEvents(t *testing.T) {
 	f := newFeed(t, Config{})
 	s := f.session(7, "")
 	defer s.Close()
@@ -123,15 +123,15 @@ func TestASessionHearsItsOwn(t *testing.T) {
 	f.events(end)
 	items := have(t, s)
 	if got := requests(items); !slices.Equal(got, []uint64{1, 2, 9}) {
-		t.Errorf("heard %v", got)
+		t.Errorf("requests = %v, want [1 2 9]", got)
 	}
 	if items[0].Time != 20 || items[2].Time != 30 || items[0].Incarnation.ClusterID != "c1" {
-		t.Errorf("%+v", items[0])
+		t.Errorf("wrong time or cluster ID; first item: %+v", items[0])
 	}
 }
 
 // HF-1.3
-func TestAPrefixIsWholeSegments(t *testing.T) {
+func TestPrefixMatchesWholeSegments(t *testing.T) {
 	f := newFeed(t, Config{})
 	all, orders, one := f.prefix("", ""), f.prefix("orders", ""), f.prefix("orders/42", "")
 	elsewhere, err := f.Prefix("other", "", "")
@@ -153,21 +153,21 @@ func TestAPrefixIsWholeSegments(t *testing.T) {
 		{elsewhere, nil},
 	} {
 		if got := firstNames(have(t, c.s)); !slices.Equal(got, c.want) {
-			t.Errorf("below %q: %v, want %v", c.s.prefix, got, c.want)
+			t.Errorf("prefix %q: got %v, want %v", c.s.prefix, got, c.want)
 		}
 		again, err := f.Prefix(c.s.namespace, c.s.prefix, f.startCursor())
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := firstNames(have(t, again)); !slices.Equal(got, c.want) {
-			t.Errorf("below %q, read again from the ring: %v, want %v", c.s.prefix, got, c.want)
+			t.Errorf("prefix %q, resumed from a cursor: got %v, want %v", c.s.prefix, got, c.want)
 		}
 	}
 }
 
 func (f *feed) startCursor() string { return f.history.cursor(place{}) }
 
-func TestADeadlockIsSeenWhereItsNamesAre(t *testing.T) {
+func TestDeadlockEventMatchesNamesInCycle(t *testing.T) {
 	f := newFeed(t, Config{})
 	s, other := f.prefix("b", ""), f.prefix("c", "")
 	f.events(locktable.Event{
@@ -175,12 +175,12 @@ func TestADeadlockIsSeenWhereItsNamesAre(t *testing.T) {
 		Cycle: []locktable.CycleStep{{Name: "a/1"}, {Name: "b/2"}},
 	})
 	if len(have(t, s)) != 1 || len(have(t, other)) != 0 {
-		t.Error("it was not seen, or seen elsewhere")
+		t.Error("want one event for prefix b and none for prefix c")
 	}
 }
 
 // HF-9.3
-func TestResumingMissesNothing(t *testing.T) {
+func TestResumeFromCursor(t *testing.T) {
 	f := newFeed(t, Config{})
 	s := f.session(7, "")
 	f.events(outcomeOf(7, 1), outcomeOf(7, 2), outcomeOf(8, 1), outcomeOf(7, 3))
@@ -191,14 +191,14 @@ func TestResumingMissesNothing(t *testing.T) {
 	defer s.Close()
 	f.events(outcomeOf(7, 5))
 	if got := requests(have(t, s)); !slices.Equal(got, []uint64{2, 3, 4, 5}) {
-		t.Errorf("after 1 came %v", got)
+		t.Errorf("requests = %v, want [2 3 4 5]", got)
 	}
 	if got := requests(have(t, f.session(7, s.Cursor()))); got != nil {
-		t.Errorf("after everything came %v", got)
+		t.Errorf("requests after the latest cursor = %v, want none", got)
 	}
 }
 
-func TestResumingAtANodeThatIsBehind(t *testing.T) {
+func TestResumeOnLaggingNodeSkipsDeliveredEvents(t *testing.T) {
 	ahead, behind := newFeed(t, Config{}), newFeed(t, Config{})
 	s := ahead.session(7, "")
 	for i := range uint64(3) {
@@ -210,22 +210,22 @@ func TestResumingAtANodeThatIsBehind(t *testing.T) {
 	behind.events(outcomeOf(7, 1))
 	behind.events(outcomeOf(7, 2))
 	if got := requests(have(t, s)); !slices.Equal(got, []uint64{2}) {
-		t.Errorf("got %v, want what the other node had not given yet", got)
+		t.Errorf("requests = %v, want [2]", got)
 	}
 }
 
-func TestAnIdleCursorMovesOn(t *testing.T) {
+func TestIdleCursorAdvances(t *testing.T) {
 	f := newFeed(t, Config{MaxEvents: 16})
 	s := f.session(7, "")
 	for range 100 {
 		f.events(outcomeOf(8, 1))
 	}
 	if _, err := f.Session(7, s.Cursor()); err != nil {
-		t.Errorf("a cursor given this moment: %v", err)
+		t.Errorf("resume from a fresh cursor: %v", err)
 	}
 }
 
-func TestASlowReaderIsToldWhatItMissed(t *testing.T) {
+func TestSlowReaderGetsErrCompacted(t *testing.T) {
 	for _, cfg := range []Config{{MaxEvents: 64}, {MaxBytes: 64 * 80}} {
 		f := newFeed(t, cfg)
 		slow, idle := f.session(7, ""), f.session(9, "")
@@ -236,26 +236,25 @@ func TestASlowReaderIsToldWhatItMissed(t *testing.T) {
 			f.events(outcomeOf(7, i, "orders/1"))
 		}
 		if n := f.lives.to - f.lives.from; n > 80 {
-			t.Errorf("%d events are kept", n)
+			t.Errorf("ring retains %d events, want at most 80", n)
 		}
 		wantErr(t, slow, ErrCompacted)
 		wantErr(t, slow, ErrCompacted)
 		wantErr(t, locks, ErrCompacted)
 		if got := have(t, idle); len(got) != 0 {
-			t.Errorf("%v", got)
+			t.Errorf("idle subscription got %v, want no events", got)
 		}
 		if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
-			t.Errorf("an old cursor: %v", err)
+			t.Errorf("old cursor: got %v, want ErrCompacted", err)
 		}
 		f.events(outcomeOf(9, 5))
 		if got := requests(have(t, idle)); !slices.Equal(got, []uint64{5}) {
-			t.Errorf("one that nothing concerned missed what did: %v", got)
+			t.Errorf("idle subscription got %v, want [5]", got)
 		}
 	}
 }
 
-// A busy lock must not push out what sessions will ask for.
-func TestSessionsKeepTheirEventsBesideBusyLocks(t *testing.T) {
+func TestLockEventsDoNotEvictSessionEvents(t *testing.T) {
 	f := newFeed(t, Config{MaxEvents: 64})
 	s := f.session(7, "")
 	cursor := s.Cursor()
@@ -265,11 +264,11 @@ func TestSessionsKeepTheirEventsBesideBusyLocks(t *testing.T) {
 		f.events(grantedAt("orders/1"))
 	}
 	if got := requests(have(t, f.session(7, cursor))); !slices.Equal(got, []uint64{1}) {
-		t.Errorf("got %v", got)
+		t.Errorf("requests = %v, want [1]", got)
 	}
 }
 
-func TestASnapshotIsAGap(t *testing.T) {
+func TestSnapshotRestoreCompactsSubscriptions(t *testing.T) {
 	f := newFeed(t, Config{})
 	live, behind := f.session(7, ""), f.session(7, f.startCursor())
 	cursor := live.Cursor()
@@ -277,16 +276,16 @@ func TestASnapshotIsAGap(t *testing.T) {
 	wantErr(t, live, ErrCompacted)
 	wantErr(t, behind, ErrCompacted)
 	if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want ErrCompacted", err)
 	}
-	fresh := f.session(7, "") // beside those who do not know yet
+	fresh := f.session(7, "") // shares its topic with an invalidated subscription
 	f.index = 500
 	f.events(outcomeOf(7, 1))
 	if got := requests(have(t, fresh)); !slices.Equal(got, []uint64{1}) {
-		t.Errorf("got %v", got)
+		t.Errorf("requests = %v, want [1]", got)
 	}
 	if got := requests(have(t, f.session(7, f.history.cursor(place{500, wholeBatch})))); !slices.Equal(got, []uint64{1}) {
-		t.Errorf("from the snapshot on: %v", got)
+		t.Errorf("requests after the snapshot index = %v, want [1]", got)
 	}
 }
 
@@ -302,23 +301,23 @@ func TestCloseEndsSubscriptions(t *testing.T) {
 		synctest.Wait()
 		f.Hub.Close()
 		if err := <-done; !errors.Is(err, ErrClosed) {
-			t.Errorf("%v", err)
+			t.Errorf("error = %v, want ErrClosed", err)
 		}
 		wantErr(t, catchingUp, ErrClosed)
 		if _, err := f.Session(7, ""); !errors.Is(err, ErrClosed) {
-			t.Errorf("%v", err)
+			t.Errorf("error = %v, want ErrClosed", err)
 		}
 	})
 }
 
-func TestOthersOfATopicAreWokenWhenSomeHaveGone(t *testing.T) {
+func TestDetachKeepsOtherSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFeed(t, Config{})
 		var subs []*Subscription
 		for range 6 {
 			subs = append(subs, f.prefix("a", ""))
 		}
-		for _, gone := range []int{0, 5, 3} { // the first, the one that took its place, the last
+		for _, gone := range []int{0, 5, 3} { // the first, the one swapped into its slot, and the last
 			subs[gone].Close()
 		}
 		var all sync.WaitGroup
@@ -334,12 +333,12 @@ func TestOthersOfATopicAreWokenWhenSomeHaveGone(t *testing.T) {
 		f.events(grantedAt("a/b"))
 		all.Wait()
 		if len(f.Hub.prefixes) != 0 {
-			t.Errorf("topics are left: %v", f.Hub.prefixes)
+			t.Errorf("leaked topics: %v", f.Hub.prefixes)
 		}
 	})
 }
 
-func TestOnlyThoseConcernedAreWoken(t *testing.T) {
+func TestOnlyMatchingSubscriptionsAreWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFeed(t, Config{})
 		const sessions = 1000
@@ -362,24 +361,24 @@ func TestOnlyThoseConcernedAreWoken(t *testing.T) {
 		synctest.Wait()
 		event := outcomeOf(5, 1)
 		if found := f.Hub.sessions[event.Session]; found == nil || len(found.subs) != 1 {
-			t.Errorf("an event of one of %d sessions concerns %+v", sessions, found)
+			t.Errorf("with %d sessions, topic = %+v, want one subscription", sessions, found)
 		}
 		f.events(event)
 		synctest.Wait()
 		cancel()
 		all.Wait()
 		if woken[4] != 1 {
-			t.Errorf("it read %d events", woken[4])
+			t.Errorf("session 5 read %d events, want 1", woken[4])
 		}
 		if len(f.Hub.sessions) != 0 {
-			t.Errorf("%d topics are left", len(f.Hub.sessions))
+			t.Errorf("leaked %d topics", len(f.Hub.sessions))
 		}
 	})
 }
 
-// A reader whose wait ended just as it was woken leaves a wake-up behind. It must not block the
-// goroutine that applies the log when it goes to sleep again.
-func TestAStaleWakeUpBlocksNobody(t *testing.T) {
+// If Wait is cancelled just as it is woken, the wakeup stays in the channel. The next wakeup must
+// not block the apply goroutine.
+func TestStaleWakeupDoesNotBlockApply(t *testing.T) {
 	f := newFeed(t, Config{})
 	s := f.session(7, "")
 	gone, cancel := context.WithCancel(t.Context())
@@ -392,16 +391,16 @@ func TestAStaleWakeUpBlocksNobody(t *testing.T) {
 		if err := s.read(new(portion)); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.read(new(portion)); err != nil { // asleep again, and the alarm has rung
+		if err := s.read(new(portion)); err != nil { // asleep again, with a wakeup pending
 			t.Fatal(err)
 		}
 		f.events(outcomeOf(7, i))
 	}
 }
 
-// Readers of all kinds come and go while events come: each gets exactly what it asked for, in
-// order, or is told that something is missing.
-func TestReadersGetAllOrAreTold(t *testing.T) {
+// Readers disconnect and resume while events arrive. Each must receive exactly its events, in
+// order, or ErrCompacted.
+func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))
@@ -450,7 +449,7 @@ func TestReadersGetAllOrAreTold(t *testing.T) {
 			cancel()
 			all.Wait()
 			if complete == 0 {
-				t.Errorf("seed %d: nobody kept up (%d compacted)", seed, compacted)
+				t.Errorf("seed %d: all %d readers were compacted", seed, compacted)
 			}
 		})
 	}
@@ -463,7 +462,8 @@ func concerns(reader int, e *locktable.Event) bool {
 	return below(e.Claims[0].Name, fmt.Sprintf("a/%d", reader%5))
 }
 
-// reader reads with pauses, and resumes by cursor now and then.
+// reader reads until ctx ends. After every resumeEvery reads, it disconnects for delayMillis and
+// resumes from a cursor.
 func (f *feed) reader(stop context.Context, kind, pauses, resume int) (lost bool, got []string, from uint64) {
 	begin := func(cursor string) (*Subscription, error) {
 		if kind%2 == 0 {

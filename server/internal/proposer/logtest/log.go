@@ -1,5 +1,5 @@
-// Package logtest is a log in memory for tests: it commits what is proposed, when the test lets
-// it, and applies it to a table on one goroutine, as a node would.
+// Package logtest provides an in-memory proposer.Log in which tests control commits and leadership.
+// Like a real node, it applies entries on a single goroutine.
 package logtest
 
 import (
@@ -12,13 +12,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 )
 
-// Table is what the log applies to.
+// Table is the state machine behind the log.
 type Table interface {
 	proposer.Table
 	Apply(locktable.Batch) locktable.Effects
 }
 
-// Log is the log of one node. Create it with New, and Close it.
+// Log simulates the Raft log of node "n1". It is safe for concurrent use.
 type Log struct {
 	observer proposer.Observer
 	latency  time.Duration
@@ -26,7 +26,7 @@ type Log struct {
 	mu      sync.Mutex
 	moved   *sync.Cond
 	table   Table
-	entries []*future // proposed, not applied
+	entries []*future // in flight, oldest first
 	past    []proposer.Entry
 	index   uint64
 	term    uint64
@@ -34,7 +34,7 @@ type Log struct {
 	leads   bool
 	held    bool
 	closed  bool
-	flight  int // most entries that were ever proposed and not applied
+	flight  int // high-water mark of len(entries)
 	done    chan struct{}
 }
 
@@ -59,7 +59,8 @@ func (f *future) tell(err error) {
 	}
 }
 
-// New makes a log that nobody leads. Each entry is applied after latency.
+// New returns a log in the follower state. Entries are applied latency after they are proposed. The
+// caller must call Close.
 func New(table Table, observer proposer.Observer, latency time.Duration) *Log {
 	l := &Log{table: table, observer: observer, latency: latency, done: make(chan struct{})}
 	l.moved = sync.NewCond(&l.mu)
@@ -100,7 +101,7 @@ func (l *Log) Leader() (id, addr string) {
 	return "n2", "127.0.0.1:2"
 }
 
-// run is the goroutine that applies.
+// run is the apply loop.
 func (l *Log) run() {
 	defer close(l.done)
 	for {
@@ -113,7 +114,7 @@ func (l *Log) run() {
 	}
 }
 
-// head waits for an entry that may be applied.
+// head blocks until an entry may be applied. It returns nil once the log is closed.
 func (l *Log) head() *future {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,7 +148,7 @@ func (l *Log) apply(f *future) {
 	l.mu.Unlock()
 }
 
-// Elect makes the node known as the leader, which does not lead yet.
+// Elect makes Leader return this node, without notifying the observer or accepting proposals.
 func (l *Log) Elect() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -165,8 +166,8 @@ func (l *Log) Lead() {
 	l.observer.Leading(term)
 }
 
-// Depose makes it a follower. What is in flight has an unknown outcome: it is applied after all
-// if kept, otherwise never.
+// Depose makes the node a follower and fails in-flight entries with an unknown outcome. They are
+// still applied if keep is true, and discarded otherwise.
 func (l *Log) Depose(keep bool) {
 	l.mu.Lock()
 	l.leads, l.elected, l.held = false, false, !keep
@@ -181,14 +182,14 @@ func (l *Log) Depose(keep bool) {
 	l.observer.Following()
 }
 
-// Hold stops commits, as a lost quorum or a stuck disk does; Release lets them go on.
+// Hold suspends commits, simulating quorum loss or a stalled disk.
 func (l *Log) Hold() {
 	l.mu.Lock()
 	l.held = true
 	l.mu.Unlock()
 }
 
-// Release ends Hold.
+// Release resumes commits after Hold.
 func (l *Log) Release() {
 	l.mu.Lock()
 	l.held = false
@@ -196,17 +197,16 @@ func (l *Log) Release() {
 	l.mu.Unlock()
 }
 
-// TimeOut tells the proposer that it is not known what becomes of the entries in flight, though
-// they may still be applied.
+// TimeOut fails in-flight entries with an unknown outcome. They may still be applied.
 func (l *Log) TimeOut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.entries {
-		f.tell(fmt.Errorf("not committed in time"))
+		f.tell(fmt.Errorf("commit timed out"))
 	}
 }
 
-// Reject takes back the entries in flight: they surely have no effect.
+// Reject discards in-flight entries and fails them with proposer.ErrLogNotDone.
 func (l *Log) Reject() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -216,21 +216,21 @@ func (l *Log) Reject() {
 	l.entries = nil
 }
 
-// Proposed returns all entries that were taken, also those that were lost later.
+// Proposed returns all accepted entries, including those discarded later.
 func (l *Log) Proposed() []proposer.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.past)
 }
 
-// InFlight returns how many entries are proposed and not applied, and the most there ever were.
+// InFlight returns the current and peak number of in-flight entries.
 func (l *Log) InFlight() (now, most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.entries), l.flight
 }
 
-// Close stops the log; what is in flight has an unknown outcome.
+// Close stops the log and fails in-flight entries with an unknown outcome.
 func (l *Log) Close() {
 	l.mu.Lock()
 	l.closed = true
