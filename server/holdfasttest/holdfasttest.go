@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	startLimit = 20 * time.Second
-	stopLimit  = 10 * time.Second
+	startTimeout = 20 * time.Second
+	stopTimeout  = 10 * time.Second
 )
 
 // Option configures Start and StartCluster.
@@ -41,8 +41,8 @@ type options struct {
 
 // WithLog writes server logs at or above level to w. By default, logs are discarded. The servers of
 // a cluster write to w concurrently.
-func WithLog(to io.Writer, level slog.Level) Option {
-	return func(o *options) { o.log, o.level = to, level }
+func WithLog(w io.Writer, level slog.Level) Option {
+	return func(o *options) { o.log, o.level = w, level }
 }
 
 // Server is one node. Restart must not be called concurrently with other methods.
@@ -55,7 +55,7 @@ type Server struct {
 // Start starts a single-node cluster and waits until it is ready.
 func Start(t testing.TB, opts ...Option) *Server {
 	t.Helper()
-	config := configuration(t, opts)
+	config := newConfig(t, opts)
 	config.Bootstrap = true
 	s := start(t, config)
 	s.waitReady()
@@ -74,7 +74,7 @@ func StartCluster(t testing.TB, nodes int, opts ...Option) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
 	for i := range nodes {
-		config := configuration(t, opts)
+		config := newConfig(t, opts)
 		config.Bootstrap = i == 0
 		config.Timing = clusterTiming
 		if i > 0 {
@@ -89,7 +89,7 @@ func StartCluster(t testing.TB, nodes int, opts ...Option) *Cluster {
 	return c
 }
 
-func configuration(t testing.TB, opts []Option) serve.Config {
+func newConfig(t testing.TB, opts []Option) serve.Config {
 	o := options{}
 	for _, set := range opts {
 		set(&o)
@@ -103,14 +103,14 @@ func configuration(t testing.TB, opts []Option) serve.Config {
 		ClientAddr: ports.For(t),
 		PeerAddr:   ports.For(t),
 		AdminAddr:  ports.For(t),
-		Timing:     timing,
+		Timing:     singleNodeTiming,
 		Version:    "test",
 		Logger:     logger,
 	}
 }
 
 // singleNodeTiming uses short timeouts, so that a single node elects itself quickly.
-var timing = raftnode.Timing{
+var singleNodeTiming = raftnode.Timing{
 	Heartbeat: 100 * time.Millisecond,
 	Election:  100 * time.Millisecond,
 	Lease:     100 * time.Millisecond,
@@ -130,7 +130,7 @@ func start(t testing.TB, config serve.Config) *Server {
 
 func (s *Server) start() {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	server, err := serve.Start(ctx, s.config)
 	if err != nil {
@@ -154,7 +154,7 @@ func (s *Server) IsLeader() bool { return s.server.IsLeader() }
 // Stop shuts the server down gracefully, like SIGTERM, and waits up to 10s for in-flight requests.
 // It fails the test if the server stopped with an error. It may be called on a stopped server.
 func (s *Server) Stop() {
-	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	s.server.Stop(ctx)
 	if err := s.server.Wait(); err != nil {
@@ -207,11 +207,11 @@ func (c *Cluster) Follower() *Server {
 }
 
 // await returns the first server that satisfies cond, waiting if necessary.
-func (c *Cluster) await(what string, is func(*Server) bool) *Server {
+func (c *Cluster) await(message string, cond func(*Server) bool) *Server {
 	c.t.Helper()
 	var found int
-	waitUntil(c.t, what, func() bool {
-		found = slices.IndexFunc(c.servers, is)
+	waitUntil(c.t, message, func() bool {
+		found = slices.IndexFunc(c.servers, cond)
 		return found >= 0
 	})
 	return c.servers[found]
@@ -245,11 +245,11 @@ func (c *Cluster) WaitReady() {
 }
 
 // waitUntil polls cond, and fails the test with message after startTimeout.
-func waitUntil(t testing.TB, what string, is func() bool) {
+func waitUntil(t testing.TB, message string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(startLimit); !is(); time.Sleep(2 * time.Millisecond) {
+	for deadline := time.Now().Add(startTimeout); !cond(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("holdfasttest: %s after %v", what, startLimit)
+			t.Fatalf("holdfasttest: %s after %v", message, startTimeout)
 		}
 	}
 }

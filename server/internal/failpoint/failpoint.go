@@ -20,5 +20,5 @@ var Names = []string{
 	"before-voter", "before-vote", "after-vote", "before-apply", "after-apply", "after-observer",
 	"before-fsm-snapshot", "before-restore", "after-restore", "before-persist", "before-append", "after-append",
 	"before-log-delete", "after-log-delete", "before-barrier", "after-barrier", "before-leading", "before-transfer",
-	"before-log", "before-answers", "before-forward", "after-forward",
+	"before-log", "before-responses", "before-forward", "after-forward",
 }

@@ -11,18 +11,18 @@ import (
 	"syscall"
 )
 
-var file = filepath.Join(os.Getenv(DirEnv), fmt.Sprint(os.Getpid()))
+var controlFile = filepath.Join(os.Getenv(DirEnv), fmt.Sprint(os.Getpid()))
 
 // Reach kills the process with SIGKILL if the named failpoint is armed.
 func Reach(name string) {
-	chosen, err := os.ReadFile(file)
-	if err != nil || !slices.Contains(strings.Fields(string(chosen)), name) {
+	armed, err := os.ReadFile(controlFile)
+	if err != nil || !slices.Contains(strings.Fields(string(armed)), name) {
 		return
 	}
-	if os.Rename(file, file+ReachedSuffix) != nil {
+	if os.Rename(controlFile, controlFile+ReachedSuffix) != nil {
 		return // disarmed in the meantime, or another failpoint fired first
 	}
-	_ = os.WriteFile(file+ReachedSuffix, []byte(name), 0o600)
+	_ = os.WriteFile(controlFile+ReachedSuffix, []byte(name), 0o600)
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	select {} // block until the signal is delivered
 }

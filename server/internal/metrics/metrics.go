@@ -38,41 +38,41 @@ type State struct {
 
 // Metrics holds one node's collectors in a private registry. It is safe for concurrent use.
 type Metrics struct {
-	registry   *prometheus.Registry
-	operations *prometheus.CounterVec
-	commit     prometheus.Histogram
-	batch      prometheus.Histogram
-	forwarded  prometheus.Histogram
-	calls      *prometheus.CounterVec
-	callTimes  *prometheus.HistogramVec
-	parked     prometheus.Gauge
-	streams    prometheus.Gauge
+	registry        *prometheus.Registry
+	operations      *prometheus.CounterVec
+	commitDuration  prometheus.Histogram
+	entryCommands   prometheus.Histogram
+	forwarded       prometheus.Histogram
+	requests        *prometheus.CounterVec
+	requestDuration *prometheus.HistogramVec
+	parked          prometheus.Gauge
+	streams         prometheus.Gauge
 
-	counter byLabels[prometheus.Counter]
-	call    byLabels[callMetrics]
+	operationCache labelCache[prometheus.Counter]
+	requestCache   labelCache[requestMetrics]
 }
 
-type callMetrics struct {
-	count prometheus.Counter
-	time  prometheus.Observer
+type requestMetrics struct {
+	count    prometheus.Counter
+	duration prometheus.Observer
 }
 
 // labelCache caches the children of a metric vector with two labels, because WithLabelValues is
 // much slower than an increment.
-type byLabels[M any] struct {
-	mu   sync.RWMutex
-	made map[[2]string]M
+type labelCache[M any] struct {
+	mu       sync.RWMutex
+	children map[[2]string]M
 }
 
-func (b *byLabels[M]) get(first, second string, find func() M) M {
+func (b *labelCache[M]) get(first, second string, create func() M) M {
 	key := [2]string{first, second}
 	b.mu.RLock()
-	m, ok := b.made[key]
+	m, ok := b.children[key]
 	b.mu.RUnlock()
 	if !ok {
-		m = find()
+		m = create()
 		b.mu.Lock()
-		b.made[key] = m
+		b.children[key] = m
 		b.mu.Unlock()
 	}
 	return m
@@ -86,12 +86,12 @@ func New(nodeID, version string, state func() State) *Metrics {
 			Name: "holdfast_operations_total",
 			Help: "Total number of client commands applied, by kind and outcome. Counted on the leader only.",
 		}, []string{"kind", "outcome"}),
-		commit: prometheus.NewHistogram(prometheus.HistogramOpts{
+		commitDuration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "holdfast_commit_duration_seconds",
 			Help:    "Time on the leader from submitting a batch of commands to receiving its results.",
 			Buckets: prometheus.ExponentialBuckets(0.000_25, 2, 14),
 		}),
-		batch: prometheus.NewHistogram(prometheus.HistogramOpts{
+		entryCommands: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "holdfast_entry_commands",
 			Help:    "Number of commands per applied Raft entry.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 13),
@@ -101,11 +101,11 @@ func New(nodeID, version string, state func() State) *Metrics {
 			Help:    "Number of requests per batch forwarded to the leader.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}),
-		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "holdfast_requests_total",
 			Help: "Total number of client requests completed by this node, by method and status code.",
 		}, []string{"method", "code"}),
-		callTimes: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		requestDuration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "holdfast_request_duration_seconds",
 			Help:    "Client request latency, including time spent waiting for locks.",
 			Buckets: prometheus.ExponentialBuckets(0.000_5, 4, 10),
@@ -118,8 +118,8 @@ func New(nodeID, version string, state func() State) *Metrics {
 			Name: "holdfast_streams",
 			Help: "Number of open event streams on this node.",
 		}),
-		counter: byLabels[prometheus.Counter]{made: make(map[[2]string]prometheus.Counter)},
-		call:    byLabels[callMetrics]{made: make(map[[2]string]callMetrics)},
+		operationCache: labelCache[prometheus.Counter]{children: make(map[[2]string]prometheus.Counter)},
+		requestCache:   labelCache[requestMetrics]{children: make(map[[2]string]requestMetrics)},
 	}
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name:        "holdfast_node_info",
@@ -127,8 +127,8 @@ func New(nodeID, version string, state func() State) *Metrics {
 		ConstLabels: prometheus.Labels{"node": nodeID, "version": version},
 	})
 	info.Set(1)
-	m.registry.MustRegister(info, m.operations, m.commit, m.batch, m.forwarded, m.calls, m.callTimes,
-		m.parked, m.streams, newGauges(state),
+	m.registry.MustRegister(info, m.operations, m.commitDuration, m.entryCommands, m.forwarded, m.requests, m.requestDuration,
+		m.parked, m.streams, newStateCollector(state),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -143,27 +143,27 @@ func (m *Metrics) Registry() *prometheus.Registry { return m.registry }
 
 // Operations counts n applied commands with the same kind and outcome.
 func (m *Metrics) Operations(kind, outcome string, n int) {
-	m.counter.get(kind, outcome, func() prometheus.Counter {
+	m.operationCache.get(kind, outcome, func() prometheus.Counter {
 		return m.operations.WithLabelValues(kind, outcome)
 	}).Add(float64(n))
 }
 
 // Committed records the commit latency of a batch.
-func (m *Metrics) Committed(took time.Duration) { m.commit.Observe(took.Seconds()) }
+func (m *Metrics) Committed(latency time.Duration) { m.commitDuration.Observe(latency.Seconds()) }
 
 // Applied records the number of commands in an applied entry.
-func (m *Metrics) Applied(commands int) { m.batch.Observe(float64(commands)) }
+func (m *Metrics) Applied(commands int) { m.entryCommands.Observe(float64(commands)) }
 
 // Forwarded records the size of a batch forwarded to the leader.
 func (m *Metrics) Forwarded(calls int) { m.forwarded.Observe(float64(calls)) }
 
 // Called records a completed client request.
-func (m *Metrics) Called(method, code string, took time.Duration) {
-	c := m.call.get(method, code, func() callMetrics {
-		return callMetrics{m.calls.WithLabelValues(method, code), m.callTimes.WithLabelValues(method)}
+func (m *Metrics) Called(method, code string, latency time.Duration) {
+	c := m.requestCache.get(method, code, func() requestMetrics {
+		return requestMetrics{m.requests.WithLabelValues(method, code), m.requestDuration.WithLabelValues(method)}
 	})
 	c.count.Inc()
-	c.time.Observe(took.Seconds())
+	c.duration.Observe(latency.Seconds())
 }
 
 // Parked records the start (+1) or end (-1) of a blocking request.

@@ -19,9 +19,9 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 	m.Applied(7)
 	state.Waiting = 4
 
-	answer := httptest.NewRecorder()
-	m.Handler().ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
-	lines := strings.Split(answer.Body.String(), "\n")
+	recorder := httptest.NewRecorder()
+	m.Handler().ServeHTTP(recorder, httptest.NewRequest("GET", "/metrics", nil))
+	lines := strings.Split(recorder.Body.String(), "\n")
 	for _, want := range []string{
 		`holdfast_node_info{node="n1",version="1.2.3"} 1`,
 		`holdfast_operations_total{kind="acquire",outcome="granted"} 2`,

@@ -15,9 +15,9 @@ import (
 //	request: magic(6) version(1) kind(1)   cluster(1+n) node(1+n)
 //	reply:   magic(6) version(1) status(1) cluster(1+n) node(1+n)
 const (
-	magic   = "hfpeer"
-	version = 1
-	maxID   = 64 // limit for cluster and node IDs
+	magic      = "hfpeer"
+	version    = 1
+	maxIDBytes = 64 // limit for cluster and node IDs
 )
 
 // Kind selects the protocol of a connection.
@@ -30,14 +30,14 @@ const (
 )
 
 // status is the acceptor's decision on a handshake.
-type code byte
+type status byte
 
 const (
-	welcome        code = 0
-	foreignCluster code = 1
-	badVersion     code = 2
-	badKind        code = 3
-	noCluster      code = 4
+	statusOK             status = 0
+	statusForeignCluster status = 1
+	statusBadVersion     status = 2
+	statusBadKind        status = 3
+	statusNoCluster      status = 4
 )
 
 // hello is the handshake message in both directions.
@@ -49,8 +49,8 @@ type hello struct {
 }
 
 func (h hello) write(w io.Writer) error {
-	if len(h.cluster) > maxID || len(h.node) > maxID {
-		return fmt.Errorf("cluster ID or node ID exceeds %d bytes", maxID)
+	if len(h.cluster) > maxIDBytes || len(h.node) > maxIDBytes {
+		return fmt.Errorf("cluster ID or node ID exceeds %d bytes", maxIDBytes)
 	}
 	b := make([]byte, 0, len(magic)+4+len(h.cluster)+len(h.node))
 	b = append(b, magic...)
@@ -69,14 +69,14 @@ var errNotPeer = errors.New("not a holdfast peer connection")
 // readHello is unbuffered, because the bytes after the hello belong to Raft or HTTP. All protocol
 // versions must keep this layout, so that a version mismatch can be reported.
 func readHello(r io.Reader) (hello, error) {
-	var head [len(magic) + 2]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
+	var header [len(magic) + 2]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return hello{}, err
 	}
-	if string(head[:len(magic)]) != magic {
+	if string(header[:len(magic)]) != magic {
 		return hello{}, errNotPeer
 	}
-	h := hello{version: head[len(magic)], kind: head[len(magic)+1]}
+	h := hello{version: header[len(magic)], kind: header[len(magic)+1]}
 	var err error
 	if h.cluster, err = readID(r); err != nil {
 		return hello{}, err
@@ -90,7 +90,7 @@ func readID(r io.Reader) (string, error) {
 	if _, err := io.ReadFull(r, n[:]); err != nil {
 		return "", err
 	}
-	if n[0] > maxID {
+	if n[0] > maxIDBytes {
 		return "", errNotPeer
 	}
 	id := make([]byte, n[0])
@@ -103,18 +103,18 @@ func readID(r io.Reader) (string, error) {
 //
 // A node without a cluster rejects dialers that have one, because the connection would stay open if
 // it later joined a different cluster.
-func judge(h hello, cluster string) code {
+func checkHello(h hello, cluster string) status {
 	switch {
 	case h.version != version:
-		return badVersion
+		return statusBadVersion
 	case Kind(h.kind) < kindRaft || Kind(h.kind) > kindAsk:
-		return badKind
+		return statusBadKind
 	case h.cluster != "" && cluster != "" && h.cluster != cluster:
-		return foreignCluster
+		return statusForeignCluster
 	case h.cluster == "" && Kind(h.kind) != kindHTTP, h.cluster != "" && cluster == "":
-		return noCluster
+		return statusNoCluster
 	}
-	return welcome
+	return statusOK
 }
 
 // HandshakeError reports that a peer rejected the handshake or is not the expected node.
@@ -139,45 +139,45 @@ func (e *HandshakeError) Hint() string {
 		return "check the address; a data directory cannot be reused in another cluster"
 	case codeVersion:
 		return "upgrade the older of the two nodes"
-	case codeNode:
+	case codeWrongNode:
 		return "check the peer addresses; if a node's address has changed, start it at the new address"
 	}
 	return "retry after the node has joined its cluster"
 }
 
 const (
-	codeForeign = "foreign cluster"
-	codeVersion = "version"
-	codeKind    = "kind"
-	codeNone    = "no cluster"
-	codeNode    = "wrong node"
+	codeForeign   = "foreign cluster"
+	codeVersion   = "version"
+	codeKind      = "kind"
+	codeNoCluster = "no cluster"
+	codeWrongNode = "wrong node"
 )
 
-func refusal(addr string, ours, theirs hello) error {
+func newHandshakeError(addr string, ours, theirs hello) error {
 	e := &HandshakeError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node}
-	who := fmt.Sprintf("node %s at %s", theirs.node, addr)
-	switch code(theirs.kind) {
-	case foreignCluster:
+	peer := fmt.Sprintf("node %s at %s", theirs.node, addr)
+	switch status(theirs.kind) {
+	case statusForeignCluster:
 		e.Code = codeForeign
-		e.message = fmt.Sprintf("%s belongs to cluster %s, but this node belongs to cluster %s", who, theirs.cluster, ours.cluster)
-	case badVersion:
+		e.message = fmt.Sprintf("%s belongs to cluster %s, but this node belongs to cluster %s", peer, theirs.cluster, ours.cluster)
+	case statusBadVersion:
 		e.Code = codeVersion
 		e.Ours, e.Theirs = fmt.Sprint(ours.version), fmt.Sprint(theirs.version)
 		e.message = fmt.Sprintf("%s uses peer protocol version %d, but this node uses version %d",
-			who, theirs.version, ours.version)
-	case noCluster:
-		e.Code = codeNone
-		e.message = fmt.Sprintf("%s rejected the connection: both nodes must have joined a cluster", who)
+			peer, theirs.version, ours.version)
+	case statusNoCluster:
+		e.Code = codeNoCluster
+		e.message = fmt.Sprintf("%s rejected the connection: both nodes must have joined a cluster", peer)
 	default:
 		e.Code = codeKind
-		e.message = fmt.Sprintf("%s does not support connection kind %d", who, ours.kind)
+		e.message = fmt.Sprintf("%s does not support connection kind %d", peer, ours.kind)
 	}
 	return e
 }
 
 // clientHandshake performs the dialer's side of the handshake. If node is not empty, the peer must
 // have that ID.
-func greet(conn net.Conn, node, addr string, ours hello, deadline time.Time) error {
+func clientHandshake(conn net.Conn, node, addr string, ours hello, deadline time.Time) error {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}
@@ -191,20 +191,20 @@ func greet(conn net.Conn, node, addr string, ours hello, deadline time.Time) err
 	if err != nil {
 		return fmt.Errorf("read handshake from %s: %w", addr, err)
 	}
-	if code(theirs.kind) != welcome {
-		return refusal(addr, ours, theirs)
+	if status(theirs.kind) != statusOK {
+		return newHandshakeError(addr, ours, theirs)
 	}
 	if node != "" && theirs.node != node {
-		return &HandshakeError{Addr: addr, Code: codeNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
+		return &HandshakeError{Addr: addr, Code: codeWrongNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
 			message: fmt.Sprintf("found node %s at %s, expected node %s", theirs.node, addr, node)}
 	}
 	return conn.SetDeadline(time.Time{})
 }
 
 // looksLikeHTTP detects an HTTP client that connected to the peer port by mistake.
-func looksLikeHTTP(head string) bool {
+func looksLikeHTTP(prefix string) bool {
 	for _, m := range []string{"GET ", "POST", "HEAD", "PUT ", "PRI ", "OPTI"} {
-		if strings.HasPrefix(head, m) {
+		if strings.HasPrefix(prefix, m) {
 			return true
 		}
 	}

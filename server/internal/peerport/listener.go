@@ -14,30 +14,30 @@ func (a addr) String() string { return string(a) }
 
 // listener yields the connections of one Kind. Closing it also closes those connections.
 type listener struct {
-	addr  net.Addr
-	conns chan net.Conn
-	lasts context.Context // cancelled by Close
-	end   context.CancelFunc
-	once  sync.Once
+	addr     net.Addr
+	conns    chan net.Conn
+	lifetime context.Context // cancelled by Close
+	cancel   context.CancelFunc
+	once     sync.Once
 
 	mu   sync.Mutex
 	open map[*conn]struct{} // nil once closed
 }
 
 func newListener(a net.Addr) *listener {
-	lasts, end := context.WithCancel(context.Background())
-	return &listener{addr: a, conns: make(chan net.Conn), lasts: lasts, end: end, open: map[*conn]struct{}{}}
+	lifetime, cancel := context.WithCancel(context.Background())
+	return &listener{addr: a, conns: make(chan net.Conn), lifetime: lifetime, cancel: cancel, open: map[*conn]struct{}{}}
 }
 
 // deliver blocks until Accept takes the connection or the listener is closed.
-func (l *listener) hand(c net.Conn, node string) {
+func (l *listener) deliver(c net.Conn, node string) {
 	tracked, err := l.track(c, node)
 	if err != nil {
 		return
 	}
 	select {
 	case l.conns <- tracked:
-	case <-l.lasts.Done():
+	case <-l.lifetime.Done():
 		_ = tracked.Close()
 	}
 }
@@ -45,7 +45,7 @@ func (l *listener) hand(c net.Conn, node string) {
 // track registers c to be closed with the listener. If the listener is already closed, it closes c
 // and returns net.ErrClosed.
 func (l *listener) track(c net.Conn, node string) (net.Conn, error) {
-	tracked := &conn{Conn: c, of: l, node: node}
+	tracked := &conn{Conn: c, owner: l, node: node}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open == nil {
@@ -61,7 +61,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
-	case <-l.lasts.Done():
+	case <-l.lifetime.Done():
 		return nil, net.ErrClosed
 	}
 }
@@ -69,7 +69,7 @@ func (l *listener) Accept() (net.Conn, error) {
 // Close unblocks Accept and closes all tracked connections.
 func (l *listener) Close() error {
 	l.once.Do(func() {
-		l.end()
+		l.cancel()
 		l.mu.Lock()
 		open := l.open
 		l.open = nil
@@ -87,16 +87,16 @@ func (l *listener) Addr() net.Addr { return l.addr }
 // conn is a connection tracked by a listener.
 type conn struct {
 	net.Conn
-	of   *listener
-	node string
+	owner *listener
+	node  string
 }
 
 // Node returns the remote node's ID.
 func (c *conn) Node() string { return c.node }
 
 func (c *conn) Close() error {
-	c.of.mu.Lock()
-	delete(c.of.open, c)
-	c.of.mu.Unlock()
+	c.owner.mu.Lock()
+	delete(c.owner.open, c)
+	c.owner.mu.Unlock()
 	return c.Conn.Close()
 }

@@ -21,10 +21,10 @@ import (
 const (
 	defaultHandshakeTimeout = 2 * time.Second
 	// maxHandshakes limits concurrent inbound handshakes.
-	handshakesMax = 256
+	maxHandshakes = 256
 	// acceptBackoff is the delay after a failed accept, usually for lack of file descriptors.
-	acceptDelay = 10 * time.Millisecond
-	warnEvery   = 10 * time.Second
+	acceptBackoff = 10 * time.Millisecond
+	warnInterval  = 10 * time.Second
 )
 
 // Config configures a Port.
@@ -44,22 +44,22 @@ type Config struct {
 
 // Port is one listening peer port. It is safe for concurrent use.
 type Port struct {
-	listener  net.Listener
-	advertise string
-	node      string
-	cluster   atomic.Pointer[string]
-	timeout   time.Duration
-	log       *slog.Logger
-	warned    atomic.Pointer[time.Time] // see rejectionLogLevel
+	listener    net.Listener
+	advertise   string
+	node        string
+	cluster     atomic.Pointer[string]
+	timeout     time.Duration
+	log         *slog.Logger
+	lastWarning atomic.Pointer[time.Time] // see rejectionLogLevel
 
-	raft *listener
-	http *listener
-	gone atomic.Pointer[func(node string) bool] // see Streams.Answer
+	raft       *listener
+	http       *listener
+	askHandler atomic.Pointer[func(node string) bool] // see Streams.Answer
 
-	moved   sync.Map    // node ID to address; see SetAddress
-	callers chan string // see ContactedBy
+	addresses   sync.Map    // node ID to address; see SetAddress
+	contactedBy chan string // see ContactedBy
 	// selfDials counts inbound handshakes that carry this node's own ID; see HasCloneAt.
-	ownCalls atomic.Uint64
+	selfDials atomic.Uint64
 
 	handshakes chan struct{}
 	closed     chan struct{}
@@ -93,7 +93,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 
 // Listen binds the port and starts accepting connections.
 func Listen(cfg Config) (*Port, error) {
-	if cfg.NodeID == "" || len(cfg.NodeID) > maxID || len(cfg.ClusterID) > maxID {
+	if cfg.NodeID == "" || len(cfg.NodeID) > maxIDBytes || len(cfg.ClusterID) > maxIDBytes {
 		return nil, fmt.Errorf("peer port: invalid node ID %q or cluster ID %q", cfg.NodeID, cfg.ClusterID)
 	}
 	l, err := net.Listen("tcp", cfg.Listen)
@@ -101,14 +101,14 @@ func Listen(cfg Config) (*Port, error) {
 		return nil, &ListenError{Addr: cfg.Listen, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}
 	p := &Port{
-		listener:   l,
-		advertise:  cfg.Advertise,
-		node:       cfg.NodeID,
-		timeout:    cfg.HandshakeTimeout,
-		log:        cfg.Logger,
-		handshakes: make(chan struct{}, handshakesMax),
-		callers:    make(chan string, 1),
-		closed:     make(chan struct{}),
+		listener:    l,
+		advertise:   cfg.Advertise,
+		node:        cfg.NodeID,
+		timeout:     cfg.HandshakeTimeout,
+		log:         cfg.Logger,
+		handshakes:  make(chan struct{}, maxHandshakes),
+		contactedBy: make(chan string, 1),
+		closed:      make(chan struct{}),
 	}
 	if p.advertise == "" {
 		p.advertise = l.Addr().String()
@@ -122,7 +122,7 @@ func Listen(cfg Config) (*Port, error) {
 	p.SetClusterID(cfg.ClusterID)
 	p.raft = newListener(addr(p.advertise))
 	p.http = newListener(addr(p.advertise))
-	p.running.Go(p.accept)
+	p.running.Go(p.acceptLoop)
 	return p, nil
 }
 
@@ -134,18 +134,18 @@ func (p *Port) SetClusterID(id string) { p.cluster.Store(&id) }
 
 // ContactedBy receives a cluster's ID if one of its members dials this node while it has no
 // cluster.
-func (p *Port) ContactedBy() <-chan string { return p.callers }
+func (p *Port) ContactedBy() <-chan string { return p.contactedBy }
 
 // HasCloneAt reports whether another process with this node's ID is listening at address. It
 // returns false if the address routes back to this port.
 func (p *Port) HasCloneAt(ctx context.Context, address string) bool {
-	before := p.ownCalls.Load()
+	before := p.selfDials.Load()
 	conn, err := p.dial(ctx, kindHTTP, p.node, address)
 	if err != nil {
 		return false
 	}
 	_ = conn.Close()
-	return p.ownCalls.Load() == before
+	return p.selfDials.Load() == before
 }
 
 // Addr returns the advertised address.
@@ -153,14 +153,14 @@ func (p *Port) Addr() string { return p.advertise }
 
 // SetAddress overrides a node's address. Streams then dials it instead of the address in the Raft
 // configuration.
-func (p *Port) SetAddress(node, address string) { p.moved.Store(node, address) }
+func (p *Port) SetAddress(node, address string) { p.addresses.Store(node, address) }
 
 // AddressOf returns the address set by SetAddress, or fallback if there is none.
-func (p *Port) AddressOf(node, had string) string {
-	if address, moved := p.moved.Load(node); moved {
+func (p *Port) AddressOf(node, fallback string) string {
+	if address, ok := p.addresses.Load(node); ok {
 		return address.(string)
 	}
-	return had
+	return fallback
 }
 
 // ListenAddr returns the bound address.
@@ -189,7 +189,7 @@ func (p *Port) Close() error {
 	return nil
 }
 
-func (p *Port) accept() {
+func (p *Port) acceptLoop() {
 	for {
 		conn, err := p.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -198,7 +198,7 @@ func (p *Port) accept() {
 		if err != nil {
 			p.log.Warn("failed to accept peer connection", "error", err)
 			select {
-			case <-time.After(acceptDelay):
+			case <-time.After(acceptBackoff):
 				continue
 			case <-p.closed:
 				return
@@ -212,49 +212,49 @@ func (p *Port) accept() {
 		}
 		p.running.Go(func() {
 			defer func() { <-p.handshakes }()
-			p.receive(conn)
+			p.handleConn(conn)
 		})
 	}
 }
 
 // handleConn performs the handshake and dispatches the connection by its Kind.
-func (p *Port) receive(conn net.Conn) {
+func (p *Port) handleConn(conn net.Conn) {
 	stop := closeOn(p.closed, conn)
-	theirs, err := p.shake(conn)
+	theirs, err := p.serverHandshake(conn)
 	if !stop() || err != nil {
 		_ = conn.Close()
 		if err != nil && !errors.Is(err, io.EOF) {
-			p.log.Log(context.Background(), p.refusalLevel(), "rejected peer connection", "remote", conn.RemoteAddr().String(), "error", err)
+			p.log.Log(context.Background(), p.rejectionLogLevel(), "rejected peer connection", "remote", conn.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
 	//exhaustive:enforce
 	switch Kind(theirs.kind) { // checkHello has rejected unknown kinds
 	case kindRaft:
-		p.raft.hand(conn, theirs.node)
+		p.raft.deliver(conn, theirs.node)
 	case kindAsk:
-		p.answer(conn)
+		p.serveAsk(conn)
 	case kindHTTP:
-		p.http.hand(conn, theirs.node)
+		p.http.deliver(conn, theirs.node)
 	}
 }
 
 // rejectionLogLevel allows one warning per warnInterval, so that remote hosts cannot flood the log.
-func (p *Port) refusalLevel() slog.Level {
-	now, last := time.Now(), p.warned.Load()
-	if (last == nil || now.Sub(*last) >= warnEvery) && p.warned.CompareAndSwap(last, &now) {
+func (p *Port) rejectionLogLevel() slog.Level {
+	now, last := time.Now(), p.lastWarning.Load()
+	if (last == nil || now.Sub(*last) >= warnInterval) && p.lastWarning.CompareAndSwap(last, &now) {
 		return slog.LevelWarn
 	}
 	return slog.LevelDebug
 }
 
-func (p *Port) shake(conn net.Conn) (hello, error) {
+func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 	if err := conn.SetDeadline(time.Now().Add(p.timeout)); err != nil {
 		return hello{}, err
 	}
-	var seen headRecorder
-	theirs, err := readHello(io.TeeReader(conn, &seen))
-	if errors.Is(err, errNotPeer) && looksLikeHTTP(string(seen)) {
+	var prefix prefixRecorder
+	theirs, err := readHello(io.TeeReader(conn, &prefix))
+	if errors.Is(err, errNotPeer) && looksLikeHTTP(string(prefix)) {
 		_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n"+
 			"this is the peer port of a holdfast node; clients use the client port\n")
 	}
@@ -263,21 +263,21 @@ func (p *Port) shake(conn net.Conn) (hello, error) {
 	}
 	if p.ClusterID() == "" && theirs.cluster != "" {
 		select {
-		case p.callers <- theirs.cluster:
+		case p.contactedBy <- theirs.cluster:
 		default:
 		}
 	}
 	if theirs.node == p.node {
-		p.ownCalls.Add(1)
+		p.selfDials.Add(1)
 	}
-	verdict := judge(theirs, p.ClusterID())
-	answer := hello{version: version, kind: byte(verdict), cluster: p.ClusterID(), node: p.node}
-	if err := answer.write(conn); err != nil {
+	result := checkHello(theirs, p.ClusterID())
+	reply := hello{version: version, kind: byte(result), cluster: p.ClusterID(), node: p.node}
+	if err := reply.write(conn); err != nil {
 		return hello{}, err
 	}
-	if verdict != welcome {
+	if result != statusOK {
 		return hello{}, fmt.Errorf("handshake from node %q (cluster %q, version %d, kind %d) failed with status %d",
-			theirs.node, theirs.cluster, theirs.version, theirs.kind, verdict)
+			theirs.node, theirs.cluster, theirs.version, theirs.kind, result)
 	}
 	return theirs, conn.SetDeadline(time.Time{})
 }
@@ -293,7 +293,7 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	ours := hello{version: version, kind: byte(kind), cluster: p.ClusterID(), node: p.node}
 	deadline, _ := ctx.Deadline()
 	stop := closeOn(ctx.Done(), conn)
-	err = greet(conn, node, address, ours, deadline)
+	err = clientHandshake(conn, node, address, ours, deadline)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -325,11 +325,11 @@ func closeOn(done <-chan struct{}, conn net.Conn) (stop func() bool) {
 }
 
 // prefixRecorder keeps the first len(magic) bytes written to it.
-type headRecorder []byte
+type prefixRecorder []byte
 
-func (h *headRecorder) Write(p []byte) (int, error) {
-	if room := len(magic) - len(*h); room > 0 {
-		*h = append(*h, p[:min(room, len(p))]...)
+func (h *prefixRecorder) Write(p []byte) (int, error) {
+	if missing := len(magic) - len(*h); missing > 0 {
+		*h = append(*h, p[:min(missing, len(p))]...)
 	}
 	return len(p), nil
 }

@@ -65,9 +65,9 @@ func TestRaftAndHTTPSharePort(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	echo(t, a.Raft())
 	echo(t, a.HTTP())
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 20 {
-		all.Go(func() {
+		wg.Go(func() {
 			c, err := b.Raft().Dial("", a.Addr(), time.Minute)
 			if err == nil {
 				err = roundTrip(c, "an entry")
@@ -76,7 +76,7 @@ func TestRaftAndHTTPSharePort(t *testing.T) {
 				t.Errorf("raft: %v", err)
 			}
 		})
-		all.Go(func() {
+		wg.Go(func() {
 			c, err := b.DialContext(t.Context(), "tcp", a.Addr())
 			if err == nil {
 				err = roundTrip(c, "a request")
@@ -86,7 +86,7 @@ func TestRaftAndHTTPSharePort(t *testing.T) {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 func TestCleartextHTTP2(t *testing.T) {
@@ -119,13 +119,13 @@ func TestHandshakeRejectsOtherCluster(t *testing.T) {
 		"http": func() (net.Conn, error) { return b.DialContext(t.Context(), "tcp", a.Addr()) },
 	} {
 		_, err := dial()
-		var refused *HandshakeError
-		if !errors.As(err, &refused) || refused.Code != codeForeign || refused.Theirs != "c1" || refused.Ours != "c2" {
+		var rejected *HandshakeError
+		if !errors.As(err, &rejected) || rejected.Code != codeForeign || rejected.Theirs != "c1" || rejected.Ours != "c2" {
 			t.Errorf("%s: got %v", kind, err)
 			continue
 		}
 		want := "node a at " + a.Addr() + " belongs to cluster c1, but this node belongs to cluster c2"
-		if err.Error() != want || refused.Hint() == "" {
+		if err.Error() != want || rejected.Hint() == "" {
 			t.Errorf("%s: got %q, want %q", kind, err, want)
 		}
 	}
@@ -143,14 +143,14 @@ func TestNodeWithoutClusterCanOnlyDialHTTP(t *testing.T) {
 	if err := roundTrip(c, "join request"); err != nil {
 		t.Fatal(err)
 	}
-	var refused *HandshakeError
-	if _, err := joiner.Raft().Dial("", member.Addr(), time.Minute); !errors.As(err, &refused) || refused.Code != codeNone {
+	var rejected *HandshakeError
+	if _, err := joiner.Raft().Dial("", member.Addr(), time.Minute); !errors.As(err, &rejected) || rejected.Code != codeNoCluster {
 		t.Errorf("Raft from a node without a cluster: got %v", err)
 	}
-	if _, err := member.Raft().Dial("", joiner.Addr(), time.Minute); !errors.As(err, &refused) || refused.Code != codeNone {
+	if _, err := member.Raft().Dial("", joiner.Addr(), time.Minute); !errors.As(err, &rejected) || rejected.Code != codeNoCluster {
 		t.Errorf("Raft to a node without a cluster: got %v", err)
 	}
-	if _, err := member.DialContext(t.Context(), "tcp", joiner.Addr()); !errors.As(err, &refused) || refused.Code != codeNone {
+	if _, err := member.DialContext(t.Context(), "tcp", joiner.Addr()); !errors.As(err, &rejected) || rejected.Code != codeNoCluster {
 		t.Errorf("HTTP to a node without a cluster: got %v", err)
 	}
 	joiner.SetClusterID("c1")
@@ -168,8 +168,8 @@ func TestDialRejectsWrongNode(t *testing.T) {
 	a, b := listen(t, "a", "c1"), listen(t, "b", "c1")
 	echo(t, b.Raft())
 	_, err := a.Raft().Dial("c", b.Addr(), time.Minute)
-	var refused *HandshakeError
-	if !errors.As(err, &refused) || refused.Code != codeNode || refused.Hint() == "" {
+	var rejected *HandshakeError
+	if !errors.As(err, &rejected) || rejected.Code != codeWrongNode || rejected.Hint() == "" {
 		t.Fatalf("got %v", err)
 	}
 	if want := "found node b at " + b.Addr() + ", expected node c"; err.Error() != want {
@@ -192,9 +192,9 @@ func TestHandshakeRejectsOtherVersion(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	ours := hello{version: 9, kind: byte(kindRaft), cluster: "c1", node: "b"}
-	err = greet(c, "", a.Addr(), ours, time.Now().Add(time.Minute))
-	var refused *HandshakeError
-	if !errors.As(err, &refused) || refused.Code != codeVersion || refused.Theirs != "1" || refused.Ours != "9" {
+	err = clientHandshake(c, "", a.Addr(), ours, time.Now().Add(time.Minute))
+	var rejected *HandshakeError
+	if !errors.As(err, &rejected) || rejected.Code != codeVersion || rejected.Theirs != "1" || rejected.Ours != "9" {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -206,15 +206,15 @@ func TestHandshakeRejectsUnknownKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	err = greet(c, "", a.Addr(), hello{version: version, kind: 7, cluster: "c1"}, time.Now().Add(time.Minute))
-	var refused *HandshakeError
-	if !errors.As(err, &refused) || refused.Code != codeKind {
+	err = clientHandshake(c, "", a.Addr(), hello{version: version, kind: 7, cluster: "c1"}, time.Now().Add(time.Minute))
+	var rejected *HandshakeError
+	if !errors.As(err, &rejected) || rejected.Code != codeKind {
 		t.Fatalf("got %v", err)
 	}
 }
 
 // sendRaw writes to the port and returns all data received until the port closes the connection.
-func answer(t *testing.T, p *Port, send string) string {
+func sendRaw(t *testing.T, p *Port, send string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", p.Addr())
 	if err != nil {
@@ -242,7 +242,7 @@ func TestNonPeerConnectionsAreClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = p.Close() }()
-	if got := answer(t, p, "GET / HTTP/1.1\r\n\r\n"); !strings.Contains(got, "clients use the client port") {
+	if got := sendRaw(t, p, "GET / HTTP/1.1\r\n\r\n"); !strings.Contains(got, "clients use the client port") {
 		t.Errorf("HTTP response = %q, want a pointer to the client port", got)
 	}
 	for name, send := range map[string]string{
@@ -251,7 +251,7 @@ func TestNonPeerConnectionsAreClosed(t *testing.T) {
 		"garbage":         strings.Repeat("\xff", 100),
 		"oversized ID":    magic + "\x01\x01\xff",
 	} {
-		if got := answer(t, p, send); got != "" {
+		if got := sendRaw(t, p, send); got != "" {
 			t.Errorf("%s: got response %q, want none", name, got)
 		}
 	}
@@ -300,14 +300,14 @@ func TestDialTimesOutOnUnresponsivePeer(t *testing.T) {
 func TestListenReportsAddressInUse(t *testing.T) {
 	a := listen(t, "a", "c1")
 	_, err := Listen(Config{Listen: a.Addr(), NodeID: "b"})
-	var taken *ListenError
-	if !errors.As(err, &taken) || !taken.InUse || taken.Hint() == "" {
+	var listenErr *ListenError
+	if !errors.As(err, &listenErr) || !listenErr.InUse || listenErr.Hint() == "" {
 		t.Fatalf("got %v", err)
 	}
 	if want := "peer port " + a.Addr() + " is already in use"; err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}
-	if _, err = Listen(Config{Listen: "256.0.0.1:x", NodeID: "b"}); !errors.As(err, &taken) || taken.InUse {
+	if _, err = Listen(Config{Listen: "256.0.0.1:x", NodeID: "b"}); !errors.As(err, &listenErr) || listenErr.InUse {
 		t.Errorf("got %v", err)
 	}
 }
@@ -359,23 +359,23 @@ func TestAddrReturnsAdvertisedAddress(t *testing.T) {
 
 func TestAskReportsLostLeader(t *testing.T) {
 	a, b := listen(t, "n-a", "c-1"), listen(t, "n-b", "c-1")
-	ask := func(from *Port, about string) (bool, error) {
-		return from.Raft().Ask("n-b", b.Addr(), about, 5*time.Second)
+	ask := func(from *Port, leaderID string) (bool, error) {
+		return from.Raft().Ask("n-b", b.Addr(), leaderID, 5*time.Second)
 	}
-	if gone, err := ask(a, "n-c"); gone || err != nil {
-		t.Errorf("Ask without a handler = %v, %v; want false, nil", gone, err)
+	if lostLeader, err := ask(a, "n-c"); lostLeader || err != nil {
+		t.Errorf("Ask without a handler = %v, %v; want false, nil", lostLeader, err)
 	}
 	b.Raft().Answer(func(node string) bool { return node == "n-c" })
-	for about, want := range map[string]bool{"n-c": true, "n-d": false} {
-		if gone, err := ask(a, about); gone != want || err != nil {
-			t.Errorf("%s: %v, %v", about, gone, err)
+	for leaderID, want := range map[string]bool{"n-c": true, "n-d": false} {
+		if lostLeader, err := ask(a, leaderID); lostLeader != want || err != nil {
+			t.Errorf("%s: %v, %v", leaderID, lostLeader, err)
 		}
 	}
-	var refused *HandshakeError
-	if _, err := ask(listen(t, "n-x", "c-2"), "n-c"); !errors.As(err, &refused) || refused.Code != codeForeign {
+	var rejected *HandshakeError
+	if _, err := ask(listen(t, "n-x", "c-2"), "n-c"); !errors.As(err, &rejected) || rejected.Code != codeForeign {
 		t.Errorf("Ask from another cluster: got %v, want a HandshakeError", err)
 	}
-	if _, err := a.Raft().Ask("n-other", b.Addr(), "n-c", 5*time.Second); !errors.As(err, &refused) {
+	if _, err := a.Raft().Ask("n-other", b.Addr(), "n-c", 5*time.Second); !errors.As(err, &rejected) {
 		t.Errorf("Ask with the wrong node ID: got %v, want a HandshakeError", err)
 	}
 }
@@ -429,11 +429,11 @@ func TestCloseClosesOutboundConnections(t *testing.T) {
 
 func TestRejectionWarningsAreRateLimited(t *testing.T) {
 	p := listen(t, "n1", "c")
-	if first, second := p.refusalLevel(), p.refusalLevel(); first != slog.LevelWarn || second != slog.LevelDebug {
+	if first, second := p.rejectionLogLevel(), p.rejectionLogLevel(); first != slog.LevelWarn || second != slog.LevelDebug {
 		t.Errorf("levels = %v, %v; want WARN, DEBUG", first, second)
 	}
-	p.warned.Store(new(time.Now().Add(-warnEvery)))
-	if later := p.refusalLevel(); later != slog.LevelWarn {
+	p.lastWarning.Store(new(time.Now().Add(-warnInterval)))
+	if later := p.rejectionLogLevel(); later != slog.LevelWarn {
 		t.Errorf("level after warnInterval = %v, want WARN", later)
 	}
 }

@@ -22,23 +22,23 @@ func (s *Streams) Dial(node, address string, timeout time.Duration) (net.Conn, e
 }
 
 func (s *Streams) dial(kind Kind, node, address string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.lasts, timeout)
+	ctx, cancel := context.WithTimeout(s.lifetime, timeout)
 	defer cancel()
 	conn, err := s.port.dial(ctx, kind, node, s.port.AddressOf(node, address))
 	switch {
 	case err == nil:
 		return s.track(conn, node)
-	case s.lasts.Err() != nil:
+	case s.lifetime.Err() != nil:
 		return nil, net.ErrClosed
 	}
 	return nil, err
 }
 
 // Answer registers the handler for other nodes' Ask calls. Without a handler, they get false.
-func (s *Streams) Answer(gone func(node string) bool) { s.port.gone.Store(&gone) }
+func (s *Streams) Answer(lostLeader func(node string) bool) { s.port.askHandler.Store(&lostLeader) }
 
 // Ask asks node whether it has lost its leader, whose ID is leaderID.
-func (s *Streams) Ask(node, address, about string, timeout time.Duration) (gone bool, err error) {
+func (s *Streams) Ask(node, address, leaderID string, timeout time.Duration) (lostLeader bool, err error) {
 	conn, err := s.dial(kindAsk, node, address, timeout)
 	if err != nil {
 		return false, err
@@ -47,27 +47,27 @@ func (s *Streams) Ask(node, address, about string, timeout time.Duration) (gone 
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return false, err
 	}
-	if _, err := conn.Write(append([]byte{byte(len(about))}, about...)); err != nil {
+	if _, err := conn.Write(append([]byte{byte(len(leaderID))}, leaderID...)); err != nil {
 		return false, err
 	}
-	var answer [1]byte
-	_, err = io.ReadFull(conn, answer[:])
-	return answer[0] == 1, err
+	var reply [1]byte
+	_, err = io.ReadFull(conn, reply[:])
+	return reply[0] == 1, err
 }
 
 // serveAsk responds to one Ask call and closes the connection.
-func (p *Port) answer(conn net.Conn) {
+func (p *Port) serveAsk(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	if conn.SetDeadline(time.Now().Add(p.timeout)) != nil {
 		return
 	}
-	about, err := readID(conn)
+	leaderID, err := readID(conn)
 	if err != nil {
 		return
 	}
-	answer := []byte{0}
-	if gone := p.gone.Load(); gone != nil && (*gone)(about) {
-		answer[0] = 1
+	reply := []byte{0}
+	if lostLeader := p.askHandler.Load(); lostLeader != nil && (*lostLeader)(leaderID) {
+		reply[0] = 1
 	}
-	_, _ = conn.Write(answer)
+	_, _ = conn.Write(reply)
 }

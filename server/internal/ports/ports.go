@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	low, high = 10_000, 32_000
-	triesMost = 200
+	minPort, maxPort = 10_000, 32_000
+	maxAttempts = 200
 )
 
 // Reserve picks a base port and reserves base+offset for each offset until release is called. The
 // caller must keep a reference to release, or the garbage collector will close the UDP sockets.
-func Reserve(offsets ...int) (first int, release func(), err error) {
-	for range triesMost {
-		first := low + rand.IntN(high-low-slices.Max(offsets))
-		if release, err = tryReserve(first, offsets); err == nil {
-			return first, release, nil
+func Reserve(offsets ...int) (base int, release func(), err error) {
+	for range maxAttempts {
+		base := minPort + rand.IntN(maxPort-minPort-slices.Max(offsets))
+		if release, err = tryReserve(base, offsets); err == nil {
+			return base, release, nil
 		}
 	}
 	return 0, nil, errors.Join(errors.New("no free ports found"), err)
 }
 
-func tryReserve(first int, offsets []int) (release func(), err error) {
+func tryReserve(base int, offsets []int) (release func(), err error) {
 	var held []net.PacketConn
 	release = func() {
 		for _, c := range held {
@@ -40,10 +40,10 @@ func tryReserve(first int, offsets []int) (release func(), err error) {
 		}
 	}
 	for _, offset := range offsets {
-		c, err := net.ListenPacket("udp", address(first+offset))
+		c, err := net.ListenPacket("udp", address(base+offset))
 		if err == nil {
 			held = append(held, c)
-			err = Check(address(first + offset))
+			err = Check(address(base + offset))
 		}
 		if err != nil {
 			release()

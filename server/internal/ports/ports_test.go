@@ -6,12 +6,12 @@ import (
 )
 
 func TestReservationIsExclusive(t *testing.T) {
-	first, release, err := Reserve(0, 2)
+	base, release, err := Reserve(0, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer release()
-	for _, port := range []int{first, first + 2} {
+	for _, port := range []int{base, base + 2} {
 		if err := Check(address(port)); err != nil {
 			t.Errorf("cannot listen on a reserved port: %v", err)
 		}

@@ -12,29 +12,29 @@ import (
 )
 
 // instantLog applies entries on its own goroutine, with no latency and no lock table.
-type instant struct {
-	to      proposer.Observer
-	entries chan promise
-	batches atomic.Int64
+type instantLog struct {
+	observer proposer.Observer
+	entries  chan instantFuture
+	batches  atomic.Int64
 }
 
-func (l *instant) Propose(e proposer.Entry) proposer.Future {
-	f := promise{e, make(chan struct{})}
+func (l *instantLog) Propose(e proposer.Entry) proposer.Future {
+	f := instantFuture{e, make(chan struct{})}
 	l.entries <- f
 	return f
 }
 
-func (l *instant) View(f func(proposer.Table)) { f(&ledger{}) }
+func (l *instantLog) View(f func(proposer.Table)) { f(&fakeTable{}) }
 
-func (l *instant) Leader() (id, addr string) { return "n1", "" }
+func (l *instantLog) Leader() (id, addr string) { return "n1", "" }
 
-func (l *instant) run() {
+func (l *instantLog) run() {
 	index := uint64(0)
 	for f := range l.entries {
 		e := f.entry
 		index++
 		l.batches.Add(1)
-		l.to.Applied(proposer.Applied{
+		l.observer.Applied(proposer.Applied{
 			Proposal: e.Proposal, Commands: e.Commands,
 			Effects: locktable.Effects{Index: index, Results: make([]locktable.Result, len(e.Commands))},
 		})
@@ -43,12 +43,12 @@ func (l *instant) run() {
 }
 
 // instantFuture resolves when instantLog has applied its entry.
-type promise struct {
+type instantFuture struct {
 	entry   proposer.Entry
 	applied chan struct{}
 }
 
-func (f promise) Err() error {
+func (f instantFuture) Err() error {
 	<-f.applied
 	return nil
 }
@@ -58,19 +58,19 @@ func BenchmarkSubmit(b *testing.B) {
 	for _, c := range []struct{ callers, batch int }{{1, 1}, {100, 1}, {10_000, 1}, {50, 16}, {50, 100}} {
 		b.Run(fmt.Sprintf("callers=%d/commands=%d", c.callers, c.batch), func(b *testing.B) {
 			p := proposer.New(proposer.Config{})
-			l := &instant{to: p, entries: make(chan promise, 2)}
+			l := &instantLog{observer: p, entries: make(chan instantFuture, 2)}
 			go l.run()
 			p.Start(l)
 			p.Leading(1)
 			b.ReportAllocs()
 			b.ResetTimer()
-			var left atomic.Int64
-			left.Store(int64(b.N))
-			var all sync.WaitGroup
+			var remaining atomic.Int64
+			remaining.Store(int64(b.N))
+			var wg sync.WaitGroup
 			for i := range c.callers {
 				commands := releases(i+1, 0, c.batch)
-				all.Go(func() {
-					for left.Add(-int64(c.batch)) >= 0 {
+				wg.Go(func() {
+					for remaining.Add(-int64(c.batch)) >= 0 {
 						batch := proposer.Batch{Session: locktable.SessionID(i + 1), Commands: commands}
 						if _, err := p.Submit(b.Context(), batch); err != nil {
 							b.Error(err)
@@ -79,7 +79,7 @@ func BenchmarkSubmit(b *testing.B) {
 					}
 				})
 			}
-			all.Wait()
+			wg.Wait()
 			b.StopTimer()
 			b.ReportMetric(float64(b.N)/float64(l.batches.Load()), "commands/entry")
 			p.Close(context.Background())

@@ -13,33 +13,33 @@ import (
 )
 
 const (
-	tick = 100 * time.Millisecond
-	step = 2 * tick
+	tickInterval = 100 * time.Millisecond
+	step         = 2 * tickInterval
 )
 
 // withDeadlines is like asFollower, but the table always reports a pending deadline.
-func timed(t *testing.T, cfg proposer.Config, f func(*rig)) {
-	bubble(t, cfg, func(r *rig) {
-		r.table.timed = true
+func withDeadlines(t *testing.T, cfg proposer.Config, f func(*fixture)) {
+	asFollower(t, cfg, func(r *fixture) {
+		r.table.hasDeadline = true
 		f(r)
 	})
 }
 
 // wantAdvance checks that cluster time is between lo and hi ahead of before.
-func (r *rig) wantRise(before locktable.Millis, least, most time.Duration) {
+func (r *fixture) wantAdvance(before locktable.Millis, lo, hi time.Duration) {
 	r.Helper()
-	if rise := time.Duration(r.now()-before) * time.Millisecond; rise < least || rise > most {
-		r.Errorf("cluster time advanced by %v, want %v to %v", rise, least, most)
+	if advance := time.Duration(r.now()-before) * time.Millisecond; advance < lo || advance > hi {
+		r.Errorf("cluster time advanced by %v, want %v to %v", advance, lo, hi)
 	}
 }
 
 func TestClockAdvancesWhileDeadlinesExist(t *testing.T) {
-	timed(t, proposer.Config{}, func(r *rig) {
+	withDeadlines(t, proposer.Config{}, func(r *fixture) {
 		r.log.Lead()
 		time.Sleep(2 * time.Second) // wait out the grace period
 		before, entries := r.now(), len(r.log.Proposed())
 		time.Sleep(10 * time.Second)
-		r.wantRise(before, 10*time.Second-tick-latency, 10*time.Second+tick+latency)
+		r.wantAdvance(before, 10*time.Second-tickInterval-latency, 10*time.Second+tickInterval+latency)
 		if n := len(r.log.Proposed()) - entries; n > 101 {
 			t.Errorf("got %d ticks in 10s, want at most 101", n)
 		}
@@ -47,7 +47,7 @@ func TestClockAdvancesWhileDeadlinesExist(t *testing.T) {
 }
 
 func TestNoTicksWithoutDeadlines(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		time.Sleep(time.Second)
 		entries := len(r.log.Proposed())
 		before := r.now()
@@ -56,71 +56,71 @@ func TestNoTicksWithoutDeadlines(t *testing.T) {
 			t.Errorf("got %d entries in an idle hour, want 0", n)
 		}
 		// The idle hour must not count against a deadline that is set afterwards.
-		r.set(func(l *ledger) { l.timed = true })
+		r.set(func(l *fakeTable) { l.hasDeadline = true })
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
-		r.wantRise(before, 0, step)
+		r.wantAdvance(before, 0, step)
 		before = r.now()
 		time.Sleep(time.Second)
-		r.wantRise(before, time.Second-tick-latency, time.Second+latency)
+		r.wantAdvance(before, time.Second-tickInterval-latency, time.Second+latency)
 	})
 }
 
 func TestClockFreezesDuringFailoverGrace(t *testing.T) {
-	timed(t, proposer.Config{}, func(r *rig) {
+	withDeadlines(t, proposer.Config{}, func(r *fixture) {
 		r.table.t = 5000
 		time.Sleep(time.Hour) // leaderless
 		r.log.Lead()
 		time.Sleep(time.Second - latency)
-		r.wantRise(5000, 0, 0)
+		r.wantAdvance(5000, 0, 0)
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
-		r.wantRise(5000, 0, 2*latency)
+		r.wantAdvance(5000, 0, 2*latency)
 		before := r.now()
 		time.Sleep(time.Second)
-		r.wantRise(before, time.Second-tick-latency, time.Second+latency)
+		r.wantAdvance(before, time.Second-tickInterval-latency, time.Second+latency)
 	})
 }
 
 // HF-2.7: without deadlines, no client needs time to find the new leader.
 func TestNoFailoverGraceWithoutDeadlines(t *testing.T) {
-	bubble(t, proposer.Config{}, func(r *rig) {
+	asFollower(t, proposer.Config{}, func(r *fixture) {
 		r.log.Lead()
 		synctest.Wait()
-		r.set(func(l *ledger) { l.timed = true })
+		r.set(func(l *fakeTable) { l.hasDeadline = true })
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
 		before := r.now()
 		time.Sleep(500 * time.Millisecond)
-		r.wantRise(before, 500*time.Millisecond-tick-2*latency, 500*time.Millisecond)
+		r.wantAdvance(before, 500*time.Millisecond-tickInterval-2*latency, 500*time.Millisecond)
 	})
 }
 
 // faultyClock is a leader's clock that can drift, jump and simulate process pauses.
-type crooked struct {
+type faultyClock struct {
 	start  time.Time
 	rate   float64
 	paused atomic.Int64 // total nanoseconds for which the leader was paused
-	turned atomic.Int64 // sum of all jumps, in nanoseconds
+	offset atomic.Int64 // sum of all jumps, in nanoseconds
 }
 
-func (c *crooked) now() time.Duration {
-	passed := time.Since(c.start) + time.Duration(c.paused.Load())
-	return time.Duration(float64(passed)*c.rate) + time.Duration(c.turned.Load())
+func (c *faultyClock) now() time.Duration {
+	elapsed := time.Since(c.start) + time.Duration(c.paused.Load())
+	return time.Duration(float64(elapsed)*c.rate) + time.Duration(c.offset.Load())
 }
 
 // realTime returns the time as seen by a client with an accurate clock.
-func (c *crooked) client() time.Time { return time.Now().Add(time.Duration(c.paused.Load())) }
+func (c *faultyClock) realTime() time.Time { return time.Now().Add(time.Duration(c.paused.Load())) }
 
 func TestClockIgnoresJumps(t *testing.T) {
-	clock := crooked{rate: 1}
+	clock := faultyClock{rate: 1}
 	cfg := proposer.Config{Now: clock.now}
 	for _, jump := range []time.Duration{10 * time.Second, 24 * time.Hour, -10 * time.Second, -24 * time.Hour} {
-		timed(t, cfg, func(r *rig) {
+		withDeadlines(t, cfg, func(r *fixture) {
 			clock.start = time.Now()
 			r.log.Lead()
 			time.Sleep(2 * time.Second)
 			before := r.now()
-			clock.turned.Add(int64(jump))
+			clock.offset.Add(int64(jump))
 			time.Sleep(time.Second)
-			r.wantRise(before, time.Second-step, time.Second+step)
+			r.wantAdvance(before, time.Second-step, time.Second+step)
 			if !slices.IsSorted(r.stamps()) {
 				t.Errorf("cluster time decreased after a jump of %v", jump)
 			}
@@ -133,7 +133,7 @@ func TestClockIgnoresJumps(t *testing.T) {
 func TestStallAdvancesClockByAtMostThreeSteps(t *testing.T) {
 	for _, stall := range []time.Duration{time.Second, 10 * time.Second, time.Hour} {
 		for _, timesOut := range []bool{false, true} {
-			timed(t, proposer.Config{}, func(r *rig) {
+			withDeadlines(t, proposer.Config{}, func(r *fixture) {
 				r.log.Lead()
 				time.Sleep(2 * time.Second)
 				before := r.now()
@@ -147,10 +147,10 @@ func TestStallAdvancesClockByAtMostThreeSteps(t *testing.T) {
 				}
 				r.log.Release()
 				time.Sleep(latency)
-				r.wantRise(before, 0, 3*step)
+				r.wantAdvance(before, 0, 3*step)
 				before = r.now()
 				time.Sleep(time.Second)
-				r.wantRise(before, time.Second-step, time.Second+step)
+				r.wantAdvance(before, time.Second-step, time.Second+step)
 			})
 		}
 	}
@@ -158,24 +158,24 @@ func TestStallAdvancesClockByAtMostThreeSteps(t *testing.T) {
 
 // Rejected entries free their in-flight slots, so their stamps could otherwise accumulate.
 func TestRejectedEntriesRewindClock(t *testing.T) {
-	timed(t, proposer.Config{}, func(r *rig) {
+	withDeadlines(t, proposer.Config{}, func(r *fixture) {
 		r.log.Lead()
 		time.Sleep(2 * time.Second)
 		before := r.now()
 		r.log.Hold()
 		for range 100 {
-			time.Sleep(tick / 3)
+			time.Sleep(tickInterval / 3)
 			r.log.Reject()
 			synctest.Wait()
 		}
 		r.log.Release()
-		time.Sleep(tick + 2*latency)
-		r.wantRise(before, 0, 2*step)
+		time.Sleep(tickInterval + 2*latency)
+		r.wantAdvance(before, 0, 2*step)
 	})
 }
 
 func TestClockStopsWithoutQuorum(t *testing.T) {
-	timed(t, proposer.Config{}, func(r *rig) {
+	withDeadlines(t, proposer.Config{}, func(r *fixture) {
 		r.log.Lead()
 		time.Sleep(2 * time.Second)
 		before := r.now()
@@ -183,22 +183,22 @@ func TestClockStopsWithoutQuorum(t *testing.T) {
 		time.Sleep(time.Second)
 		r.log.Depose(true) // the next leader commits the in-flight entries
 		time.Sleep(time.Minute)
-		r.wantRise(before, 0, 2*step)
+		r.wantAdvance(before, 0, 2*step)
 		before = r.now()
 		r.log.Lead()
 		time.Sleep(time.Second - latency)
-		r.wantRise(before, 0, 0)
+		r.wantAdvance(before, 0, 0)
 	})
 }
 
 func TestBacklogDrainsWithoutWaitingForTicks(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
-		r.set(func(l *ledger) { l.backlog = 20 })
+	asLeader(t, proposer.Config{}, func(r *fixture) {
+		r.set(func(l *fakeTable) { l.backlog = 20 })
 		start := time.Now()
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
 		for {
 			left := 0
-			r.set(func(l *ledger) { left = l.backlog })
+			r.set(func(l *fakeTable) { left = l.backlog })
 			if left == 0 {
 				break
 			}
@@ -216,9 +216,9 @@ func TestBacklogDrainsWithoutWaitingForTicks(t *testing.T) {
 func TestLeasesNeverExpireEarly(t *testing.T) {
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 26))
-		clock := crooked{rate: 1 + (rng.Float64()*2-1)*0.0099}
+		clock := faultyClock{rate: 1 + (rng.Float64()*2-1)*0.0099}
 		cfg := proposer.Config{Now: clock.now}
-		timed(t, cfg, func(r *rig) {
+		withDeadlines(t, cfg, func(r *fixture) {
 			clock.start = time.Now()
 			r.log.Lead()
 			type lease struct {
@@ -233,15 +233,15 @@ func TestLeasesNeverExpireEarly(t *testing.T) {
 					if now < l.deadline {
 						return false
 					}
-					trusted := l.sent.Add(time.Duration(float64(l.length) * 0.99))
-					if early := trusted.Sub(clock.client()); early > time.Millisecond {
+					localDeadline := l.sent.Add(time.Duration(float64(l.length) * 0.99))
+					if early := localDeadline.Sub(clock.realTime()); early > time.Millisecond {
 						t.Errorf("seed %d: lease of %v expired %v early", seed, l.length, early)
 					}
 					return true
 				})
 			}
 			for range 200 {
-				sent := clock.client()
+				sent := clock.realTime()
 				done := r.submit(r.Context(), 1, release(1, 1))
 				switch rng.IntN(12) {
 				case 0:
@@ -257,10 +257,10 @@ func TestLeasesNeverExpireEarly(t *testing.T) {
 				case 2:
 					clock.paused.Add(int64(rng.IntN(3600)) * int64(time.Second))
 				case 4:
-					clock.turned.Add(-int64(rng.IntN(3600)) * int64(time.Second))
+					clock.offset.Add(-int64(rng.IntN(3600)) * int64(time.Second))
 				case 3:
 					r.log.Hold()
-					time.Sleep(tick)
+					time.Sleep(tickInterval)
 					if rng.IntN(2) == 0 {
 						r.log.TimeOut()
 					} else {
@@ -270,7 +270,7 @@ func TestLeasesNeverExpireEarly(t *testing.T) {
 				}
 				if o := <-done; o.err == nil {
 					length := 100*time.Millisecond + time.Duration(rng.IntN(20_000))*time.Millisecond
-					open = append(open, lease{sent, o.answer.Time + length.Milliseconds(), length})
+					open = append(open, lease{sent, o.response.Time + length.Milliseconds(), length})
 				}
 				for range rng.IntN(10) {
 					time.Sleep(time.Duration(rng.IntN(100_000)) * time.Microsecond)

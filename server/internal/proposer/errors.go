@@ -50,11 +50,11 @@ type RateLimitedError struct {
 }
 
 func (e *RateLimitedError) Error() string {
-	who := "node"
+	scope := "node"
 	if e.Session != 0 {
-		who = fmt.Sprintf("session %d", e.Session)
+		scope = fmt.Sprintf("session %d", e.Session)
 	}
-	return fmt.Sprintf("proposal queue full: %s has %d commands (%d bytes) queued", who, e.Commands, e.Bytes)
+	return fmt.Sprintf("proposal queue full: %s has %d commands (%d bytes) queued", scope, e.Commands, e.Bytes)
 }
 
 // Is matches ErrRateLimited.

@@ -20,26 +20,26 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fakeTable records commands and stamps, and returns Done for every command.
-type ledger struct {
-	t        locktable.Millis
-	timed    bool
-	backlog  int // number of batches needed to drain the backlog
-	commands []locktable.Command
-	stamps   []locktable.Millis // cluster time after each batch
+type fakeTable struct {
+	t           locktable.Millis
+	hasDeadline bool
+	backlog     int // number of batches needed to drain the backlog
+	commands    []locktable.Command
+	stamps      []locktable.Millis // cluster time after each batch
 }
 
-func (l *ledger) Time() locktable.Millis { return l.t }
+func (l *fakeTable) Time() locktable.Millis { return l.t }
 
-func (l *ledger) NextDeadline() (locktable.Millis, bool) { return l.t + 1000, l.timed }
+func (l *fakeTable) NextDeadline() (locktable.Millis, bool) { return l.t + 1000, l.hasDeadline }
 
-func (l *ledger) SemanticsVersion() uint32 { return 3 }
+func (l *fakeTable) SemanticsVersion() uint32 { return 3 }
 
 // MustWait treats names that start with "taken" as held.
-func (l *ledger) MustWait(c *locktable.Acquire) bool {
+func (l *fakeTable) MustWait(c *locktable.Acquire) bool {
 	return strings.HasPrefix(c.Claims[0].Name, "taken")
 }
 
-func (l *ledger) Apply(b locktable.Batch) locktable.Effects {
+func (l *fakeTable) Apply(b locktable.Batch) locktable.Effects {
 	l.t = max(l.t, b.Stamp)
 	l.stamps = append(l.stamps, l.t)
 	l.commands = append(l.commands, b.Commands...)
@@ -61,17 +61,17 @@ func (l *ledger) Apply(b locktable.Batch) locktable.Effects {
 const latency = 2 * time.Millisecond
 
 // fixture is a proposer on an in-memory log, running in virtual time.
-type rig struct {
+type fixture struct {
 	*testing.T
 	*proposer.Proposer
 	log   *logtest.Log
-	table *ledger
+	table *fakeTable
 }
 
 // asFollower runs f with a proposer that is not the leader yet.
-func bubble(t *testing.T, cfg proposer.Config, f func(*rig)) {
+func asFollower(t *testing.T, cfg proposer.Config, f func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, table: &ledger{}}
+		r := &fixture{T: t, table: &fakeTable{}}
 		cfg.NodeID = "n1"
 		cfg.MinPipelineCommands = cmp.Or(cfg.MinPipelineCommands, 1) // two commands fill the pipeline
 		r.Proposer = proposer.New(cfg)
@@ -86,8 +86,8 @@ func bubble(t *testing.T, cfg proposer.Config, f func(*rig)) {
 }
 
 // asLeader runs f with a proposer that is the leader and has no entries in flight.
-func leading(t *testing.T, cfg proposer.Config, f func(*rig)) {
-	bubble(t, cfg, func(r *rig) {
+func asLeader(t *testing.T, cfg proposer.Config, f func(*fixture)) {
+	asFollower(t, cfg, func(r *fixture) {
 		r.log.Lead()
 		time.Sleep(10 * latency)
 		f(r)
@@ -119,13 +119,13 @@ func acquire(session int, name string, wait locktable.Millis) locktable.Command 
 
 // outcome records the return values of Submit and the time at which it returned.
 type outcome struct {
-	answer proposer.Response
-	err    error
-	at     time.Time
+	response proposer.Response
+	err      error
+	at       time.Time
 }
 
 // submit calls Submit in a goroutine and waits until it returns or blocks.
-func (r *rig) submit(ctx context.Context, session int, commands ...locktable.Command) <-chan outcome {
+func (r *fixture) submit(ctx context.Context, session int, commands ...locktable.Command) <-chan outcome {
 	done := make(chan outcome, 1)
 	go func() {
 		a, err := r.Submit(ctx, proposer.Batch{Session: locktable.SessionID(session), Commands: commands})
@@ -135,14 +135,14 @@ func (r *rig) submit(ctx context.Context, session int, commands ...locktable.Com
 	return done
 }
 
-func (r *rig) wantErr(o outcome, want error) {
+func (r *fixture) wantErr(o outcome, want error) {
 	r.Helper()
 	if !errors.Is(o.err, want) {
 		r.Fatalf("error = %v, want %v", o.err, want)
 	}
 }
 
-func (r *rig) wantOK(o outcome) {
+func (r *fixture) wantOK(o outcome) {
 	r.Helper()
 	if o.err != nil {
 		r.Fatal(o.err)
@@ -150,7 +150,7 @@ func (r *rig) wantOK(o outcome) {
 }
 
 // sizes returns the number of commands in each non-empty proposed entry.
-func (r *rig) sizes() []int {
+func (r *fixture) sizes() []int {
 	var sizes []int
 	for _, e := range r.log.Proposed() {
 		if len(e.Commands) > 0 {
@@ -161,24 +161,24 @@ func (r *rig) sizes() []int {
 }
 
 // commands returns the applied commands in order.
-func (r *rig) commands() (commands []locktable.Command) {
+func (r *fixture) commands() (commands []locktable.Command) {
 	r.log.View(func(proposer.Table) { commands = slices.Clone(r.table.commands) })
 	return commands
 }
 
 // stamps returns the cluster time after each batch.
-func (r *rig) stamps() (stamps []locktable.Millis) {
+func (r *fixture) stamps() (stamps []locktable.Millis) {
 	r.log.View(func(proposer.Table) { stamps = slices.Clone(r.table.stamps) })
 	return stamps
 }
 
 // now returns the current cluster time.
-func (r *rig) now() (t locktable.Millis) {
+func (r *fixture) now() (t locktable.Millis) {
 	r.log.View(func(proposer.Table) { t = r.table.t })
 	return t
 }
 
 // set modifies the table under the log's mutex.
-func (r *rig) set(f func(*ledger)) {
+func (r *fixture) set(f func(*fakeTable)) {
 	r.log.View(func(proposer.Table) { f(r.table) })
 }

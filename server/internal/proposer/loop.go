@@ -10,10 +10,10 @@ import (
 )
 
 // maxInFlight is the pipeline depth. It also bounds how far a stall can advance cluster time.
-const inFlight = 2
+const maxInFlight = 2
 
 // wakeLoop wakes run without blocking. Repeated calls are coalesced.
-func (p *Proposer) poke() {
+func (p *Proposer) wakeLoop() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
@@ -26,14 +26,14 @@ func (p *Proposer) run() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		p.begin()
-		p.look()
-		p.weigh()
-		e, wait := p.next(time.Now())
+		p.startTerm()
+		p.checkIdle()
+		p.resolveUndecided()
+		e, wait := p.nextEntry(time.Now())
 		if e != nil {
 			failpoint.Reach("before-log")
 			future := p.log.Propose(e.Entry)
-			go func() { p.finish(e, future.Err()) }()
+			go func() { p.onFutureDone(e, future.Err()) }()
 			continue
 		}
 		timer.Reset(wait)
@@ -48,98 +48,98 @@ func (p *Proposer) run() {
 
 // startTerm initializes the clock if this node has just become the leader. The grace period gives
 // clients time to find the new leader, so it is skipped if the table has no deadlines.
-func (p *Proposer) begin() {
+func (p *Proposer) startTerm() {
 	p.mu.Lock()
-	due := p.leads && !p.begun
+	newTerm := p.isLeader && !p.termStarted
 	p.mu.Unlock()
-	if !due {
+	if !newTerm {
 		return
 	}
-	now := p.glance()
-	hold := time.Duration(0)
-	if now.timed {
-		hold = grace
+	current := p.readTable()
+	grace := time.Duration(0)
+	if current.hasDeadline {
+		grace = failoverGrace
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.leads {
-		p.begun, p.prompt, p.quiet = true, p.backlog, !now.timed
-		p.proposed = time.Now() // the first tick is due one interval from now
-		p.applied, p.version = now.t, now.version
-		p.clock.win(p.cfg.Now(), now.t, hold)
+	if p.isLeader {
+		p.termStarted, p.forceEntry, p.idle = true, p.backlog, !current.hasDeadline
+		p.lastProposedAt = time.Now() // the first tick is due one interval from now
+		p.appliedTime, p.version = current.time, current.version
+		p.clock.reset(p.cfg.Now(), current.time, grace)
 	}
 }
 
 // tableState holds the table's values that the proposer depends on.
-type state struct {
-	t       locktable.Millis
-	timed   bool
-	version uint32
+type tableState struct {
+	time        locktable.Millis
+	hasDeadline bool
+	version     uint32
 }
 
 // readTable must be called without p.mu; see the lock order on Proposer.
-func (p *Proposer) glance() (now state) {
+func (p *Proposer) readTable() (current tableState) {
 	p.log.View(func(table Table) {
-		now.t, now.version = table.Time(), table.SemanticsVersion()
-		_, now.timed = table.NextDeadline()
+		current.time, current.version = table.Time(), table.SemanticsVersion()
+		_, current.hasDeadline = table.NextDeadline()
 	})
-	return now
+	return current
 }
 
 // checkIdle suspends ticks if one is due but the table has no deadlines and no backlog.
-func (p *Proposer) look() {
+func (p *Proposer) checkIdle() {
 	p.mu.Lock()
-	due := p.tickIn(time.Now()) <= 0
+	due := p.untilTick(time.Now()) <= 0
 	p.mu.Unlock()
 	if !due {
 		return
 	}
-	now := p.glance()
+	current := p.readTable()
 	p.mu.Lock()
-	p.quiet = !now.timed && !p.backlog
+	p.idle = !current.hasDeadline && !p.backlog
 	p.mu.Unlock()
 }
 
 // maxUndecided limits the calls that resolveUndecided checks, and the commands in each. A larger
 // group justifies an entry of its own.
-const doubtsMax = 16
+const maxUndecided = 16
 
 // minLingerWaitLimit is the shortest wait limit for which Config.BlockedAcquireLinger is
 // negligible.
-const patientLimit = 100 // ms
+const minLingerWaitLimit = 100 // ms
 
 // resolveUndecided changes each lingerIfBlocked call to linger if all its acquires would be queued,
 // and to immediate otherwise. Lingering cannot delay a grant: only a log entry can free a lock, and
 // that entry also carries the lingering calls.
 //
 // The check runs only with an empty pipeline, because an in-flight entry might free the lock.
-func (p *Proposer) weigh() {
+func (p *Proposer) resolveUndecided() {
 	p.mu.Lock()
-	idle := p.begun && len(p.flight) == 0 && p.queue.waiting[atOnce] == 0
-	var doubts []*call
-	if idle && p.queue.waiting[unless] > 0 {
-		doubts = slices.Clone(p.queue.doubts)
+	idle := p.termStarted && len(p.inFlight) == 0 && p.queue.byPolicy[immediate] == 0
+	var undecided []*call
+	if idle && p.queue.byPolicy[lingerIfBlocked] > 0 {
+		undecided = slices.Clone(p.queue.undecided)
 	}
 	p.mu.Unlock()
-	if doubts == nil {
+	if undecided == nil {
 		return
 	}
-	patient := make([]bool, len(doubts))
+	blocked := make([]bool, len(undecided))
 	p.log.View(func(table Table) {
-		for i, c := range doubts {
-			patient[i] = !slices.ContainsFunc(c.Commands, func(command locktable.Command) bool {
+		for i, c := range undecided {
+			blocked[i] = !slices.ContainsFunc(c.Commands, func(command locktable.Command) bool {
 				return !table.MustWait(command.(*locktable.Acquire))
 			})
 		}
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	due := time.Now().Add(p.cfg.BlockedAcquireLinger)
-	for i, c := range doubts {
-		if patient[i] {
-			p.queue.decide(c, inCompany, due)
+	deadline := time.Now().Add(p.cfg.BlockedAcquireLinger)
+	for i, c := range undecided {
+		if blocked[i] {
+			p.queue.setPolicy(c, linger, deadline)
 		} else {
-			p.queue.decide(c, atOnce, due)
+			p.queue.setPolicy(c, immediate, deadline)
 		}
 	}
 }
@@ -147,42 +147,42 @@ func (p *Proposer) weigh() {
 const never = time.Hour
 
 // untilTick returns the time until an entry is needed to advance cluster time. It requires p.mu.
-func (p *Proposer) tickIn(now time.Time) time.Duration {
-	if !p.begun || p.quiet || p.closed || len(p.flight) > 0 {
+func (p *Proposer) untilTick(now time.Time) time.Duration {
+	if !p.termStarted || p.idle || p.closed || len(p.inFlight) > 0 {
 		return never
 	}
-	return tick - now.Sub(p.proposed)
+	return tickInterval - now.Sub(p.lastProposedAt)
 }
 
 // nextEntry builds the next entry and marks it as in flight. If no entry is due or the pipeline is
 // full, it returns nil and the time to sleep.
 //
 // The stamp is taken last, so that it is later than the arrival of every command (HF-2.6).
-func (p *Proposer) next(now time.Time) (*entry, time.Duration) {
+func (p *Proposer) nextEntry(now time.Time) (*entry, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.begun || p.stalled || !p.mayFly() {
+	if !p.termStarted || p.stalled || !p.canPropose() {
 		return nil, never
 	}
-	wait := p.tickIn(now)
-	if p.queue.waiting[inCompany] > 0 {
-		wait = min(wait, p.queue.due.Sub(now))
+	wait := p.untilTick(now)
+	if p.queue.byPolicy[linger] > 0 {
+		wait = min(wait, p.queue.lingerDeadline.Sub(now))
 	}
-	prompt := p.prompt && len(p.flight) == 0 && !p.closed
-	hurry := p.queue.waiting[atOnce] > 0 || p.queue.waiting[unless] > 0
-	if !hurry && !prompt && wait > 0 {
+	forced := p.forceEntry && len(p.inFlight) == 0 && !p.closed
+	urgent := p.queue.byPolicy[immediate] > 0 || p.queue.byPolicy[lingerIfBlocked] > 0
+	if !urgent && !forced && wait > 0 {
 		return nil, wait
 	}
-	p.number++
-	e := &entry{since: now, bytesMax: p.cfg.MaxEntryBytes, commandsMax: p.cfg.MaxEntryCommands}
-	e.Proposal, e.Version = p.number, p.version
-	e.Commands = make([]locktable.Command, 0, min(p.queue.commands, e.commandsMax))
+	p.lastProposalID++
+	e := &entry{proposedAt: now, maxBytes: p.cfg.MaxEntryBytes, maxCommands: p.cfg.MaxEntryCommands}
+	e.Proposal, e.Version = p.lastProposalID, p.version
+	e.Commands = make([]locktable.Command, 0, min(p.queue.commands, e.maxCommands))
 	p.queue.fill(e)
-	p.flight = append(p.flight, e)
-	if len(p.flight) == 1 {
-		p.watchStall(now)
+	p.inFlight = append(p.inFlight, e)
+	if len(p.inFlight) == 1 {
+		p.resetStallTimer(now)
 	}
-	p.prompt, p.quiet, p.proposed = false, false, now
+	p.forceEntry, p.idle, p.lastProposedAt = false, false, now
 	p.stats.Entries++
 	p.stats.Commands += uint64(len(e.Commands))
 	if len(e.parts) == 0 {
@@ -195,23 +195,23 @@ func (p *Proposer) next(now time.Time) (*entry, time.Duration) {
 // canPropose reports whether the pipeline accepts another entry. A second entry must be large:
 // disks write entries sequentially, so a small one would barely commit sooner and still cost every
 // node a sync. It requires p.mu.
-func (p *Proposer) mayFly() bool {
-	switch len(p.flight) {
+func (p *Proposer) canPropose() bool {
+	switch len(p.inFlight) {
 	case 0:
 		return true
-	case inFlight - 1:
+	case maxInFlight - 1:
 		return p.queue.commands >= p.cfg.MinPipelineCommands || p.queue.bytes >= p.cfg.MaxEntryBytes
 	}
 	return false
 }
 
 // removeInFlight frees e's pipeline slot. It requires p.mu.
-func (p *Proposer) land(e *entry) {
-	i := slices.Index(p.flight, e)
-	p.flight = slices.Delete(p.flight, i, i+1)
+func (p *Proposer) removeInFlight(e *entry) {
+	i := slices.Index(p.inFlight, e)
+	p.inFlight = slices.Delete(p.inFlight, i, i+1)
 	if i == 0 {
 		p.stalled = false
-		p.watchStall(time.Now())
+		p.resetStallTimer(time.Now())
 	}
 }
 
@@ -220,33 +220,33 @@ func (p *Proposer) land(e *entry) {
 // An entry with an unknown outcome keeps its pipeline slot, because it may still be applied in this
 // term. Otherwise a stalled leader could keep stamping new entries, and cluster time would jump
 // when they commit.
-func (p *Proposer) finish(e *entry, err error) {
+func (p *Proposer) onFutureDone(e *entry, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.Contains(p.flight, e) {
+	if !slices.Contains(p.inFlight, e) {
 		return
 	}
-	refused := errors.Is(err, ErrLogNotDone) || errors.Is(err, ErrLogNotLeader)
-	if refused || !p.leads {
-		p.land(e)
+	rejected := errors.Is(err, ErrLogNotDone) || errors.Is(err, ErrLogNotLeader)
+	if rejected || !p.isLeader {
+		p.removeInFlight(e)
 	}
-	if refused {
-		p.refused()
+	if rejected {
+		p.rewindClock()
 	}
-	p.tell(e, p.verdict(err))
-	p.settle()
-	p.poke()
+	p.failEntry(e, p.translateLogError(err))
+	p.signalIfDrained()
+	p.wakeLoop()
 }
 
 // failEntry fails the calls in e and dequeues their remaining commands. It requires p.mu.
-func (p *Proposer) tell(e *entry, err error) {
-	if e.told {
+func (p *Proposer) failEntry(e *entry, err error) {
+	if e.failed {
 		return
 	}
-	e.told = true
+	e.failed = true
 	for _, part := range e.parts {
-		part.call.flying--
+		part.call.inFlight--
 		p.queue.remove(part.call)
-		part.call.end(part.call.failure(err))
+		part.call.complete(part.call.errorFor(err))
 	}
 }

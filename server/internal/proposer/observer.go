@@ -15,29 +15,29 @@ import (
 // entry, including those proposed by other nodes.
 func (p *Proposer) Applied(a Applied) {
 	p.mu.Lock()
-	p.applied = a.Effects.Time
+	p.appliedTime = a.Effects.Time
 	p.backlog = a.Effects.Backlog
-	p.prompt = p.prompt || p.backlog
+	p.forceEntry = p.forceEntry || p.backlog
 	for i, c := range a.Commands {
 		if set, ok := c.(*locktable.SetSemantics); ok && a.Effects.Results[i].Outcome == locktable.Done {
 			p.version = set.Version
 		}
 	}
-	e := p.flying(a.Proposal)
+	e := p.findInFlight(a.Proposal)
 	if e == nil {
 		p.mu.Unlock()
 		return
 	}
-	for p.flight[0] != e {
+	for p.inFlight[0] != e {
 		// Entries commit in order, so this older entry will never be applied.
-		p.tell(p.flight[0], ErrOutcomeUnknown)
-		p.land(p.flight[0])
+		p.failEntry(p.inFlight[0], ErrOutcomeUnknown)
+		p.removeInFlight(p.inFlight[0])
 	}
-	p.land(e)
+	p.removeInFlight(e)
 	ready := e.parts[:0]
 	for _, part := range e.parts {
 		switch c := part.call; {
-		case !c.arrive(part, a.Effects):
+		case !c.addResults(part, a.Effects):
 		case c.OnApplied != nil:
 			ready = append(ready, part)
 		case c.state != callDone:
@@ -45,14 +45,14 @@ func (p *Proposer) Applied(a Applied) {
 			ready = append(ready, part)
 		}
 	}
-	p.settle()
+	p.signalIfDrained()
 	p.mu.Unlock()
-	p.poke()
+	p.wakeLoop()
 
-	failpoint.Reach("before-answers")
+	failpoint.Reach("before-responses")
 	for i, part := range ready {
-		p.answer(part.call)
-		if i%answersAtOnce == answersAtOnce-1 {
+		p.respond(part.call)
+		if i%wakeupsPerYield == wakeupsPerYield-1 {
 			runtime.Gosched()
 		}
 	}
@@ -61,18 +61,18 @@ func (p *Proposer) Applied(a Applied) {
 // wakeupsPerYield is the number of callers that Applied wakes before it yields the CPU. Waking
 // thousands in one burst would put all other goroutines, including Raft's, behind them in the run
 // queue. See also admission.ThrottledListener.
-const answersAtOnce = 64
+const wakeupsPerYield = 64
 
 // respond wakes the caller of a fully applied call. It runs without p.mu, so that waking thousands
 // of callers does not block Submit.
-func (p *Proposer) answer(c *call) {
+func (p *Proposer) respond(c *call) {
 	if c.OnApplied == nil {
 		close(c.done)
 		return
 	}
-	c.OnApplied(c.answer)
+	c.OnApplied(c.response)
 	p.mu.Lock()
-	c.end(nil)
+	c.complete(nil)
 	p.mu.Unlock()
 }
 
@@ -80,40 +80,40 @@ func (p *Proposer) answer(c *call) {
 // it discards any that are still in flight.
 func (p *Proposer) Leading(uint64) {
 	p.mu.Lock()
-	p.clearFlight()
-	p.leads, p.begun, p.stalled = true, false, false
+	p.abandonInFlight()
+	p.isLeader, p.termStarted, p.stalled = true, false, false
 	p.mu.Unlock()
-	p.poke()
+	p.wakeLoop()
 }
 
 // Following ends a leader term, or an election that never reached Leading. Queued calls fail
 // immediately. In-flight calls wait for their entry to be applied or its future to fail.
 func (p *Proposer) Following() {
 	p.mu.Lock()
-	p.leads, p.begun, p.stalled = false, false, false
-	p.failWaiting(p.notLeader())
-	p.flight = slices.DeleteFunc(p.flight, func(e *entry) bool { return e.told })
-	p.settle()
+	p.isLeader, p.termStarted, p.stalled = false, false, false
+	p.failQueued(p.notLeader())
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(e *entry) bool { return e.failed })
+	p.signalIfDrained()
 	p.mu.Unlock()
-	p.poke()
+	p.wakeLoop()
 }
 
 // addResults copies c's results from an applied entry and reports whether c is now complete.
-func (c *call) arrive(part piece, effects locktable.Effects) bool {
-	c.flying--
-	results := effects.Results[part.from : part.from+part.n]
-	c.answer.Results = append(c.answer.Results, results...)
+func (c *call) addResults(part entryPart, effects locktable.Effects) bool {
+	c.inFlight--
+	results := effects.Results[part.offset : part.offset+part.n]
+	c.response.Results = append(c.response.Results, results...)
 	if part.n < len(c.Commands) {
-		c.answer.split = append(c.answer.split, span{len(c.answer.Results), effects.Time})
+		c.response.spans = append(c.response.spans, span{len(c.response.Results), effects.Time})
 	}
-	c.landed += part.n
-	c.answer.Index, c.answer.Time = effects.Index, effects.Time
-	return c.landed == len(c.Commands)
+	c.applied += part.n
+	c.response.Index, c.response.Time = effects.Index, effects.Time
+	return c.applied == len(c.Commands)
 }
 
 // findInFlight returns the in-flight entry with the given ID, or nil. It requires p.mu.
-func (p *Proposer) flying(proposal uint64) *entry {
-	for _, e := range p.flight {
+func (p *Proposer) findInFlight(proposal uint64) *entry {
+	for _, e := range p.inFlight {
 		if e.Proposal == proposal {
 			return e
 		}
@@ -123,16 +123,16 @@ func (p *Proposer) flying(proposal uint64) *entry {
 
 // rewindClock discards the stamps of rejected entries, so that repeated rejections do not advance
 // cluster time. It requires p.mu.
-func (p *Proposer) refused() {
-	t := p.applied
-	for _, e := range p.flight {
+func (p *Proposer) rewindClock() {
+	t := p.appliedTime
+	for _, e := range p.inFlight {
 		t = max(t, e.Stamp)
 	}
-	p.clock.back(p.cfg.Now(), t)
+	p.clock.rewind(p.cfg.Now(), t)
 }
 
 // translateLogError maps an error from a Future to an error for Submit. It requires p.mu.
-func (p *Proposer) verdict(err error) error {
+func (p *Proposer) translateLogError(err error) error {
 	switch {
 	case errors.Is(err, ErrLogNotLeader):
 		return p.notLeader()
@@ -148,43 +148,43 @@ func (p *Proposer) verdict(err error) error {
 
 // errorFor returns c's error when one of its entries has failed. The outcome of a split batch is
 // unknown if another of its entries is applied or in flight.
-func (c *call) failure(verdict error) error {
-	if c.landed > 0 || c.flying > 0 {
+func (c *call) errorFor(entryErr error) error {
+	if c.applied > 0 || c.inFlight > 0 {
 		return ErrOutcomeUnknown
 	}
-	return verdict
+	return entryErr
 }
 
 // failQueued fails all queued calls with err, or with ErrOutcomeUnknown if they were partly
 // proposed. It requires p.mu.
-func (p *Proposer) failWaiting(err error) {
+func (p *Proposer) failQueued(err error) {
 	p.queue.drain(func(c *call) {
 		if c.state == callProposed {
-			c.end(ErrOutcomeUnknown)
+			c.complete(ErrOutcomeUnknown)
 		} else {
-			c.end(err)
+			c.complete(err)
 		}
 	})
 }
 
 // abandonInFlight empties the pipeline and fails its calls. It requires p.mu.
-func (p *Proposer) clearFlight() {
-	for _, e := range p.flight {
-		p.tell(e, ErrOutcomeUnknown)
+func (p *Proposer) abandonInFlight() {
+	for _, e := range p.inFlight {
+		p.failEntry(e, ErrOutcomeUnknown)
 	}
-	p.flight = nil
+	p.inFlight = nil
 }
 
 // resetStallTimer schedules checkStall for the oldest in-flight entry. It requires p.mu.
-func (p *Proposer) watchStall(now time.Time) {
-	if p.stall == nil {
-		p.stall = time.AfterFunc(never, p.checkStall)
+func (p *Proposer) resetStallTimer(now time.Time) {
+	if p.stallTimer == nil {
+		p.stallTimer = time.AfterFunc(never, p.checkStall)
 	}
-	if len(p.flight) == 0 {
-		p.stall.Stop()
+	if len(p.inFlight) == 0 {
+		p.stallTimer.Stop()
 		return
 	}
-	p.stall.Reset(p.cfg.StallTimeout - now.Sub(p.flight[0].since))
+	p.stallTimer.Reset(p.cfg.StallTimeout - now.Sub(p.inFlight[0].proposedAt))
 }
 
 // checkStall fails all calls if the oldest entry has been in flight for StallTimeout. Submit then
@@ -194,20 +194,20 @@ func (p *Proposer) checkStall() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if len(p.flight) == 0 || now.Sub(p.flight[0].since) < p.cfg.StallTimeout {
+	if len(p.inFlight) == 0 || now.Sub(p.inFlight[0].proposedAt) < p.cfg.StallTimeout {
 		return
 	}
 	p.stalled = true
 	p.stats.Stalls++
-	for _, e := range p.flight {
-		p.tell(e, ErrOutcomeUnknown)
+	for _, e := range p.inFlight {
+		p.failEntry(e, ErrOutcomeUnknown)
 	}
-	p.failWaiting(ErrNoQuorum)
+	p.failQueued(ErrNoQuorum)
 }
 
 // signalIfDrained unblocks Close once the queue and the pipeline are empty. It requires p.mu.
-func (p *Proposer) settle() {
-	if !p.closed || !p.queue.empty() || len(p.flight) > 0 {
+func (p *Proposer) signalIfDrained() {
+	if !p.closed || !p.queue.empty() || len(p.inFlight) > 0 {
 		return
 	}
 	select {

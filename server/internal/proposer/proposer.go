@@ -33,12 +33,12 @@ type Response struct {
 	Results []locktable.Result // one per command
 	Index   uint64             // Raft index of the batch's last entry
 	Time    locktable.Millis   // cluster time of that entry
-	split   []span             // one per entry; nil unless the batch was split
+	spans   []span             // one per entry; nil unless the batch was split
 }
 
 // TimeOf returns the cluster time at which command i was applied.
 func (a Response) TimeOf(i int) locktable.Millis {
-	for _, p := range a.split {
+	for _, p := range a.spans {
 		if i < p.end {
 			return p.time
 		}
@@ -103,24 +103,24 @@ type Proposer struct {
 	stop chan struct{} // closed by Close
 	done chan struct{} // closed when run returns
 
-	mu      sync.Mutex // guards the fields below, and all calls and entries
-	queue   queue
-	flight  []*entry // oldest first; at most maxInFlight
-	number  uint64   // starts at random to avoid collisions between processes
-	leads   bool
-	begun   bool // startTerm has initialized the clock; implies isLeader
-	closed  bool
-	drained chan struct{} // see signalIfDrained
-	stalled bool          // inFlight[0] has exceeded StallTimeout
-	stall   *time.Timer   // runs checkStall
+	mu             sync.Mutex // guards the fields below, and all calls and entries
+	queue          queue
+	inFlight       []*entry // oldest first; at most maxInFlight
+	lastProposalID uint64   // starts at random to avoid collisions between processes
+	isLeader       bool
+	termStarted    bool // startTerm has initialized the clock; implies isLeader
+	closed         bool
+	drained        chan struct{} // see signalIfDrained
+	stalled        bool          // inFlight[0] has exceeded StallTimeout
+	stallTimer     *time.Timer   // runs checkStall
 
-	clock    clock
-	applied  locktable.Millis // cluster time of the last applied entry
-	version  uint32           // active semantics version
-	backlog  bool             // the table deferred work to the next entry (HF-2.3a)
-	prompt   bool             // propose an entry now, even an empty one
-	quiet    bool             // ticks are suspended; see checkIdle
-	proposed time.Time
+	clock          clock
+	appliedTime    locktable.Millis // cluster time of the last applied entry
+	version        uint32           // active semantics version
+	backlog        bool             // the table deferred work to the next entry (HF-2.3a)
+	forceEntry     bool             // propose an entry now, even an empty one
+	idle           bool             // ticks are suspended; see checkIdle
+	lastProposedAt time.Time
 
 	stats Stats
 }
@@ -128,14 +128,14 @@ type Proposer struct {
 // New returns a proposer. It proposes only after both Start and Leading have been called.
 func New(cfg Config) *Proposer {
 	p := &Proposer{
-		cfg:     cfg.withDefaults(),
-		wake:    make(chan struct{}, 1),
-		stop:    make(chan struct{}),
-		done:    make(chan struct{}),
-		drained: make(chan struct{}),
-		number:  rand.Uint64(),
+		cfg:            cfg.withDefaults(),
+		wake:           make(chan struct{}, 1),
+		stop:           make(chan struct{}),
+		done:           make(chan struct{}),
+		drained:        make(chan struct{}),
+		lastProposalID: rand.Uint64(),
 	}
-	p.queue.lines = make(map[locktable.SessionID]*line)
+	p.queue.sessions = make(map[locktable.SessionID]*sessionQueue)
 	return p
 }
 
@@ -158,45 +158,45 @@ func (p *Proposer) Submit(ctx context.Context, b Batch) (Response, error) {
 	}
 	c := newCall(b)
 	p.mu.Lock()
-	if err := p.refuse(c); err != nil {
+	if err := p.admit(c); err != nil {
 		p.mu.Unlock()
 		return Response{}, err
 	}
 	p.queue.push(c, time.Now().Add(p.cfg.RenewalLinger))
 	p.mu.Unlock()
-	p.poke()
+	p.wakeLoop()
 	select {
 	case <-c.done:
 	case <-ctx.Done():
-		p.giveUp(c, context.Cause(ctx))
+		p.cancel(c, context.Cause(ctx))
 	}
 	if c.err != nil {
 		return Response{}, c.err
 	}
-	return c.answer, nil
+	return c.response, nil
 }
 
 // admit returns an error if c cannot be queued. A session with an empty queue is exempt from the
 // per-session limits. It requires p.mu.
-func (p *Proposer) refuse(c *call) error {
+func (p *Proposer) admit(c *call) error {
 	switch {
 	case p.closed:
 		return ErrShuttingDown
-	case !p.leads && !p.elected():
+	case !p.isLeader && !p.elected():
 		return p.notLeader()
 	case p.stalled:
 		return ErrNoQuorum
 	}
 	session, commands, bytes := c.Session, 0, 0
-	if l := p.queue.lines[c.Session]; l != nil {
-		commands, bytes = l.commands, l.bytes
+	if sq := p.queue.sessions[c.Session]; sq != nil {
+		commands, bytes = sq.commands, sq.bytes
 	}
 	fits := commands == 0 ||
 		commands+c.weight() <= p.cfg.MaxSessionCommands && bytes+c.size <= p.cfg.MaxSessionBytes
 	if fits {
 		session, commands, bytes = 0, p.queue.commands, p.queue.bytes
 		maxCommands, maxBytes := p.cfg.MaxQueuedCommands, p.cfg.MaxQueuedBytes
-		if c.shedsLoad() { // these have a reserve the size of one session's queue
+		if c.shedsLoad { // add a reserve the size of one session queue
 			maxCommands, maxBytes = maxCommands+p.cfg.MaxSessionCommands, maxBytes+p.cfg.MaxSessionBytes
 		}
 		fits = commands+c.weight() <= maxCommands && bytes+c.size <= maxBytes
@@ -205,7 +205,7 @@ func (p *Proposer) refuse(c *call) error {
 		return nil
 	}
 	p.stats.RateLimited++
-	return &RateLimitedError{Session: session, Commands: commands, Bytes: bytes, RetryAfter: tick}
+	return &RateLimitedError{Session: session, Commands: commands, Bytes: bytes, RetryAfter: tickInterval}
 }
 
 // elected reports whether Raft considers this node the leader, which happens before Leading is
@@ -231,50 +231,50 @@ func (p *Proposer) notLeader() error {
 }
 
 // cancel fails a call whose context has ended, unless it is already complete.
-func (p *Proposer) giveUp(c *call, cause error) {
+func (p *Proposer) cancel(c *call, cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c.state == callDone {
 		return
 	}
 	err := ErrOutcomeUnknown
-	if c.state == callWaiting {
+	if c.state == callQueued {
 		err = ErrNoQuorum
 	}
 	p.queue.remove(c)
-	c.end(fmt.Errorf("%w: %w", err, cause))
-	p.settle()
+	c.complete(fmt.Errorf("%w: %w", err, cause))
+	p.signalIfDrained()
 }
 
 // IsLeader reports whether this node is the leader and the proposer is not closed.
 func (p *Proposer) IsLeader() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leads && !p.closed
+	return p.isLeader && !p.closed
 }
 
 // Close rejects new batches and waits until pending ones complete or ctx ends. Batches that are
 // still queued then fail with ErrShuttingDown, and those in flight with ErrOutcomeUnknown.
 func (p *Proposer) Close(ctx context.Context) {
 	p.mu.Lock()
-	again := p.closed
+	alreadyClosed := p.closed
 	p.closed = true
-	p.settle()
+	p.signalIfDrained()
 	started := p.log != nil
 	p.mu.Unlock()
-	if again {
+	if alreadyClosed {
 		return
 	}
-	p.poke()
+	p.wakeLoop()
 	select {
 	case <-p.drained:
 	case <-ctx.Done():
 	}
 	p.mu.Lock()
-	p.failWaiting(ErrShuttingDown)
-	p.clearFlight()
-	if p.stall != nil {
-		p.stall.Stop()
+	p.failQueued(ErrShuttingDown)
+	p.abandonInFlight()
+	if p.stallTimer != nil {
+		p.stallTimer.Stop()
 	}
 	p.mu.Unlock()
 	close(p.stop)
@@ -304,9 +304,9 @@ func (p *Proposer) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.stats
-	s.IsLeader = p.leads
+	s.IsLeader = p.isLeader
 	s.QueuedCommands = p.queue.commands
 	s.QueuedBytes = p.queue.bytes
-	s.EntriesInFlight = len(p.flight)
+	s.EntriesInFlight = len(p.inFlight)
 	return s
 }

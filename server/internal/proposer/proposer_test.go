@@ -13,37 +13,37 @@ import (
 )
 
 func TestSingleCommandIsProposedImmediately(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		start := time.Now()
 		o := <-r.submit(r.Context(), 1, release(1, 7))
 		r.wantOK(o)
 		if took := o.at.Sub(start); took != latency {
 			t.Errorf("Submit took %v, want the log latency of %v", took, latency)
 		}
-		if len(o.answer.Results) != 1 || o.answer.Results[0].Grant.ID != 7 {
-			t.Errorf("results = %+v, want one for grant 7", o.answer.Results)
+		if len(o.response.Results) != 1 || o.response.Results[0].Grant.ID != 7 {
+			t.Errorf("results = %+v, want one for grant 7", o.response.Results)
 		}
-		if o.answer.Index != o.answer.Results[0].At.Entry {
-			t.Errorf("index %d, result at %v", o.answer.Index, o.answer.Results[0].At)
+		if o.response.Index != o.response.Results[0].At.Entry {
+			t.Errorf("index %d, result at %v", o.response.Index, o.response.Results[0].At)
 		}
 	})
 }
 
 func TestCommandsAreBatchedWhilePipelineIsFull(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 10 {
 			done = append(done, r.submit(r.Context(), i+1, release(i+1, i)))
 		}
-		if _, most := r.log.InFlight(); most != 2 {
-			t.Errorf("%d entries in flight, want 2", most)
+		if _, peak := r.log.InFlight(); peak != 2 {
+			t.Errorf("%d entries in flight, want 2", peak)
 		}
 		r.log.Release()
 		for i, d := range done {
 			o := <-d
 			r.wantOK(o)
-			if got := o.answer.Results[0].Grant.ID; int(got) != i {
+			if got := o.response.Results[0].Grant.ID; int(got) != i {
 				t.Errorf("caller %d got the result of %d", i, got)
 			}
 		}
@@ -54,7 +54,7 @@ func TestCommandsAreBatchedWhilePipelineIsFull(t *testing.T) {
 }
 
 func TestSecondEntryRequiresMinPipelineCommands(t *testing.T) {
-	leading(t, proposer.Config{MinPipelineCommands: 100}, func(r *rig) {
+	asLeader(t, proposer.Config{MinPipelineCommands: 100}, func(r *fixture) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 101 {
@@ -79,7 +79,7 @@ func TestSecondEntryRequiresMinPipelineCommands(t *testing.T) {
 
 func TestSessionOrderIsPreserved(t *testing.T) {
 	cfg := proposer.Config{MaxEntryCommands: 5}
-	leading(t, cfg, func(r *rig) {
+	asLeader(t, cfg, func(r *fixture) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 20 {
@@ -107,25 +107,25 @@ func TestSessionOrderIsPreserved(t *testing.T) {
 
 func TestOversizedBatchIsSplitInOrder(t *testing.T) {
 	cfg := proposer.Config{MaxEntryCommands: 4}
-	leading(t, cfg, func(r *rig) {
-		r.set(func(l *ledger) { l.timed = true })
+	asLeader(t, cfg, func(r *fixture) {
+		r.set(func(l *fakeTable) { l.hasDeadline = true })
 		other := r.submit(r.Context(), 2, release(2, 99))
 		o := <-r.submit(r.Context(), 1, releases(1, 0, 10)...)
 		r.wantOK(o)
 		r.wantOK(<-other)
-		if len(o.answer.Results) != 10 {
-			t.Fatalf("got %d results, want 10", len(o.answer.Results))
+		if len(o.response.Results) != 10 {
+			t.Fatalf("got %d results, want 10", len(o.response.Results))
 		}
-		for i, res := range o.answer.Results {
+		for i, res := range o.response.Results {
 			if int(res.Grant.ID) != i {
 				t.Errorf("result %d belongs to command %d", i, res.Grant.ID)
 			}
-			if got, want := o.answer.TimeOf(i), r.stamps()[res.At.Entry-1]; got != want {
+			if got, want := o.response.TimeOf(i), r.stamps()[res.At.Entry-1]; got != want {
 				t.Errorf("TimeOf(%d) = %d, want %d", i, got, want)
 			}
 		}
-		if last := o.answer.Results[9].At.Entry; o.answer.Index != last {
-			t.Errorf("Index = %d, want %d (the last entry)", o.answer.Index, last)
+		if last := o.response.Results[9].At.Entry; o.response.Index != last {
+			t.Errorf("Index = %d, want %d (the last entry)", o.response.Index, last)
 		}
 		for _, n := range r.sizes() {
 			if n > 4 {
@@ -137,7 +137,7 @@ func TestOversizedBatchIsSplitInOrder(t *testing.T) {
 
 func TestEntriesRespectMaxEntryBytes(t *testing.T) {
 	cfg := proposer.Config{MaxEntryBytes: 4000}
-	leading(t, cfg, func(r *rig) {
+	asLeader(t, cfg, func(r *fixture) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 40 {
@@ -158,10 +158,10 @@ func TestEntriesRespectMaxEntryBytes(t *testing.T) {
 // HF-10.6
 func TestBusySessionDoesNotStarveOthers(t *testing.T) {
 	cfg := proposer.Config{MaxEntryBytes: 8 << 10}
-	leading(t, cfg, func(r *rig) {
+	asLeader(t, cfg, func(r *fixture) {
 		r.log.Hold()
-		plug := r.submit(r.Context(), 9, release(9, 0))
-		plug2 := r.submit(r.Context(), 9, release(9, 1))
+		filler := r.submit(r.Context(), 9, release(9, 0))
+		filler2 := r.submit(r.Context(), 9, release(9, 1))
 		hog := r.submit(r.Context(), 1, releases(1, 0, 1000)...)
 		var hogs, others []<-chan outcome
 		for i := range 1000 {
@@ -171,13 +171,13 @@ func TestBusySessionDoesNotStarveOthers(t *testing.T) {
 			others = append(others, r.submit(r.Context(), 2+i, release(2+i, i)))
 		}
 		r.log.Release()
-		<-plug
-		<-plug2
+		<-filler
+		<-filler2
 		slowest := uint64(0)
 		for _, d := range others {
 			o := <-d
 			r.wantOK(o)
-			slowest = max(slowest, o.answer.Index)
+			slowest = max(slowest, o.response.Index)
 		}
 		r.wantOK(<-hog)
 		for _, d := range hogs {
@@ -191,7 +191,7 @@ func TestBusySessionDoesNotStarveOthers(t *testing.T) {
 }
 
 func TestRenewalsLinger(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		start := time.Now()
 		one := r.submit(r.Context(), 1, &locktable.RenewSession{Session: 1})
 		time.Sleep(20 * time.Millisecond)
@@ -202,7 +202,7 @@ func TestRenewalsLinger(t *testing.T) {
 		if took := a.at.Sub(start); took != 50*time.Millisecond+latency {
 			t.Errorf("first renewal took %v, want 50ms plus the log latency", took)
 		}
-		if a.answer.Index != b.answer.Index {
+		if a.response.Index != b.response.Index {
 			t.Errorf("renewals did not share an entry")
 		}
 
@@ -214,7 +214,7 @@ func TestRenewalsLinger(t *testing.T) {
 		if took := a.at.Sub(start); took != 5*time.Millisecond+latency {
 			t.Errorf("renewal took %v, want it flushed by the release after 5ms", took)
 		}
-		if a.answer.Index != other.answer.Index {
+		if a.response.Index != other.response.Index {
 			t.Error("renewal and release did not share an entry")
 		}
 	})
@@ -236,7 +236,7 @@ func TestBlockedAcquireLingers(t *testing.T) {
 		{"batched with a release", []locktable.Command{acquire(1, "taken", 100), release(1, 1)}, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			leading(t, proposer.Config{}, func(r *rig) {
+			asLeader(t, proposer.Config{}, func(r *fixture) {
 				start := time.Now()
 				alone := <-r.submit(r.Context(), 1, test.commands...)
 				r.wantOK(alone)
@@ -249,7 +249,7 @@ func TestBlockedAcquireLingers(t *testing.T) {
 				other := <-r.submit(r.Context(), 2, release(2, 1))
 				a := <-one
 				r.wantOK(a)
-				if together := a.answer.Index == other.answer.Index; together != (test.after > 0) {
+				if together := a.response.Index == other.response.Index; together != (test.after > 0) {
 					t.Errorf("shared an entry with a command submitted 1ms later = %v", together)
 				}
 			})
@@ -260,34 +260,34 @@ func TestBlockedAcquireLingers(t *testing.T) {
 // An in-flight entry might free the lock, so the linger period starts after it is applied. A burst
 // of more than 16 acquires does not linger at all.
 func TestLingerIsDecidedWhenPipelineIsEmpty(t *testing.T) {
-	leading(t, proposer.Config{MinPipelineCommands: 256}, func(r *rig) {
+	asLeader(t, proposer.Config{MinPipelineCommands: 256}, func(r *fixture) {
 		first := r.submit(r.Context(), 2, release(2, 1))
 		one := r.submit(r.Context(), 1, acquire(1, "taken", 100))
 		r.wantOK(<-first)
-		landed := time.Now()
+		appliedAt := time.Now()
 		a := <-one
 		r.wantOK(a)
-		if took := a.at.Sub(landed); took != 5*time.Millisecond+latency {
+		if took := a.at.Sub(appliedAt); took != 5*time.Millisecond+latency {
 			t.Errorf("acquire finished %v after the previous entry, want 5ms plus the log latency", took)
 		}
 
 		cancelled, cancel := context.WithCancel(r.Context())
-		given := r.submit(cancelled, 1, acquire(1, "taken", 100))
+		withdrawn := r.submit(cancelled, 1, acquire(1, "taken", 100))
 		cancel()
-		r.wantErr(<-given, proposer.ErrNoQuorum)
+		r.wantErr(<-withdrawn, proposer.ErrNoQuorum)
 
 		before := len(r.log.Proposed())
 		first = r.submit(r.Context(), 2, release(2, 1))
-		var crowd []<-chan outcome
+		var burst []<-chan outcome
 		for i := range 40 {
-			crowd = append(crowd, r.submit(r.Context(), 3+i, acquire(3+i, "taken", 100)))
+			burst = append(burst, r.submit(r.Context(), 3+i, acquire(3+i, "taken", 100)))
 		}
 		r.wantOK(<-first)
-		landed = time.Now()
-		for _, c := range crowd {
+		appliedAt = time.Now()
+		for _, c := range burst {
 			o := <-c
 			r.wantOK(o)
-			if took := o.at.Sub(landed); took != latency {
+			if took := o.at.Sub(appliedAt); took != latency {
 				t.Errorf("acquire in a burst took %v, want no linger", took)
 			}
 		}
@@ -298,23 +298,23 @@ func TestLingerIsDecidedWhenPipelineIsEmpty(t *testing.T) {
 }
 
 func TestReadBarrierWaitsForLaterEntry(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		before := r.submit(r.Context(), 1, release(1, 1))
-		var markers []<-chan outcome
+		var barriers []<-chan outcome
 		for range 5 {
-			markers = append(markers, r.submit(r.Context(), 0))
+			barriers = append(barriers, r.submit(r.Context(), 0))
 		}
 		r.log.Release()
-		at := (<-before).answer.Index
+		at := (<-before).response.Index
 		last := uint64(0)
-		for _, m := range markers {
+		for _, m := range barriers {
 			o := <-m
 			r.wantOK(o)
-			if o.answer.Index <= at {
-				t.Errorf("barrier index = %d, want greater than %d", o.answer.Index, at)
+			if o.response.Index <= at {
+				t.Errorf("barrier index = %d, want greater than %d", o.response.Index, at)
 			}
-			last = max(last, o.answer.Index)
+			last = max(last, o.response.Index)
 		}
 		if last > at+2 {
 			t.Errorf("five barriers used %d entries, want at most 2", last-at)
@@ -324,7 +324,7 @@ func TestReadBarrierWaitsForLaterEntry(t *testing.T) {
 
 func TestQueueLimits(t *testing.T) {
 	cfg := proposer.Config{MaxSessionCommands: 10, MaxQueuedCommands: 30}
-	leading(t, cfg, func(r *rig) {
+	asLeader(t, cfg, func(r *fixture) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 2 { // fill the pipeline
@@ -356,15 +356,15 @@ func TestQueueLimits(t *testing.T) {
 }
 
 func TestCancelWhileQueuedHasNoEffect(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		proposed := r.submit(r.Context(), 1, release(1, 1))
 		r.submit(r.Context(), 1, release(1, 2))
 		ctx, cancel := context.WithTimeout(r.Context(), 100*time.Millisecond)
 		defer cancel()
-		waiting := r.submit(ctx, 1, release(1, 3))
+		queued := r.submit(ctx, 1, release(1, 3))
 		renewal := r.submit(ctx, 2, &locktable.RenewSession{Session: 2})
-		o := <-waiting
+		o := <-queued
 		r.wantErr(o, proposer.ErrNoQuorum)
 		r.wantErr(o, context.DeadlineExceeded)
 		r.wantErr(<-renewal, proposer.ErrNoQuorum)
@@ -383,10 +383,10 @@ func TestCancelWhileQueuedHasNoEffect(t *testing.T) {
 }
 
 func TestSubmitWithCancelledContextHasNoEffect(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
-		gone, cancel := context.WithCancel(r.Context())
+	asLeader(t, proposer.Config{}, func(r *fixture) {
+		cancelled, cancel := context.WithCancel(r.Context())
 		cancel()
-		o := <-r.submit(gone, 1, release(1, 1))
+		o := <-r.submit(cancelled, 1, release(1, 1))
 		r.wantErr(o, proposer.ErrNoQuorum)
 		r.wantErr(o, context.Canceled)
 		time.Sleep(time.Second)
@@ -397,7 +397,7 @@ func TestSubmitWithCancelledContextHasNoEffect(t *testing.T) {
 }
 
 func TestCancelWhileInFlightIsOutcomeUnknown(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		ctx, cancel := context.WithCancel(r.Context())
 		proposed := r.submit(ctx, 1, release(1, 1))
@@ -416,14 +416,14 @@ func TestCancelWhileInFlightIsOutcomeUnknown(t *testing.T) {
 
 // HF-10.2
 func TestQuorumLossFailsCallsAfterStallTimeout(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		start := time.Now()
-		flying := r.submit(r.Context(), 1, release(1, 1))
+		inFlight := r.submit(r.Context(), 1, release(1, 1))
 		time.Sleep(time.Second)
-		flying2 := r.submit(r.Context(), 1, release(1, 2))
-		waiting := r.submit(r.Context(), 1, release(1, 3))
-		a, b, c := <-flying, <-flying2, <-waiting
+		inFlight2 := r.submit(r.Context(), 1, release(1, 2))
+		queued := r.submit(r.Context(), 1, release(1, 3))
+		a, b, c := <-inFlight, <-inFlight2, <-queued
 		r.wantErr(a, proposer.ErrOutcomeUnknown)
 		r.wantErr(b, proposer.ErrOutcomeUnknown)
 		r.wantErr(c, proposer.ErrNoQuorum)
@@ -449,7 +449,7 @@ func TestQuorumLossFailsCallsAfterStallTimeout(t *testing.T) {
 }
 
 func TestFollowerReturnsNotLeader(t *testing.T) {
-	bubble(t, proposer.Config{}, func(r *rig) {
+	asFollower(t, proposer.Config{}, func(r *fixture) {
 		var notLeader *proposer.NotLeaderError
 		o := <-r.submit(r.Context(), 1, release(1, 1))
 		r.wantErr(o, proposer.ErrNotLeader)
@@ -462,7 +462,7 @@ func TestFollowerReturnsNotLeader(t *testing.T) {
 }
 
 func TestBatchesQueueBetweenElectionAndLeading(t *testing.T) {
-	bubble(t, proposer.Config{}, func(r *rig) {
+	asFollower(t, proposer.Config{}, func(r *fixture) {
 		r.log.Elect()
 		first, second := r.submit(r.Context(), 1, release(1, 1)), r.submit(r.Context(), 2, release(2, 1))
 		time.Sleep(time.Second)
@@ -474,22 +474,22 @@ func TestBatchesQueueBetweenElectionAndLeading(t *testing.T) {
 		}
 		r.log.Depose(false)
 		r.log.Elect()
-		waiting := r.submit(r.Context(), 1, release(1, 2))
+		queued := r.submit(r.Context(), 1, release(1, 2))
 		r.log.Depose(false)
-		r.wantErr(<-waiting, proposer.ErrNotLeader)
+		r.wantErr(<-queued, proposer.ErrNotLeader)
 	})
 }
 
 func TestLeadershipLossFailsCallsImmediately(t *testing.T) {
 	for _, keep := range []bool{true, false} {
-		leading(t, proposer.Config{}, func(r *rig) {
+		asLeader(t, proposer.Config{}, func(r *fixture) {
 			r.log.Hold()
 			start := time.Now()
-			flying := r.submit(r.Context(), 1, release(1, 1))
+			inFlight := r.submit(r.Context(), 1, release(1, 1))
 			r.submit(r.Context(), 1, release(1, 2))
-			waiting := r.submit(r.Context(), 1, release(1, 3))
+			queued := r.submit(r.Context(), 1, release(1, 3))
 			r.log.Depose(keep)
-			w, f := <-waiting, <-flying
+			w, f := <-queued, <-inFlight
 			r.wantErr(w, proposer.ErrNotLeader)
 			r.wantErr(f, proposer.ErrOutcomeUnknown)
 			if !w.at.Equal(start) || !f.at.Equal(start) {
@@ -506,11 +506,11 @@ func TestLeadershipLossFailsCallsImmediately(t *testing.T) {
 }
 
 func TestRejectedEntryReturnsNoQuorum(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
-		refused := r.submit(r.Context(), 1, release(1, 1))
+		rejected := r.submit(r.Context(), 1, release(1, 1))
 		r.log.Reject()
-		r.wantErr(<-refused, proposer.ErrNoQuorum)
+		r.wantErr(<-rejected, proposer.ErrNoQuorum)
 		r.log.Release()
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 2)))
 	})
@@ -518,7 +518,7 @@ func TestRejectedEntryReturnsNoQuorum(t *testing.T) {
 
 func TestPartlyProposedBatchIsOutcomeUnknown(t *testing.T) {
 	cfg := proposer.Config{MaxEntryCommands: 2}
-	leading(t, cfg, func(r *rig) {
+	asLeader(t, cfg, func(r *fixture) {
 		r.log.Hold()
 		split := r.submit(r.Context(), 1, releases(1, 0, 6)...) // four commands in flight, two queued
 		r.log.Depose(true)
@@ -534,7 +534,7 @@ func TestPartlyProposedBatchIsOutcomeUnknown(t *testing.T) {
 }
 
 func TestCloseDrainsPendingBatches(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 4 {
@@ -551,21 +551,21 @@ func TestCloseDrainsPendingBatches(t *testing.T) {
 }
 
 func TestCloseTimeoutDistinguishesQueuedFromInFlight(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
-		flying := r.submit(r.Context(), 1, release(1, 1))
+		inFlight := r.submit(r.Context(), 1, release(1, 1))
 		r.submit(r.Context(), 1, release(1, 2))
-		waiting := r.submit(r.Context(), 1, release(1, 3))
+		queued := r.submit(r.Context(), 1, release(1, 3))
 		ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 		defer cancel()
 		r.Close(ctx)
-		r.wantErr(<-flying, proposer.ErrOutcomeUnknown)
-		r.wantErr(<-waiting, proposer.ErrShuttingDown)
+		r.wantErr(<-inFlight, proposer.ErrOutcomeUnknown)
+		r.wantErr(<-queued, proposer.ErrShuttingDown)
 	})
 }
 
 func TestOnAppliedRunsBeforeSubmitReturns(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		var seen proposer.Response
 		a, err := r.Submit(r.Context(), proposer.Batch{
 			Session: 1, Commands: releases(1, 5, 2), OnApplied: func(a proposer.Response) { seen = a },
@@ -577,22 +577,22 @@ func TestOnAppliedRunsBeforeSubmitReturns(t *testing.T) {
 }
 
 func TestEntryFromOtherProposerIsIgnored(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
-		mine := r.submit(r.Context(), 1, release(1, 1))
+		pending := r.submit(r.Context(), 1, release(1, 1))
 		r.Applied(proposer.Applied{Proposal: 1, Effects: locktable.Effects{Results: make([]locktable.Result, 1)}})
 		select {
-		case o := <-mine:
+		case o := <-pending:
 			t.Errorf("call was completed by another proposer's entry: %+v", o)
 		default:
 		}
 		r.log.Release()
-		r.wantOK(<-mine)
+		r.wantOK(<-pending)
 	})
 }
 
 func TestLostEntryFreesPipelineSlot(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		lost := r.submit(r.Context(), 1, release(1, 1))
 		r.log.TimeOut()
@@ -611,7 +611,7 @@ func TestLostEntryFreesPipelineSlot(t *testing.T) {
 
 // HF-10.7
 func TestEntriesCarryActiveSemanticsVersion(t *testing.T) {
-	leading(t, proposer.Config{}, func(r *rig) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
 		r.wantOK(<-r.submit(r.Context(), 0, &locktable.SetSemantics{Version: 4}))
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 2)))

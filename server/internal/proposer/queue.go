@@ -1,6 +1,7 @@
 package proposer
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,82 +14,84 @@ const quantum = 4 << 10
 type callState uint8
 
 const (
-	callWaiting  callState = iota // no command has been proposed
+	callQueued   callState = iota // no command has been proposed
 	callProposed                  // some or all commands have been proposed
 	callDone                      // the response or error is final
 )
 
 // flushPolicy determines when a queued call triggers an entry. Once an entry is triggered, it takes
 // queued calls regardless of their policy.
-type haste uint8
+type flushPolicy uint8
 
 const (
-	atOnce    haste = iota // as soon as the pipeline allows
-	unless                 // undecided until Proposer.resolveUndecided checks the table
-	inCompany              // at queue.lingerDeadline
+	immediate       flushPolicy = iota // as soon as the pipeline allows
+	lingerIfBlocked                    // undecided until Proposer.resolveUndecided checks the table
+	linger                             // at queue.lingerDeadline
 )
 
 // call tracks one Submit. Invariant: applied <= proposed <= len(Commands).
 type call struct {
 	Batch
-	size   int // estimated bytes of the commands that are still queued
-	haste  haste
-	line   *line
-	next   *call // next call in sessionQueue
-	queued bool  // the call is linked into sessionQueue
+	size         int // estimated bytes of the commands that are still queued
+	policy       flushPolicy
+	shedsLoad bool // may exceed the node-wide queue limits; see Proposer.admit
+	sessionQueue *sessionQueue
+	next         *call // next call in sessionQueue
+	queued       bool  // the call is linked into sessionQueue
 
-	state  callState
-	taken  int // commands added to entries
-	flying int // in-flight entries that contain part of this call
-	landed int // commands that have results
-	done   chan struct{}
-	answer Response
-	err    error
+	state    callState
+	proposed int // commands added to entries
+	inFlight int // in-flight entries that contain part of this call
+	applied  int // commands that have results
+	done     chan struct{}
+	response Response
+	err      error
 }
 
+// newCall returns a call for b. It may linger only if all its commands have the same flush policy.
 func newCall(b Batch) *call {
-	c := &call{Batch: b, done: make(chan struct{})}
-	renewals, waits := 0, 0
-	for _, command := range b.Commands {
+	c := &call{Batch: b, policy: immediate, done: make(chan struct{})}
+	for i, command := range b.Commands {
 		c.size += command.Size()
-		switch command := command.(type) { //nolint:gochecksumtype // all other commands are flushed immediately
-		case *locktable.RenewSession:
-			renewals++
-		case *locktable.Acquire:
-			if command.WaitLimit >= patientLimit {
-				waits++
-			}
+		policy, shedsLoad := classify(command)
+		if i == 0 {
+			c.policy, c.shedsLoad = policy, shedsLoad && len(b.Commands) == 1
+		} else if policy != c.policy {
+			c.policy = immediate
 		}
 	}
-	switch n := len(b.Commands); {
-	case n == 0:
-	case renewals == n:
-		c.haste = inCompany
-	case waits == n && n <= doubtsMax:
-		c.haste = unless
+	if c.policy == lingerIfBlocked && len(b.Commands) > maxUndecided {
+		c.policy = immediate
 	}
 	return c
 }
 
-// shedsLoad reports whether the call is one with which an operator or the leader ends an overload.
-func (c *call) shedsLoad() bool {
-	if len(c.Commands) != 1 {
-		return false
-	}
-	switch c.Commands[0].(type) { //nolint:gochecksumtype // an allowlist
+// classify returns a command's flush policy, and whether operators or the leader use the command to
+// end an overload.
+func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
+	switch c := command.(type) {
+	case *locktable.RenewSession:
+		return linger, false
+	case *locktable.Acquire:
+		if c.WaitLimit >= minLingerWaitLimit {
+			return lingerIfBlocked, false
+		}
+		return immediate, false
 	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull:
-		return true
-	default:
-		return false
+		return immediate, true
+	case *locktable.OpenSession, *locktable.CloseSession, *locktable.Release, *locktable.Convert,
+		*locktable.Renew, *locktable.Cancel, *locktable.Bootstrap, *locktable.SetSemantics, *locktable.RaiseEpoch:
+		return immediate, false
 	}
+	panic(fmt.Sprintf("proposer: unclassified command %T", command))
 }
 
 // weight returns the number of queued commands. A read barrier counts as one, so that the queue
 // limits also apply to reads.
-func (c *call) weight() int { return max(len(c.Commands)-c.taken, 1) }
+func (c *call) weight() int { return max(len(c.Commands)-c.proposed, 1) }
 
 // complete wakes the caller, unless the call is already done. It requires Proposer.mu.
-func (c *call) end(err error) {
+func (c *call) complete(err error) {
 	if c.state != callDone {
 		c.state, c.err = callDone, err
 		close(c.done)
@@ -96,14 +99,14 @@ func (c *call) end(err error) {
 }
 
 // sessionQueue is the FIFO of one session's calls.
-type line struct {
+type sessionQueue struct {
 	session     locktable.SessionID
 	first, last *call
 	commands    int // sum of the calls' weights
 	bytes       int
-	credit      int   // deficit counter: bytes that the session may still dequeue
-	turn        bool  // the quantum for the current round has been added
-	prev, next  *line // neighbors in round-robin order
+	credit      int           // deficit counter: bytes that the session may still dequeue
+	credited    bool          // the quantum for the current round has been added
+	prev, next  *sessionQueue // neighbors in round-robin order
 }
 
 // queue schedules sessions by deficit round-robin. The session at the head receives a quantum of
@@ -121,83 +124,83 @@ type line struct {
 // Invariants: every sessionQueue in the list is non-empty, and commands, bytes and byPolicy are
 // sums over the queued calls. Proposer.mu guards all fields.
 type queue struct {
-	lines      map[locktable.SessionID]*line // excludes queues with session 0
-	head, tail *line                         // round-robin list; head is served next
-	commands   int
-	bytes      int
-	waiting    [inCompany + 1]int // number of calls with each flushPolicy
-	due        time.Time          // valid only if byPolicy[linger] > 0
-	doubts     []*call            // the lingerIfBlocked calls; at most maxUndecided
+	sessions       map[locktable.SessionID]*sessionQueue // excludes queues with session 0
+	head, tail     *sessionQueue                         // round-robin list; head is served next
+	commands       int
+	bytes          int
+	byPolicy       [linger + 1]int // number of calls with each flushPolicy
+	lingerDeadline time.Time       // valid only if byPolicy[linger] > 0
+	undecided      []*call         // the lingerIfBlocked calls; at most maxUndecided
 }
 
 func (q *queue) empty() bool { return q.head == nil }
 
 // push appends c to its session's queue. The deadline applies only if c's policy is linger.
-func (q *queue) push(c *call, due time.Time) {
-	l := q.lines[c.Session]
-	if l == nil {
-		l = &line{session: c.Session}
+func (q *queue) push(c *call, deadline time.Time) {
+	sq := q.sessions[c.Session]
+	if sq == nil {
+		sq = &sessionQueue{session: c.Session}
 		if c.Session != 0 {
-			q.lines[c.Session] = l
+			q.sessions[c.Session] = sq
 		}
-		q.enter(l)
+		q.appendSession(sq)
 	}
-	c.line = l
-	if l.last == nil {
-		l.first = c
+	c.sessionQueue = sq
+	if sq.last == nil {
+		sq.first = c
 	} else {
-		l.last.next = c
+		sq.last.next = c
 	}
-	l.last = c
+	sq.last = c
 	c.queued = true
 	switch {
-	case c.haste == inCompany:
-		q.expect(due)
-	case c.haste == unless && len(q.doubts) == doubtsMax:
-		c.haste = atOnce
-	case c.haste == unless:
-		q.doubts = append(q.doubts, c)
+	case c.policy == linger:
+		q.updateLingerDeadline(deadline)
+	case c.policy == lingerIfBlocked && len(q.undecided) == maxUndecided:
+		c.policy = immediate
+	case c.policy == lingerIfBlocked:
+		q.undecided = append(q.undecided, c)
 	}
-	q.count(c, 1)
+	q.account(c, 1)
 }
 
 // updateLingerDeadline keeps the earliest deadline. It must run before the new call is counted in
 // byPolicy.
-func (q *queue) expect(due time.Time) {
-	if q.waiting[inCompany] == 0 || due.Before(q.due) {
-		q.due = due
+func (q *queue) updateLingerDeadline(deadline time.Time) {
+	if q.byPolicy[linger] == 0 || deadline.Before(q.lingerDeadline) {
+		q.lingerDeadline = deadline
 	}
 }
 
 // setPolicy resolves an undecided call, unless it has left the queue in the meantime.
-func (q *queue) decide(c *call, h haste, due time.Time) {
+func (q *queue) setPolicy(c *call, policy flushPolicy, deadline time.Time) {
 	if !c.queued {
 		return
 	}
-	q.undoubt(c)
-	if h == inCompany {
-		q.expect(due)
+	q.removeUndecided(c)
+	if policy == linger {
+		q.updateLingerDeadline(deadline)
 	}
-	q.count(c, -1)
-	c.haste = h
-	q.count(c, 1)
+	q.account(c, -1)
+	c.policy = policy
+	q.account(c, 1)
 }
 
-func (q *queue) undoubt(c *call) {
-	if c.haste == unless {
-		i := slices.Index(q.doubts, c)
-		q.doubts = slices.Delete(q.doubts, i, i+1)
+func (q *queue) removeUndecided(c *call) {
+	if c.policy == lingerIfBlocked {
+		i := slices.Index(q.undecided, c)
+		q.undecided = slices.Delete(q.undecided, i, i+1)
 	}
 }
 
 // account adds c to the totals (sign 1) or subtracts it (sign -1).
-func (q *queue) count(c *call, sign int) {
+func (q *queue) account(c *call, sign int) {
 	n, size := sign*c.weight(), sign*c.size
-	c.line.commands += n
-	c.line.bytes += size
+	c.sessionQueue.commands += n
+	c.sessionQueue.bytes += size
 	q.commands += n
 	q.bytes += size
-	q.waiting[c.haste] += sign
+	q.byPolicy[c.policy] += sign
 }
 
 // remove dequeues c if it is queued.
@@ -205,10 +208,10 @@ func (q *queue) remove(c *call) {
 	if !c.queued {
 		return
 	}
-	var before *call
-	for at := c.line.first; at != nil; before, at = at, at.next {
-		if at == c {
-			q.unlink(before, c)
+	var prev *call
+	for cur := c.sessionQueue.first; cur != nil; prev, cur = cur, cur.next {
+		if cur == c {
+			q.unlink(prev, c)
 			return
 		}
 	}
@@ -216,93 +219,93 @@ func (q *queue) remove(c *call) {
 
 // unlink dequeues c, whose predecessor is prev, and deletes the session's queue if it becomes
 // empty.
-func (q *queue) unlink(before, c *call) {
-	l := c.line
-	q.count(c, -1)
-	q.undoubt(c)
-	if before == nil {
-		l.first = c.next
+func (q *queue) unlink(prev, c *call) {
+	sq := c.sessionQueue
+	q.account(c, -1)
+	q.removeUndecided(c)
+	if prev == nil {
+		sq.first = c.next
 	} else {
-		before.next = c.next
+		prev.next = c.next
 	}
-	if l.last == c {
-		l.last = before
+	if sq.last == c {
+		sq.last = prev
 	}
 	c.next, c.queued = nil, false
-	if l.first == nil {
-		q.leave(l)
-		delete(q.lines, l.session)
+	if sq.first == nil {
+		q.removeSession(sq)
+		delete(q.sessions, sq.session)
 	}
 }
 
 // appendSession adds sq to the tail of the round-robin list.
-func (q *queue) enter(l *line) {
-	l.prev, l.next = q.tail, nil
+func (q *queue) appendSession(sq *sessionQueue) {
+	sq.prev, sq.next = q.tail, nil
 	if q.tail == nil {
-		q.head = l
+		q.head = sq
 	} else {
-		q.tail.next = l
+		q.tail.next = sq
 	}
-	q.tail = l
+	q.tail = sq
 }
 
 // removeSession removes sq from the round-robin list.
-func (q *queue) leave(l *line) {
-	if l.prev == nil {
-		q.head = l.next
+func (q *queue) removeSession(sq *sessionQueue) {
+	if sq.prev == nil {
+		q.head = sq.next
 	} else {
-		l.prev.next = l.next
+		sq.prev.next = sq.next
 	}
-	if l.next == nil {
-		q.tail = l.prev
+	if sq.next == nil {
+		q.tail = sq.prev
 	} else {
-		l.next.prev = l.prev
+		sq.next.prev = sq.prev
 	}
-	l.prev, l.next = nil, nil
+	sq.prev, sq.next = nil, nil
 }
 
 // fill moves calls into e until e is full or the queue is empty. A session whose call does not fit
 // stays at the head and keeps its credit. A call is split only if it exceeds an empty entry.
 func (q *queue) fill(e *entry) {
 	for q.head != nil {
-		l := q.head
-		if !l.turn {
-			l.turn = true
-			l.credit += quantum
+		sq := q.head
+		if !sq.credited {
+			sq.credited = true
+			sq.credit += quantum
 		}
-		for l.first != nil && l.first.size <= l.credit {
-			c := l.first
+		for sq.first != nil && sq.first.size <= sq.credit {
+			c := sq.first
 			if !e.fits(c) && len(e.parts) > 0 {
 				return
 			}
-			if q.take(e, c); c.queued {
+			if q.moveToEntry(e, c); c.queued {
 				return // c was split and e is full
 			}
 		}
-		if l.first != nil {
-			l.turn = false
-			q.leave(l)
-			q.enter(l)
+		if sq.first != nil {
+			sq.credited = false
+			q.removeSession(sq)
+			q.appendSession(sq)
 		}
 	}
 }
 
 // moveToEntry moves as much of c as fits into e. The call must be first in its session's queue.
-func (q *queue) take(e *entry, c *call) {
+func (q *queue) moveToEntry(e *entry, c *call) {
 	n, size := e.add(c)
-	if c.flying++; c.state == callWaiting {
+	if c.inFlight++; c.state == callQueued {
 		c.state = callProposed
 	}
-	c.line.credit -= size
-	if c.taken+n == len(c.Commands) {
+	c.sessionQueue.credit -= size
+	if c.proposed+n == len(c.Commands) {
 		q.unlink(nil, c)
-		c.taken += n
+		c.proposed += n
 		return
 	}
-	q.count(c, -1)
-	c.taken += n
+	q.account(c, -1)
+	c.proposed += n
 	c.size -= size
-	q.count(c, 1)
+	q.account(c, 1)
 }
 
 // drain removes every call and passes it to f.

@@ -15,15 +15,15 @@ import (
 )
 
 // expiryObserver wraps a proposer and reports sessions and grants that end.
-type ends struct {
+type expiryObserver struct {
 	*proposer.Proposer
-	ended func(locktable.Event)
+	onEnd func(locktable.Event)
 }
 
-func (e ends) Applied(a proposer.Applied) {
+func (e expiryObserver) Applied(a proposer.Applied) {
 	for _, event := range a.Effects.Events {
 		if event.Kind == locktable.EventSessionEnded || event.Kind == locktable.EventGrantEnded {
-			e.ended(event)
+			e.onEnd(event)
 		}
 	}
 	e.Proposer.Applied(a)
@@ -31,17 +31,17 @@ func (e ends) Applied(a proposer.Applied) {
 
 // client tracks a session's local deadline as an SDK does (HF-2.9).
 type client struct {
-	session  locktable.SessionID
-	trusted  time.Time
-	deadline locktable.Millis
+	session       locktable.SessionID
+	localDeadline time.Time
+	deadline      locktable.Millis
 }
 
 // extend updates the local deadline from a response with cluster time t.
-func (c *client) anchor(s time.Time, t, deadline locktable.Millis) {
+func (c *client) extend(sent time.Time, t, deadline locktable.Millis) {
 	c.deadline = max(c.deadline, deadline)
 	left := time.Duration(c.deadline-t) * time.Millisecond
-	if until := s.Add(left * 99 / 100); until.After(c.trusted) {
-		c.trusted = until
+	if until := sent.Add(left * 99 / 100); until.After(c.localDeadline) {
+		c.localDeadline = until
 	}
 }
 
@@ -52,13 +52,13 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 2))
-			clock := crooked{rate: 1 + (rng.Float64()*2-1)*0.0099, start: time.Now()}
+			clock := faultyClock{rate: 1 + (rng.Float64()*2-1)*0.0099, start: time.Now()}
 			clients := map[locktable.SessionID]*client{}
 			p := proposer.New(proposer.Config{NodeID: "n1", Now: clock.now})
-			over := make(chan locktable.SessionID, 1000)
-			log := logtest.New(locktable.New(), ends{p, func(e locktable.Event) {
+			expired := make(chan locktable.SessionID, 1000)
+			log := logtest.New(locktable.New(), expiryObserver{p, func(e locktable.Event) {
 				if e.Kind == locktable.EventSessionEnded {
-					over <- e.Session
+					expired <- e.Session
 				}
 			}}, latency)
 			p.Start(log)
@@ -67,14 +67,14 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 			check := func() {
 				for {
 					select {
-					case id := <-over:
+					case id := <-expired:
 						c := clients[id]
 						delete(clients, id)
 						if c == nil {
 							continue // the client never received the OpenSession response
 						}
 						ended++
-						early := c.trusted.Sub(clock.client())
+						early := c.localDeadline.Sub(clock.realTime())
 						if early > time.Millisecond {
 							t.Errorf("seed %d: session %d ended %v early", seed, id, early)
 						}
@@ -84,19 +84,19 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 					}
 				}
 			}
-			send := func(command locktable.Command) (a proposer.Response, s time.Time, err error) {
-				s = clock.client()
+			send := func(command locktable.Command) (a proposer.Response, sent time.Time, err error) {
+				sent = clock.realTime()
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()
 				a, err = p.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
-				return a, s, err
+				return a, sent, err
 			}
 			for range 150 {
 				switch rng.IntN(10) {
 				case 0:
 					log.Hold()
 					for range rng.IntN(30) {
-						time.Sleep(tick)
+						time.Sleep(tickInterval)
 						check()
 					}
 					log.Release()
@@ -110,9 +110,9 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 					clock.paused.Add(rng.Int64N(int64(5 * time.Second)))
 				case 3, 4, 5:
 					ttl := 1000 + rng.Int64N(4000)
-					if a, s, err := send(&locktable.OpenSession{Namespace: "default", TTL: ttl}); err == nil {
+					if a, sent, err := send(&locktable.OpenSession{Namespace: "default", TTL: ttl}); err == nil {
 						c := &client{session: a.Results[0].Session}
-						c.anchor(s, a.Time, a.Results[0].SessionDeadline)
+						c.extend(sent, a.Time, a.Results[0].SessionDeadline)
 						clients[c.session] = c
 					}
 				default:
@@ -121,9 +121,9 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 						if rng.IntN(2) == 0 {
 							continue
 						}
-						a, s, err := send(&locktable.RenewSession{Session: id})
+						a, sent, err := send(&locktable.RenewSession{Session: id})
 						if err == nil && a.Results[0].Outcome == locktable.Done {
-							c.anchor(s, a.Time, a.Results[0].SessionDeadline)
+							c.extend(sent, a.Time, a.Results[0].SessionDeadline)
 						}
 					}
 				}
@@ -148,7 +148,7 @@ func TestSessionExpiresOnTimeAndTicksStop(t *testing.T) {
 		p := proposer.New(proposer.Config{NodeID: "n1"})
 		at := make(chan time.Time, 10)
 		table := locktable.New()
-		log := logtest.New(table, ends{p, func(locktable.Event) { at <- time.Now() }}, latency)
+		log := logtest.New(table, expiryObserver{p, func(locktable.Event) { at <- time.Now() }}, latency)
 		p.Start(log)
 		log.Lead()
 		synctest.Wait()
@@ -160,7 +160,7 @@ func TestSessionExpiresOnTimeAndTicksStop(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(6 * time.Second)
-		if took := (<-at).Sub(start); took < 5*time.Second || took > 5*time.Second+tick+2*latency {
+		if took := (<-at).Sub(start); took < 5*time.Second || took > 5*time.Second+tickInterval+2*latency {
 			t.Errorf("session with a TTL of 5s expired after %v", took)
 		}
 		time.Sleep(time.Hour) // wait out the retention of ended sessions

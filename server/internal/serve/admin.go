@@ -14,15 +14,15 @@ func (s *Server) adminHandler() http.Handler {
 		_, _ = fmt.Fprintln(w, "ok") // fails only if the client has disconnected
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if why := s.unready(); why != "" {
-			http.Error(w, why, http.StatusServiceUnavailable)
+		if reason := s.notReadyReason(); reason != "" {
+			http.Error(w, reason, http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = fmt.Fprintln(w, "ok")
 	})
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if !s.opened.Load() {
-			http.Error(w, s.unready(), http.StatusServiceUnavailable)
+			http.Error(w, s.notReadyReason(), http.StatusServiceUnavailable)
 			return
 		}
 		s.metrics.Handler().ServeHTTP(w, r)

@@ -18,7 +18,7 @@ import (
 )
 
 // startLowMemory starts a node whose memory limit allows 19 streams or 16 connections.
-func startSmall(t *testing.T) *serve.Server {
+func startLowMemory(t *testing.T) *serve.Server {
 	t.Helper()
 	node, err := serve.Start(t.Context(), serve.Config{
 		Dir: t.TempDir(), ClientAddr: anyAddress, PeerAddr: anyAddress, Bootstrap: true, Logger: slog.New(slog.DiscardHandler),
@@ -35,7 +35,7 @@ func startSmall(t *testing.T) *serve.Server {
 // HF-10.6: streams and blocking calls share half of the memory limit. Other requests are still
 // served when that budget is exhausted.
 func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
-	node := startSmall(t)
+	node := startLowMemory(t)
 	c := newClient(t, node.ClientURL())
 	watch := func(ctx context.Context) error {
 		stream, err := c.WatchLocks(ctx, &v1.WatchLocksRequest{})
@@ -48,25 +48,25 @@ func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
 	}
 	streams, endStreams := context.WithCancel(t.Context())
 	defer endStreams()
-	var refused error
-	for n := 0; refused == nil; n++ {
-		if refused = watch(streams); (refused != nil) != (n == 19) {
-			t.Fatalf("stream %d: %v", n, refused)
+	var streamErr error
+	for n := 0; streamErr == nil; n++ {
+		if streamErr = watch(streams); (streamErr != nil) != (n == 19) {
+			t.Fatalf("stream %d: %v", n, streamErr)
 		}
 	}
 	wait := &v1.AcquireRequest{Name: "b", Wait: durationpb.New(time.Minute)}
-	_, waitRefused := c.Acquire(t.Context(), wait)
-	for _, err := range []error{refused, waitRefused} {
-		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_RATE_LIMITED || !strings.Contains(got.GetMessage(), "memory") {
+	_, waitErr := c.Acquire(t.Context(), wait)
+	for _, err := range []error{streamErr, waitErr} {
+		if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_RATE_LIMITED || !strings.Contains(got.GetMessage(), "memory") {
 			t.Errorf("got %v, want RATE_LIMITED due to memory", got)
 		}
 	}
-	newClient(t, node.ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
+	newClient(t, node.ClientURL()).mustAcquire(&v1.AcquireRequest{Name: "a"})
 
 	endStreams()
 	waitFor(t, "a new stream is admitted", func() bool { return watch(t.Context()) == nil })
 	for range 30 { // would exhaust the budget if calls leaked their reservations
-		got := c.acquired(wait)
+		got := c.mustAcquire(wait)
 		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
 			t.Fatal(err)
 		}
@@ -77,14 +77,14 @@ func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
 // evicted.
 func TestIdleConnectionsAreEvicted(t *testing.T) {
 	for _, version := range []int{1, 2} {
-		node := startSmall(t)
+		node := startLowMemory(t)
 		watcher, err := newClient(t, node.ClientURL()).WatchLocks(t.Context(), &v1.WatchLocksRequest{})
 		if err != nil || !watcher.Receive() {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = watcher.Close() })
 		var conns []net.Conn
-		forget := func() bool {
+		leakConnection := func() bool {
 			transport := &http.Transport{Protocols: new(http.Protocols)}
 			transport.Protocols.SetHTTP1(version == 1)
 			transport.Protocols.SetUnencryptedHTTP2(version == 2)
@@ -101,17 +101,17 @@ func TestIdleConnectionsAreEvicted(t *testing.T) {
 			_, _ = io.Copy(io.Discard, response.Body)
 			return response.Body.Close() == nil
 		}
-		const room = 15 // excluding the watcher's connection
-		waitFor(t, "the first connection is served", forget)
+		const capacity = 15 // excluding the watcher's connection
+		waitFor(t, "the first connection is served", leakConnection)
 		// The server marks a connection idle only after responding. Wait, so that the first
 		// connection is clearly the oldest.
 		<-time.After(time.Second)
-		for range room {
-			waitFor(t, "a new connection is served", forget)
+		for range capacity {
+			waitFor(t, "a new connection is served", leakConnection)
 		}
 		closed := func(c net.Conn) bool { return c.SetWriteDeadline(time.Time{}) != nil } // the transport closes it on EOF
 		waitFor(t, "the oldest connection is closed", func() bool { return closed(conns[0]) })
-		if closed(conns[room-1]) {
+		if closed(conns[capacity-1]) {
 			t.Errorf("HTTP/%d: more connections were closed than necessary", version)
 		}
 		// Reuse one client. A new one per attempt would fill the node with connections that are too

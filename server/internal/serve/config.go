@@ -70,9 +70,9 @@ type Config struct {
 }
 
 // ConfigError reports an invalid or unsafe configuration.
-type ConfigError struct{ What, hint string }
+type ConfigError struct{ Message, hint string }
 
-func (e *ConfigError) Error() string { return e.What }
+func (e *ConfigError) Error() string { return e.Message }
 
 // Hint suggests a fix to the operator.
 func (e *ConfigError) Hint() string { return e.hint }
@@ -91,20 +91,20 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-func (c Config) check() error {
+func (c Config) validate() error {
 	if c.Dir == "" {
 		return &ConfigError{"no data directory", "set --dir"}
 	}
-	if err := c.checkBootstrap(); err != nil {
+	if err := c.validateBootstrap(); err != nil {
 		return err
 	}
 	addresses := map[string]string{"client": c.ClientAddr, "peer": c.PeerAddr}
 	if c.AdminAddr != "" {
 		addresses["admin"] = c.AdminAddr
 	}
-	for what, address := range addresses {
+	for port, address := range addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return &ConfigError{fmt.Sprintf("%s address %q is not host:port", what, address), "example: 127.0.0.1:7480"}
+			return &ConfigError{fmt.Sprintf("%s address %q is not host:port", port, address), "example: 127.0.0.1:7480"}
 		}
 	}
 	for _, origin := range c.AllowOrigins {
@@ -121,7 +121,7 @@ func (c Config) check() error {
 	return nil
 }
 
-func (c Config) checkBootstrap() error {
+func (c Config) validateBootstrap() error {
 	const hint = "use --bootstrap for a single node, and --bootstrap-expect N with --join on every node of a cluster"
 	switch {
 	case c.Bootstrap && c.BootstrapExpect != 0:
@@ -138,8 +138,8 @@ func (c Config) checkBootstrap() error {
 
 // advertisedAddr returns the configured address, or the bound address if none is configured. It
 // rejects wildcard addresses such as 0.0.0.0, which other hosts cannot dial.
-func advertised(configured string, listening net.Addr) (string, error) {
-	address := cmp.Or(configured, listening.String())
+func advertisedAddr(configured string, bound net.Addr) (string, error) {
+	address := cmp.Or(configured, bound.String())
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", &ConfigError{fmt.Sprintf("advertised address %q is not host:port", address), ""}
@@ -155,9 +155,9 @@ func advertised(configured string, listening net.Addr) (string, error) {
 }
 
 // advertisedURL returns the base URL for clients.
-func advertisedURL(configured string, listening net.Addr) (string, error) {
+func advertisedURL(configured string, bound net.Addr) (string, error) {
 	if configured == "" {
-		address, err := advertised("", listening)
+		address, err := advertisedAddr("", bound)
 		return "http://" + address, err
 	}
 	u, err := url.Parse(configured)
@@ -170,11 +170,11 @@ func advertisedURL(configured string, listening net.Addr) (string, error) {
 
 // Intervals and timeouts of background tasks.
 const (
-	pollEvery     = time.Second            // between polls of the other members
-	pollTimeout   = 500 * time.Millisecond // for one member's response
-	hashEvery     = 5 * time.Second        // between state hash comparisons
-	joinEvery     = 100 * time.Millisecond // between discovery rounds and join attempts
-	joinPauseMost = 2 * time.Second
-	reachLimit    = 3 * time.Second // to dial a node and call Describe
-	transferLimit = 3 * time.Second // for leadership transfers and the node's own commands
+	pollInterval       = time.Second            // between polls of the other members
+	pollTimeout        = 500 * time.Millisecond // for one member's response
+	hashCheckInterval  = 5 * time.Second        // between state hash comparisons
+	initialJoinBackoff = 100 * time.Millisecond // between discovery rounds and join attempts
+	maxJoinBackoff     = 2 * time.Second
+	probeTimeout       = 3 * time.Second // to dial a node and call Describe
+	operationTimeout   = 3 * time.Second // for leadership transfers and the node's own commands
 )

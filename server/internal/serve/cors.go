@@ -11,11 +11,11 @@ import (
 )
 
 // preflightMaxAge is how long browsers may cache a preflight response. Chromium allows at most 2h.
-const preflightAge = 2 * time.Hour
+const preflightMaxAge = 2 * time.Hour
 
 // withCORS allows cross-origin requests from origins, without credentials such as cookies. If
 // origins is empty, it sends no CORS headers, so browsers block such requests.
-func allowOrigins(origins []string, handler http.Handler) http.Handler {
+func withCORS(origins []string, handler http.Handler) http.Handler {
 	if len(origins) == 0 {
 		return handler
 	}
@@ -24,7 +24,7 @@ func allowOrigins(origins []string, handler http.Handler) http.Handler {
 		AllowedMethods: connectcors.AllowedMethods(),
 		AllowedHeaders: append(connectcors.AllowedHeaders(), "Authorization", "Traceparent", "Tracestate", "Baggage"),
 		ExposedHeaders: connectcors.ExposedHeaders(),
-		MaxAge:         int(preflightAge.Seconds()),
+		MaxAge:         int(preflightMaxAge.Seconds()),
 	}).Handler(handler)
 }
 

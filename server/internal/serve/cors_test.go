@@ -33,30 +33,30 @@ func TestAllowedOrigins(t *testing.T) {
 		waitFor(t, "the node is ready", srv.Ready)
 		url := srv.ClientURL() + "/holdfast.v1.LockService/Acquire"
 
-		status, asked := do(t, http.MethodOptions, url, "", map[string]string{
+		status, preflight := do(t, http.MethodOptions, url, "", map[string]string{
 			"Origin": test.origin, "Access-Control-Request-Method": "POST",
 			"Access-Control-Request-Headers": "connect-protocol-version,connect-timeout-ms,content-type,traceparent",
 		})
-		if got := asked.Get("Access-Control-Allow-Origin"); got != test.want {
+		if got := preflight.Get("Access-Control-Allow-Origin"); got != test.want {
 			t.Errorf("allowed %v: preflight from %s: Allow-Origin = %q, want %q", test.allowed, test.origin, got, test.want)
 		}
 		if test.want != "" {
-			if got := asked.Get("Access-Control-Allow-Methods"); status != 204 || got != "POST" {
+			if got := preflight.Get("Access-Control-Allow-Methods"); status != 204 || got != "POST" {
 				t.Errorf("%v: status %d, methods %q", test.allowed, status, got)
 			}
-			if got := asked.Get("Access-Control-Allow-Headers"); !strings.Contains(got, "connect-timeout-ms") {
+			if got := preflight.Get("Access-Control-Allow-Headers"); !strings.Contains(got, "connect-timeout-ms") {
 				t.Errorf("%v: headers %q", test.allowed, got)
 			}
 		}
 
-		status, called := do(t, http.MethodPost, url, `{"name":"a"}`, map[string]string{
+		status, header := do(t, http.MethodPost, url, `{"name":"a"}`, map[string]string{
 			"Origin": test.origin, "Content-Type": "application/json",
 		})
-		if status != 200 || called.Get("Access-Control-Allow-Origin") != test.want {
+		if status != 200 || header.Get("Access-Control-Allow-Origin") != test.want {
 			t.Errorf("allowed %v: POST from %s: status %d, Allow-Origin %q", test.allowed, test.origin, status,
-				called.Get("Access-Control-Allow-Origin"))
+				header.Get("Access-Control-Allow-Origin"))
 		}
-		if got := called.Get("Access-Control-Allow-Credentials"); got != "" {
+		if got := header.Get("Access-Control-Allow-Credentials"); got != "" {
 			t.Errorf("Allow-Credentials = %q, want none", got)
 		}
 		srv.Kill()

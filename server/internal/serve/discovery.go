@@ -39,15 +39,15 @@ func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
 	s.discovery.Store(new(state))
 	s.serveDuringDiscovery()
 	logged := ""
-	for interval := joinEvery; ; interval = min(2*interval, maxDiscoveryInterval) {
+	for interval := initialJoinBackoff; ; interval = min(2*interval, maxDiscoveryInterval) {
 		found := s.survey(ctx, s.describeStateless(&state))
 		if ctx.Err() != nil {
 			return &JoinError{state.waitingFor}
 		}
-		enter, err := s.decide(ctx, dir, found)
+		persist, err := s.decide(ctx, dir, found)
 		if err == nil {
 			s.discovery.Store(nil) // stop reporting "no state" before writing state
-			if err := enter(); err != nil {
+			if err := persist(); err != nil {
 				return err
 			}
 			s.port.SetClusterID(dir.ClusterID())
@@ -69,35 +69,35 @@ func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
 }
 
 // decide returns a function that persists this node's cluster, or the reason to keep waiting.
-func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey) (enter func() error, wait error) {
-	clusterID, founders, err := found.existingCluster()
+func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey) (persist func() error, waitReason error) {
+	clusterID, initial, err := found.existingCluster()
 	if err != nil {
 		return nil, err
 	}
 	if clusterID != "" {
 		s.log.Info("joining cluster", "cluster", clusterID)
-		if slices.ContainsFunc(founders, func(f datadir.InitialMember) bool { return f.ID == dir.NodeID() }) {
-			return func() error { return dir.BootstrapWith(clusterID, founders) }, nil
+		if slices.ContainsFunc(initial, func(f datadir.InitialMember) bool { return f.ID == dir.NodeID() }) {
+			return func() error { return dir.BootstrapWith(clusterID, initial) }, nil
 		}
 		return func() error { return dir.Join(clusterID) }, nil
 	}
 	if s.config.BootstrapExpect == 0 {
 		return nil, errors.Join(errors.New("no cluster member is reachable at the addresses in --join"), found.unreachable)
 	}
-	if founders, err = found.founders(s.config.BootstrapExpect); err != nil {
+	if initial, err = found.initialMembers(s.config.BootstrapExpect); err != nil {
 		return nil, err
 	}
-	if first := founders[0]; first.ID != dir.NodeID() {
+	if first := initial[0]; first.ID != dir.NodeID() {
 		return nil, fmt.Errorf("node %s at %s is responsible for bootstrapping; check its log", first.ID, first.Address)
 	}
-	for _, f := range founders[1:] {
-		if err := (members{s}).reach(ctx, f.ID, f.Address); err != nil {
+	for _, f := range initial[1:] {
+		if err := (members{s}).probe(ctx, f.ID, f.Address); err != nil {
 			return nil, fmt.Errorf("node %s is not reachable at %s; check its --advertise: %w", f.ID, f.Address, err)
 		}
 	}
 	clusterID = datadir.NewClusterID()
-	s.log.Info("bootstrapping cluster", "cluster", clusterID, "voters", founders)
-	return func() error { return dir.BootstrapWith(clusterID, founders) }, nil
+	s.log.Info("bootstrapping cluster", "cluster", clusterID, "voters", initial)
+	return func() error { return dir.BootstrapWith(clusterID, initial) }, nil
 }
 
 func (v survey) nodeIDs() []string { return slices.Sorted(maps.Keys(v.nodes)) }
@@ -113,7 +113,7 @@ func (v survey) candidates() []string {
 
 // existingCluster returns the cluster that the surveyed nodes belong to, if any, and its initial
 // members if one of the nodes reports them.
-func (v survey) existingCluster() (clusterID string, founders []datadir.InitialMember, err error) {
+func (v survey) existingCluster() (clusterID string, initial []datadir.InitialMember, err error) {
 	var member *peerv1.DescribeResponse
 	for _, id := range v.nodeIDs() {
 		switch node := v.nodes[id]; {
@@ -126,14 +126,14 @@ func (v survey) existingCluster() (clusterID string, founders []datadir.InitialM
 		}
 	}
 	for _, f := range member.GetFounders() {
-		founders = append(founders, datadir.InitialMember{ID: f.GetNodeId(), Address: f.GetPeerAddress()})
+		initial = append(initial, datadir.InitialMember{ID: f.GetNodeId(), Address: f.GetPeerAddress()})
 	}
-	return member.GetClusterId(), founders, nil
+	return member.GetClusterId(), initial, nil
 }
 
 // initialMembers returns the voters of a new cluster, sorted by ID, or an error if bootstrapping is
 // not safe yet. The caller has checked that no surveyed node has a cluster.
-func (v survey) founders(expect int) ([]datadir.InitialMember, error) {
+func (v survey) initialMembers(expect int) ([]datadir.InitialMember, error) {
 	ids := v.nodeIDs()
 	if v.unreachable != nil {
 		return nil, fmt.Errorf("found %d of %d nodes, and every address in --join must respond: %w", len(ids), expect, v.unreachable)
@@ -141,36 +141,36 @@ func (v survey) founders(expect int) ([]datadir.InitialMember, error) {
 	if len(ids) != expect {
 		return nil, fmt.Errorf("--bootstrap-expect is %d, but --join resolves to %d distinct nodes, including this one", expect, len(ids))
 	}
-	var founders []datadir.InitialMember
+	var initial []datadir.InitialMember
 	for _, id := range ids {
 		node := v.nodes[id]
 		address := node.GetPeerAddress()
 		if theirs := int(node.GetBootstrapExpect()); theirs != expect {
 			return nil, fmt.Errorf("--bootstrap-expect is %d here, but %d on the node at %s", expect, theirs, address)
 		}
-		if slices.ContainsFunc(founders, func(f datadir.InitialMember) bool { return f.Address == address }) {
+		if slices.ContainsFunc(initial, func(f datadir.InitialMember) bool { return f.Address == address }) {
 			return nil, fmt.Errorf("two nodes advertise %s; each needs its own --advertise", address)
 		}
-		founders = append(founders, datadir.InitialMember{ID: id, Address: address})
+		initial = append(initial, datadir.InitialMember{ID: id, Address: address})
 	}
-	for _, f := range founders {
+	for _, f := range initial {
 		if !slices.Equal(v.nodes[f.ID].GetCandidateIds(), ids) {
 			return nil, fmt.Errorf("the node at %s has not confirmed nodes %s; --join must list all nodes on every node",
 				f.Address, strings.Join(ids, ", "))
 		}
 	}
-	return founders, nil
+	return initial, nil
 }
 
 // survey calls Describe on all addresses in Config.Join concurrently.
 func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) survey {
 	nodes := make([][]*peerv1.DescribeResponse, len(s.config.Join))
 	errs := make([]error, len(s.config.Join))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, address := range s.config.Join {
-		all.Go(func() { nodes[i], errs[i] = s.describeAll(ctx, address) })
+		wg.Go(func() { nodes[i], errs[i] = s.describeAll(ctx, address) })
 	}
-	all.Wait()
+	wg.Wait()
 	found := survey{nodes: map[string]*peerv1.DescribeResponse{self.GetNodeId(): self}, unreachable: errors.Join(errs...)}
 	for _, node := range slices.Concat(nodes...) {
 		// A node with several addresses may have joined a cluster between two of its responses.
@@ -193,17 +193,17 @@ func (s *Server) describeAll(ctx context.Context, address string) ([]*peerv1.Des
 		return nil, err
 	}
 	slices.Sort(ips)
-	ctx, cancel = context.WithTimeout(ctx, reachLimit)
+	ctx, cancel = context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	nodes, errs := make([]*peerv1.DescribeResponse, len(ips)), make([]error, len(ips))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, ip := range ips {
-		all.Go(func() {
+		wg.Go(func() {
 			// A pooled connection would outlive the handshake's check of the cluster ID.
-			nodes[i], errs[i] = s.peers.once(net.JoinHostPort(ip, port)).Describe(ctx, &peerv1.DescribeRequest{})
+			nodes[i], errs[i] = s.peers.unpooledClient(net.JoinHostPort(ip, port)).Describe(ctx, &peerv1.DescribeRequest{})
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	failed := map[bool]bool{} // by whether the family is IPv4
 	for i, ip := range ips {
 		parsed, _ := netip.ParseAddr(ip)

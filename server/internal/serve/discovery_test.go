@@ -31,7 +31,7 @@ type testNode struct {
 }
 
 // newTestNodes returns n stopped nodes with identical BootstrapExpect and Join.
-func expecting(t *testing.T, n int) (nodes []*testNode) {
+func newTestNodes(t *testing.T, n int) (nodes []*testNode) {
 	var join []string
 	for range n {
 		join = append(join, ports.For(t))
@@ -71,9 +71,9 @@ func launch(nodes ...*testNode) {
 var unpooled = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 // waitForNotReady waits until /readyz on any node contains reason. It fails if a node has started.
-func waitsBecause(t *testing.T, reason string, nodes ...*testNode) {
+func waitForNotReady(t *testing.T, reason string, nodes ...*testNode) {
 	t.Helper()
-	soon(t, reason, func() bool {
+	waitFor(t, reason, func() bool {
 		return slices.ContainsFunc(nodes, func(n *testNode) bool {
 			if s := n.server.Load(); s != nil {
 				t.Fatalf("%s started in cluster %s", n.PeerAddr, s.ClusterID())
@@ -90,10 +90,10 @@ func waitsBecause(t *testing.T, reason string, nodes ...*testNode) {
 }
 
 // waitForCluster waits until the nodes are ready voters of one cluster, and returns its ID.
-func formed(t *testing.T, nodes ...*testNode) string {
+func waitForCluster(t *testing.T, nodes ...*testNode) string {
 	t.Helper()
 	for _, n := range nodes {
-		soon(t, n.PeerAddr+" is a ready voter", func() bool {
+		waitFor(t, n.PeerAddr+" is a ready voter", func() bool {
 			s := n.server.Load()
 			return s != nil && s.Ready() && s.IsVoter(s.NodeID())
 		})
@@ -120,9 +120,9 @@ func (n *testNode) wantOutcome(want v1.Outcome) {
 // stoppedCluster returns the nodes of a cluster in which "job" is held, and the ID of the first.
 func stoppedCluster(t *testing.T) (nodes []*testNode, firstID string) {
 	t.Helper()
-	nodes = expecting(t, 3)
+	nodes = newTestNodes(t, 3)
 	launch(nodes...)
-	formed(t, nodes...)
+	waitForCluster(t, nodes...)
 	nodes[0].wantOutcome(v1.Outcome_OUTCOME_GRANTED)
 	firstID = nodes[0].server.Load().NodeID()
 	for _, n := range nodes {
@@ -135,26 +135,26 @@ func stoppedCluster(t *testing.T) (nodes []*testNode, firstID string) {
 func TestWipedNodeWaitsAndRejoins(t *testing.T) {
 	nodes, oldID := stoppedCluster(t)
 	wiped := nodes[0]
-	log := &heard{text: "holdfast cluster remove " + oldID, done: make(chan struct{})}
+	log := &logMatcher{text: "holdfast cluster remove " + oldID, done: make(chan struct{})}
 	wiped.Dir, wiped.Logger = t.TempDir(), slog.New(slog.NewTextHandler(log, nil))
 	launch(wiped)
-	waitsBecause(t, "found 1 of 3 nodes", wiped)
+	waitForNotReady(t, "found 1 of 3 nodes", wiped)
 	if _, err := wiped.tryAcquire(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "found 1 of 3") {
 		t.Fatalf("acquire at the wiped node: %v", err)
 	}
 
 	launch(nodes[1:]...)
-	formed(t, nodes[1:]...)
-	soon(t, "the log suggests removing the old member", log.seen)
+	waitForCluster(t, nodes[1:]...)
+	waitFor(t, "the log suggests removing the old member", log.seen)
 	cluster := holdfastv1connect.NewClusterServiceClient(unpooled, "http://"+nodes[1].ClientAddr)
 	if _, err := cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: oldID}); err != nil {
 		t.Fatal(err)
 	}
-	formed(t, nodes...)
+	waitForCluster(t, nodes...)
 	wiped.wantOutcome(v1.Outcome_OUTCOME_HELD)
 }
 
-func (h *heard) seen() bool {
+func (h *logMatcher) seen() bool {
 	select {
 	case <-h.done:
 		return true
@@ -167,17 +167,17 @@ func (h *heard) seen() bool {
 func TestForeignNodeDoesNotStopMembers(t *testing.T) {
 	nodes, _ := stoppedCluster(t)
 	foreign := startNode(t, Config{Dir: t.TempDir(), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
-	log := &heard{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
+	log := &logMatcher{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
 	nodes[1].Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
 	launch(nodes[1:]...)
-	formed(t, nodes[1:]...)
+	waitForCluster(t, nodes[1:]...)
 	nodes[1].wantOutcome(v1.Outcome_OUTCOME_HELD)
-	soon(t, "the foreign node is logged", log.seen)
+	waitFor(t, "the foreign node is logged", log.seen)
 
-	added := expecting(t, 1)[0]
+	added := newTestNodes(t, 1)[0]
 	added.BootstrapExpect, added.Join = 3, nodes[0].Join
 	launch(added)
-	waitsBecause(t, "--join lists nodes of different clusters", added)
+	waitForNotReady(t, "--join lists nodes of different clusters", added)
 
 	// With the other nodes' flags, the foreign node must fail to start, even though the first
 	// address in Join is its own.
@@ -210,12 +210,12 @@ func TestBootstrapRequiresAgreement(t *testing.T) {
 		}, "resolves to 3 distinct nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := expecting(t, c.listed)[:3]
+			nodes := newTestNodes(t, c.listed)[:3]
 			for i, n := range nodes {
 				c.change(i, n)
 			}
 			launch(nodes...)
-			waitsBecause(t, c.reason, nodes...)
+			waitForNotReady(t, c.reason, nodes...)
 		})
 	}
 }
@@ -226,39 +226,39 @@ func TestInitialMembersMustSeeSameNodes(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		found.nodes[id] = &peerv1.DescribeResponse{NodeId: id, PeerAddress: id + ":1", BootstrapExpect: 3, CandidateIds: []string{"a", "b", "c"}}
 	}
-	if _, err := found.founders(3); err != nil {
+	if _, err := found.initialMembers(3); err != nil {
 		t.Fatal(err)
 	}
 	for _, seen := range [][]string{{"b", "c", "d"}, nil} {
 		found.nodes["b"].CandidateIds = seen
-		if founders, err := found.founders(3); err == nil {
-			t.Errorf("b sees %v: got initial members %v, want an error", seen, founders)
+		if initial, err := found.initialMembers(3); err == nil {
+			t.Errorf("b sees %v: got initial members %v, want an error", seen, initial)
 		}
 	}
 }
 
 func TestUnlistedNodesJoinAfterBootstrap(t *testing.T) {
-	nodes := expecting(t, 5)
+	nodes := newTestNodes(t, 5)
 	for _, n := range nodes {
 		n.BootstrapExpect, n.Join = 3, n.Join[:3]
 	}
 	launch(nodes...)
-	formed(t, nodes...)
+	waitForCluster(t, nodes...)
 }
 
 // The bootstrapping node crashes after persisting the initial members but before writing its log.
 // It restarts, passes the cluster ID to one other node, and then fails permanently.
 func TestBootstrapSurvivesCrashes(t *testing.T) {
-	nodes := expecting(t, 3)
-	var founders []datadir.InitialMember
+	nodes := newTestNodes(t, 3)
+	var initial []datadir.InitialMember
 	for i, n := range slices.Backward(nodes) {
 		dir, err := datadir.Open(n.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		founders = append(founders, datadir.InitialMember{ID: dir.NodeID(), Address: n.PeerAddr})
+		initial = append(initial, datadir.InitialMember{ID: dir.NodeID(), Address: n.PeerAddr})
 		if i == 0 {
-			err = dir.BootstrapWith("c-original", founders)
+			err = dir.BootstrapWith("c-original", initial)
 		}
 		if err := errors.Join(err, dir.Close()); err != nil {
 			t.Fatal(err)
@@ -266,10 +266,10 @@ func TestBootstrapSurvivesCrashes(t *testing.T) {
 	}
 	nodes[0].Timing = raftnode.Timing{Heartbeat: time.Hour, Election: time.Hour} // never starts an election
 	launch(nodes[:2]...)
-	soon(t, "the second node has a cluster", func() bool { return nodes[1].server.Load() != nil })
+	waitFor(t, "the second node has a cluster", func() bool { return nodes[1].server.Load() != nil })
 	nodes[0].kill()
 	launch(nodes[2])
-	if got := formed(t, nodes[1:]...); got != "c-original" {
+	if got := waitForCluster(t, nodes[1:]...); got != "c-original" {
 		t.Errorf("cluster ID = %s, want c-original", got)
 	}
 }

@@ -17,22 +17,22 @@ import (
 // HF-7.5: when the leader is killed or stopped, a follower resumes its forwarded blocking calls on
 // the new leader. Commands sent during the election wait for it to finish (HF-10.2).
 func TestBlockedAcquireSurvivesFailover(t *testing.T) {
-	for name, end := range map[string]func(*holdfasttest.Server){
+	for name, stop := range map[string]func(*holdfasttest.Server){
 		"killed": (*holdfasttest.Server).Kill, "stopped": (*holdfasttest.Server).Stop,
 	} {
-		t.Run(name, func(t *testing.T) { testFailOverDuringAWait(t, end) })
+		t.Run(name, func(t *testing.T) { testBlockedAcquireSurvivesFailover(t, stop) })
 	}
 }
 
-func testFailOverDuringAWait(t *testing.T, end func(*holdfasttest.Server)) {
+func testBlockedAcquireSurvivesFailover(t *testing.T, stop func(*holdfasttest.Server)) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := cluster.Leader(), cluster.Follower()
 	c := newClient(t, follower.URL())
-	session := c.open()
-	held := c.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+	session := c.openSession()
+	held := c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 	var waits sync.WaitGroup
 	for _, r := range []*v1.AcquireRequest{
-		{Name: "a", Wait: durationpb.New(time.Minute), SessionId: c.open(), RequestId: 1, Metadata: "with a session"},
+		{Name: "a", Wait: durationpb.New(time.Minute), SessionId: c.openSession(), RequestId: 1, Metadata: "with a session"},
 		{Name: "a", Wait: durationpb.New(time.Minute), Metadata: "without a session"},
 	} {
 		waits.Go(func() {
@@ -47,9 +47,9 @@ func testFailOverDuringAWait(t *testing.T, end func(*holdfasttest.Server)) {
 			}
 		})
 	}
-	c.waitWaiters(2)
+	c.waitForWaiters(2)
 
-	end(leader)
+	stop(leader)
 	released, err := c.Release(t.Context(), &v1.ReleaseRequest{
 		GrantId: held.GetGrant().GetId(), SessionId: session, RequestId: 2,
 	})
@@ -60,7 +60,7 @@ func testFailOverDuringAWait(t *testing.T, end func(*holdfasttest.Server)) {
 }
 
 // waitForWaiters blocks until the cluster has exactly n waiting requests.
-func (c *client) waitWaiters(n uint64) {
+func (c *client) waitForWaiters(n uint64) {
 	c.t.Helper()
 	waitFor(c.t, "the waiter count matches", func() bool {
 		status, err := c.cluster.GetStatus(c.t.Context(), &v1.GetStatusRequest{})
@@ -80,8 +80,8 @@ func TestNoQuorum(t *testing.T) {
 		}
 	}
 	c := newClient(t, others[0].URL())
-	session := c.open()
-	c.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+	session := c.openSession()
+	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 	// A linearizable read ensures that this follower has applied the acquire.
 	if _, err := c.GetLock(t.Context(), &v1.GetLockRequest{Name: "a"}); err != nil {
 		t.Fatal(err)
@@ -92,14 +92,14 @@ func TestNoQuorum(t *testing.T) {
 		_, err := c.Acquire(t.Context(), &v1.AcquireRequest{Name: "b", SessionId: session, RequestId: request})
 		return err
 	}
-	look := func() error {
+	getLock := func() error {
 		_, err := c.GetLock(t.Context(), &v1.GetLockRequest{Name: "a"})
 		return err
 	}
-	within := func(most time.Duration, call func() error) v1.ErrorReason {
-		begin := time.Now()
-		got := detail(t, call()).GetReason()
-		if took := time.Since(begin); took > most {
+	within := func(limit time.Duration, call func() error) v1.ErrorReason {
+		start := time.Now()
+		got := errorDetail(t, call()).GetReason()
+		if took := time.Since(start); took > limit {
 			t.Errorf("%v returned too late, after %v", got, took)
 		}
 		return got
@@ -109,13 +109,13 @@ func TestNoQuorum(t *testing.T) {
 	if got != noQuorum && got != v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
 		t.Errorf("first acquire: got %v, want NO_QUORUM or OUTCOME_UNKNOWN", got)
 	}
-	if got := within(3*time.Second, look); got != noQuorum {
+	if got := within(3*time.Second, getLock); got != noQuorum {
 		t.Errorf("first read: got %v, want NO_QUORUM", got)
 	}
 	if got := within(time.Second, func() error { return acquire(3) }); got != noQuorum {
 		t.Errorf("second acquire: got %v, want NO_QUORUM", got)
 	}
-	if got := within(time.Second, look); got != noQuorum {
+	if got := within(time.Second, getLock); got != noQuorum {
 		t.Errorf("second read: got %v, want NO_QUORUM", got)
 	}
 	read, err := c.GetLock(t.Context(), &v1.GetLockRequest{Name: "a", Stale: true})
@@ -128,16 +128,16 @@ func TestNoQuorum(t *testing.T) {
 func TestLinearizableReadsOnFollowers(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	writer := newClient(t, cluster.Leader().URL())
-	session := writer.open()
+	session := writer.openSession()
 	var readers []*client
 	for _, url := range cluster.URLs() {
 		readers = append(readers, newClient(t, url))
 	}
 	for i := range uint64(30) {
-		got := writer.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 2*i + 1})
-		var all sync.WaitGroup
+		got := writer.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 2*i + 1})
+		var wg sync.WaitGroup
 		for _, r := range readers {
-			all.Go(func() {
+			wg.Go(func() {
 				read, err := r.GetLock(t.Context(), &v1.GetLockRequest{Name: "a"})
 				if err != nil || len(read.GetLock().GetHolders()) != 1 ||
 					read.GetLock().GetHolders()[0].GetGrant().GetToken() != got.GetGrant().GetToken() {
@@ -145,7 +145,7 @@ func TestLinearizableReadsOnFollowers(t *testing.T) {
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		if _, err := writer.Release(t.Context(), &v1.ReleaseRequest{
 			GrantId: got.GetGrant().GetId(), SessionId: session, RequestId: 2*i + 2,
 		}); err != nil {
@@ -160,12 +160,12 @@ func TestShutdownFailsBlockedCalls(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := cluster.Leader(), cluster.Follower()
 	c, other := newClient(t, leader.URL()), newClient(t, follower.URL())
-	held := c.acquired(&v1.AcquireRequest{Name: "a"})
-	waiting := &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute), SessionId: c.open(), RequestId: 1}
-	var all sync.WaitGroup
-	all.Go(func() {
+	held := c.mustAcquire(&v1.AcquireRequest{Name: "a"})
+	waiting := &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute), SessionId: c.openSession(), RequestId: 1}
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		_, err := c.Acquire(t.Context(), waiting)
-		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
+		if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
 			t.Errorf("with a session: %v", got)
 		}
 		got, err := other.Acquire(t.Context(), waiting)
@@ -173,7 +173,7 @@ func TestShutdownFailsBlockedCalls(t *testing.T) {
 			t.Errorf("retry on another node: %v, %v", got, err)
 		}
 	})
-	all.Go(func() {
+	wg.Go(func() {
 		got, err := c.Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute)})
 		if err == nil {
 			t.Errorf("without a session: %v", got)
@@ -183,24 +183,24 @@ func TestShutdownFailsBlockedCalls(t *testing.T) {
 	if err != nil || !stream.Receive() { // the first message confirms the subscription
 		t.Fatal(err, stream.Err())
 	}
-	all.Go(func() {
+	wg.Go(func() {
 		for stream.Receive() {
 		}
-		if got := detail(t, stream.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN {
+		if got := errorDetail(t, stream.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN {
 			t.Errorf("stream: %v", got)
 		}
 	})
-	c.waitWaiters(2)
-	begin := time.Now()
+	c.waitForWaiters(2)
+	start := time.Now()
 	leader.Stop()
-	if took := time.Since(begin); took > 5*time.Second {
+	if took := time.Since(start); took > 5*time.Second {
 		t.Errorf("Stop took %v, want at most 5s", took)
 	}
 	if _, err := other.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()}); err != nil {
 		t.Error(err)
 	}
-	all.Wait()
-	other.waitWaiters(0)
+	wg.Wait()
+	other.waitForWaiters(0)
 }
 
 // HF-4.12: the request is cancelled even if the leader has changed since it was queued.
@@ -208,14 +208,14 @@ func TestDisconnectCancelsSessionlessAcquire(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	for i, node := range []*holdfasttest.Server{cluster.Leader(), cluster.Follower(), cluster.Leader(), cluster.Follower()} {
 		c := newClient(t, node.URL())
-		held := c.acquired(&v1.AcquireRequest{Name: "a"})
+		held := c.mustAcquire(&v1.AcquireRequest{Name: "a"})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() {
 			_, err := c.Acquire(ctx, &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute)})
 			done <- err
 		}()
-		c.waitWaiters(1)
+		c.waitForWaiters(1)
 		if i >= 2 {
 			if _, err := c.cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{}); err != nil {
 				t.Error(err)
@@ -225,7 +225,7 @@ func TestDisconnectCancelsSessionlessAcquire(t *testing.T) {
 		if err := <-done; connect.CodeOf(err) != connect.CodeCanceled {
 			t.Errorf("got %v, want code canceled", err)
 		}
-		c.waitWaiters(0)
+		c.waitForWaiters(0)
 		if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId()}); err != nil {
 			t.Error(err)
 		}

@@ -38,7 +38,7 @@ func (e *JoinError) Hint() string {
 // findCluster runs the bootstrap safety check or, for a node without a cluster, discovery.
 func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 	if s.config.Bootstrap {
-		return s.checkUnexpected(ctx, dir)
+		return s.checkSafeToBootstrap(ctx, dir)
 	}
 	if len(s.config.Join) == 0 || dir.ClusterID() != "" {
 		return nil
@@ -51,7 +51,7 @@ func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 //
 // The existing cluster's ID is persisted, so that the check keeps failing after the old member is
 // removed and the cluster stops dialing it.
-func (s *Server) checkUnexpected(ctx context.Context, dir *datadir.Dir) error {
+func (s *Server) checkSafeToBootstrap(ctx context.Context, dir *datadir.Dir) error {
 	if dir.ClusterID() == "" && s.config.BootstrapWait > 0 {
 		select {
 		case cluster := <-s.port.ContactedBy():
@@ -77,7 +77,7 @@ func (s *Server) checkUnexpected(ctx context.Context, dir *datadir.Dir) error {
 // node knows other members, a mismatch is only logged. Otherwise Start fails, because the node
 // would serve as a second cluster alongside the one it is configured to join.
 func (s *Server) checkCluster(ctx context.Context, dir *datadir.Dir) error {
-	if len(s.addresses()) > 0 {
+	if len(s.memberAddresses()) > 0 {
 		if s.config.Bootstrap {
 			s.log.Warn("--bootstrap can create a second cluster if this node loses its data; use --bootstrap-expect with --join")
 		}
@@ -98,13 +98,13 @@ func (s *Server) findForeignNodes(ctx context.Context) (foreign string) {
 			dial, cancel := context.WithTimeout(ctx, pollTimeout)
 			conn, err := s.port.DialContext(dial, "tcp", address)
 			cancel()
-			var refused *peerport.HandshakeError
+			var handshakeErr *peerport.HandshakeError
 			switch {
 			case err == nil:
 				_ = conn.Close()
-			case errors.As(err, &refused) && refused.Foreign():
+			case errors.As(err, &handshakeErr) && handshakeErr.Foreign():
 				s.log.Error("a node in --join belongs to another cluster", "error", err)
-				foreign = refused.Theirs
+				foreign = handshakeErr.Theirs
 			}
 		}
 	}
@@ -113,23 +113,23 @@ func (s *Server) findForeignNodes(ctx context.Context) (foreign string) {
 
 // joinLoop makes this node a voter at its current address. It keeps checking after it succeeds,
 // because the local Raft configuration may have been stale.
-func (s *Server) beVoter(ctx context.Context) {
-	j, said := joining{Server: s}, ""
-	for pause := joinEvery; ; {
+func (s *Server) joinLoop(ctx context.Context) {
+	j, lastWarning := joiner{Server: s}, ""
+	for backoff := initialJoinBackoff; ; {
 		switch done, err := j.nextStep(ctx); {
 		case done:
-			pause = pollEvery
+			backoff = pollInterval
 		case err != nil:
 			level := slog.LevelDebug
-			if pause = min(2*pause, joinPauseMost); pause == joinPauseMost && err.Error() != said {
-				level, said = slog.LevelWarn, err.Error()
+			if backoff = min(2*backoff, maxJoinBackoff); backoff == maxJoinBackoff && err.Error() != lastWarning {
+				level, lastWarning = slog.LevelWarn, err.Error()
 			}
 			s.log.Log(ctx, level, "failed to register as a voter; retrying", "error", err)
 		default:
-			pause = joinEvery
+			backoff = initialJoinBackoff
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-ctx.Done():
 			return
 		}
@@ -137,32 +137,32 @@ func (s *Server) beVoter(ctx context.Context) {
 }
 
 // joiner holds the state of joinLoop.
-type joining struct {
+type joiner struct {
 	*Server
-	belonged bool // the node has been a member at some point
+	wasMember bool // the node has been a member at some point
 }
 
 // nextStep asks the leader to add, move or promote this node, whichever is needed next.
 //
 // A former member sends no request, because it would undo its own removal. A node whose addition is
 // not known to be committed asks to be added again, because a leader change may have discarded it.
-func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
-	me, belongs := j.self()
-	moved := me.Address != j.port.Addr()
+func (j *joiner) nextStep(ctx context.Context) (done bool, err error) {
+	self, isMember := j.self()
+	moved := self.Address != j.port.Addr()
 	added := j.node.Added()
-	j.belonged = j.belonged || belongs || added
+	j.wasMember = j.wasMember || isMember || added
 	switch {
-	case belongs && me.Voter && !moved:
+	case isMember && self.Voter && !moved:
 		return true, nil
-	case j.belonged && !belongs:
+	case j.wasMember && !isMember:
 		return false, nil
 	}
-	request, here := &peerv1.AdminRequest{}, &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()}
+	request, registration := &peerv1.AdminRequest{}, &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()}
 	switch {
 	case !added:
-		request.Call = &peerv1.AdminRequest_AddMember{AddMember: here}
+		request.Call = &peerv1.AdminRequest_AddMember{AddMember: registration}
 	case moved: // unlike AddMember, this fails if the node was removed while offline
-		request.Call = &peerv1.AdminRequest_MoveMember{MoveMember: here}
+		request.Call = &peerv1.AdminRequest_MoveMember{MoveMember: registration}
 	default:
 		request.Call = &peerv1.AdminRequest_PromoteMember{PromoteMember: &v1.PromoteMemberRequest{NodeId: j.node.ID()}}
 	}
@@ -181,7 +181,7 @@ func (j *joining) nextStep(ctx context.Context) (done bool, err error) {
 }
 
 // self returns this node's entry in the local Raft configuration.
-func (s *Server) self() (me raftnode.Member, belongs bool) {
+func (s *Server) self() (self raftnode.Member, isMember bool) {
 	members := s.node.Members()
 	i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == s.node.ID() })
 	if i < 0 {
@@ -204,9 +204,9 @@ func (s *Server) findLeader(ctx context.Context) (string, error) {
 	}
 	errs := []error{errors.New("no known leader")}
 	for _, addr := range addrs {
-		answer, err := s.ask(ctx, s.peers.Client(addr))
-		if err == nil && answer.GetLeaderAddress() != "" {
-			return answer.GetLeaderAddress(), nil
+		resp, err := s.describePeer(ctx, s.peers.Client(addr))
+		if err == nil && resp.GetLeaderAddress() != "" {
+			return resp.GetLeaderAddress(), nil
 		}
 		errs = append(errs, err)
 	}

@@ -41,9 +41,9 @@ func startNode(t *testing.T, config Config) *Server {
 }
 
 // waitFor polls cond, and fails the test after 20s.
-func soon(t *testing.T, what string, is func() bool) {
+func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out after 20s waiting for: %s", what)
 		}
@@ -53,21 +53,21 @@ func soon(t *testing.T, what string, is func() bool) {
 // If the leader fails before it commits a node's addition, the next leader does not know the node.
 // The node must ask to be added again, not just promoted.
 func TestJoinRetriesUncommittedAddition(t *testing.T) {
-	long := 3 * time.Second // keeps the leader in office after it loses quorum
-	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: long, Election: long, Lease: long})
+	timeout := 3 * time.Second // keeps the leader in office after it loses quorum
+	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout})
 	old, others := nodes[0], nodes[1:]
-	soon(t, "three voters", func() bool { return (members{others[0]}).voters() == 3 && (members{others[1]}).voters() == 3 })
-	var killing sync.WaitGroup
+	waitFor(t, "three voters", func() bool { return (members{others[0]}).countVoters() == 3 && (members{others[1]}).countVoters() == 3 })
+	var wg sync.WaitGroup
 	for _, s := range others {
-		killing.Go(s.Kill)
+		wg.Go(s.Kill)
 	}
-	killing.Wait()
+	wg.Wait()
 	dir, address := beginAddition(t, old)
 	for _, s := range others {
 		startNode(t, Config{Dir: s.config.Dir, PeerAddr: s.PeerAddr()})
 	}
-	late := startNode(t, Config{Dir: dir, PeerAddr: address, Join: []string{others[0].PeerAddr()}})
-	soon(t, "the node is a voter", func() bool { return late.IsVoter(late.NodeID()) })
+	newNode := startNode(t, Config{Dir: dir, PeerAddr: address, Join: []string{others[0].PeerAddr()}})
+	waitFor(t, "the node is a voter", func() bool { return newNode.IsVoter(newNode.NodeID()) })
 }
 
 // beginAddition makes a leader without a quorum start adding a new node, and disconnects that
@@ -91,8 +91,8 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 		t.Fatal(err)
 	}
 	go func() { _ = leader.node.AddLearner(t.Context(), node.ID(), port.Addr()) }()
-	soon(t, "the leader contacts the new node", func() bool { return node.Leaderless() == 0 })
-	soon(t, "the leader steps down", func() bool { return leader.node.State() != raftnode.Leader })
+	waitFor(t, "the leader contacts the new node", func() bool { return node.Leaderless() == 0 })
+	waitFor(t, "the leader steps down", func() bool { return leader.node.State() != raftnode.Leader })
 	if got := node.Members(); len(got) == 4 {
 		t.Errorf("new node received an uncommitted configuration: %v", got)
 	}
@@ -105,19 +105,19 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 // The join loop keeps running between a node's removal and its shutdown.
 func TestRemovedNodeDoesNotRejoin(t *testing.T) {
 	nodes := startNodes(t, 3, raftnode.LAN)
-	leader, gone := nodes[0], nodes[2]
-	soon(t, "three voters", func() bool { return (members{gone}).voters() == 3 })
-	asked := make(chan struct{})
+	leader, removed := nodes[0], nodes[2]
+	waitFor(t, "three voters", func() bool { return (members{removed}).countVoters() == 3 })
+	done := make(chan struct{})
 	go func() {
-		defer close(asked)
-		for j := (joining{Server: gone}); gone.background.Err() == nil; {
-			_, _ = j.nextStep(gone.background)
+		defer close(done)
+		for j := (joiner{Server: removed}); removed.background.Err() == nil; {
+			_, _ = j.nextStep(removed.background)
 		}
 	}()
-	if err := (members{leader}).Remove(t.Context(), gone.NodeID()); err != nil {
+	if err := (members{leader}).Remove(t.Context(), removed.NodeID()); err != nil {
 		t.Fatal(err)
 	}
-	<-asked
+	<-done
 	if got := leader.node.Members(); len(got) != 2 {
 		t.Errorf("members after the removal: %v", got)
 	}
@@ -132,24 +132,24 @@ func TestNodeRemovedWhileOfflineStops(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startNodes(t, 3, raftnode.LAN)
-			leader, gone := nodes[0], nodes[2]
-			soon(t, "three voters", func() bool { return (members{gone}).voters() == 3 && gone.node.Added() })
-			gone.Kill()
-			if err := (members{leader}).Remove(t.Context(), gone.NodeID()); err != nil {
+			leader, removed := nodes[0], nodes[2]
+			waitFor(t, "three voters", func() bool { return (members{removed}).countVoters() == 3 && removed.node.Added() })
+			removed.Kill()
+			if err := (members{leader}).Remove(t.Context(), removed.NodeID()); err != nil {
 				t.Fatal(err)
 			}
-			config := Config{Dir: gone.config.Dir, PeerAddr: address(gone)}
-			back := startNode(t, config)
-			soon(t, "the removed node stops", func() bool { return errors.Is(back.node.Err(), raftnode.ErrRemoved) })
-			if err := back.Wait(); err != nil {
+			config := Config{Dir: removed.config.Dir, PeerAddr: address(removed)}
+			restarted := startNode(t, config)
+			waitFor(t, "the removed node stops", func() bool { return errors.Is(restarted.node.Err(), raftnode.ErrRemoved) })
+			if err := restarted.Wait(); err != nil {
 				t.Errorf("Wait() = %v, want nil", err)
 			}
 			if got := leader.node.Members(); len(got) != 2 {
 				t.Errorf("members after the removal: %v", got)
 			}
 			config.ClientAddr, config.Logger = "127.0.0.1:0", slog.New(slog.DiscardHandler)
-			var refused *datadir.StartError
-			if _, err := Start(t.Context(), config); !errors.As(err, &refused) || refused.Failure != datadir.Removed {
+			var startErr *datadir.StartError
+			if _, err := Start(t.Context(), config); !errors.As(err, &startErr) || startErr.Failure != datadir.Removed {
 				t.Errorf("second restart: got %v, want failure Removed", err)
 			}
 		})
@@ -160,51 +160,51 @@ func TestNodeRemovedWhileOfflineStops(t *testing.T) {
 // stale configuration looks correct, so it must check again once it has caught up.
 func TestWrongMemberAddressIsCorrected(t *testing.T) {
 	nodes := startNodes(t, 3, raftnode.LAN)
-	leader, away := nodes[0], nodes[2]
-	soon(t, "three voters", func() bool { return (members{away}).voters() == 3 })
-	away.Kill()
-	if err := leader.node.Move(t.Context(), away.NodeID(), "127.0.0.1:1"); err != nil {
+	leader, offline := nodes[0], nodes[2]
+	waitFor(t, "three voters", func() bool { return (members{offline}).countVoters() == 3 })
+	offline.Kill()
+	if err := leader.node.Move(t.Context(), offline.NodeID(), "127.0.0.1:1"); err != nil {
 		t.Fatal(err)
 	}
-	startNode(t, Config{Dir: away.config.Dir, PeerAddr: away.PeerAddr()})
-	soon(t, "the leader has the correct address", func() bool {
-		return slices.ContainsFunc(leader.node.Members(), func(m raftnode.Member) bool { return m.Address == away.PeerAddr() })
+	startNode(t, Config{Dir: offline.config.Dir, PeerAddr: offline.PeerAddr()})
+	waitFor(t, "the leader has the correct address", func() bool {
+		return slices.ContainsFunc(leader.node.Members(), func(m raftnode.Member) bool { return m.Address == offline.PeerAddr() })
 	})
 }
 
 // A removal that a leader starts without a quorum may never commit, so it must not stop the node.
 func TestUncommittedRemovalIsNotReported(t *testing.T) {
-	long := 5 * time.Second // keeps the leader in office after it loses quorum
-	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: long, Election: long, Lease: long})
-	leader, gone := nodes[0], nodes[2]
-	soon(t, "three voters", func() bool { return (members{nodes[1]}).voters() == 3 && (members{gone}).voters() == 3 })
+	timeout := 5 * time.Second // keeps the leader in office after it loses quorum
+	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout})
+	leader, removed := nodes[0], nodes[2]
+	waitFor(t, "three voters", func() bool { return (members{nodes[1]}).countVoters() == 3 && (members{removed}).countVoters() == 3 })
 	ask := func() (*peerv1.RemovedResponse, error) {
-		return gone.peers.Client(leader.PeerAddr()).Removed(t.Context(), &peerv1.RemovedRequest{NodeId: gone.NodeID()})
+		return removed.peers.Client(leader.PeerAddr()).Removed(t.Context(), &peerv1.RemovedRequest{NodeId: removed.NodeID()})
 	}
-	if answer, err := ask(); err != nil || answer.GetRemoved() {
-		t.Errorf("Removed for a member = %v, %v; want false", answer, err)
+	if resp, err := ask(); err != nil || resp.GetRemoved() {
+		t.Errorf("Removed for a member = %v, %v; want false", resp, err)
 	}
-	var killing sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, s := range nodes[1:] {
-		killing.Go(s.Kill)
+		wg.Go(s.Kill)
 	}
-	killing.Wait()
-	go func() { _ = leader.node.Remove(t.Context(), gone.NodeID()) }()
-	soon(t, "the leader starts the removal", func() bool { return len(leader.node.Members()) == 2 })
-	if answer, err := leader.peers.Client(leader.PeerAddr()).Removed(
-		t.Context(), &peerv1.RemovedRequest{NodeId: gone.NodeID()}); err == nil {
-		t.Errorf("Removed without a quorum = %v, want an error", answer)
+	wg.Wait()
+	go func() { _ = leader.node.Remove(t.Context(), removed.NodeID()) }()
+	waitFor(t, "the leader starts the removal", func() bool { return len(leader.node.Members()) == 2 })
+	if resp, err := leader.peers.Client(leader.PeerAddr()).Removed(
+		t.Context(), &peerv1.RemovedRequest{NodeId: removed.NodeID()}); err == nil {
+		t.Errorf("Removed without a quorum = %v, want an error", resp)
 	}
 }
 
 // logMatcher is an io.Writer that closes done when a line contains text.
-type heard struct {
+type logMatcher struct {
 	text string
 	once sync.Once
 	done chan struct{}
 }
 
-func (h *heard) Write(line []byte) (int, error) {
+func (h *logMatcher) Write(line []byte) (int, error) {
 	if strings.Contains(string(line), h.text) {
 		h.once.Do(func() { close(h.done) })
 	}
@@ -215,9 +215,9 @@ func (h *heard) Write(line []byte) (int, error) {
 func TestJoinLogsAddressConflict(t *testing.T) {
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, dead := nodes[0], nodes[2]
-	soon(t, "three voters", func() bool { return (members{dead}).voters() == 3 })
+	waitFor(t, "three voters", func() bool { return (members{dead}).countVoters() == 3 })
 	dead.Kill()
-	log := &heard{text: "is already used by member " + dead.NodeID(), done: make(chan struct{})}
+	log := &logMatcher{text: "is already used by member " + dead.NodeID(), done: make(chan struct{})}
 	next, err := Start(t.Context(), Config{
 		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: dead.PeerAddr(), Join: []string{leader.PeerAddr()},
 		Logger: slog.New(slog.NewTextHandler(log, nil)),
@@ -241,15 +241,15 @@ func TestJoinLogsAddressConflict(t *testing.T) {
 // A node with a wrong --listen or --advertise must log the problem and not become a learner.
 func TestJoinRejectsUnreachableNode(t *testing.T) {
 	leader := startNodes(t, 1, raftnode.LAN)[0]
-	log := &heard{text: "leader cannot reach", done: make(chan struct{})}
-	lost, err := Start(t.Context(), Config{
+	log := &logMatcher{text: "leader cannot reach", done: make(chan struct{})}
+	unreachable, err := Start(t.Context(), Config{
 		Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", AdvertisePeer: "127.0.0.1:1",
 		Join: []string{leader.PeerAddr()}, Logger: slog.New(slog.NewTextHandler(log, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer lost.Kill()
+	defer unreachable.Kill()
 	select {
 	case <-log.done:
 	case <-time.After(20 * time.Second):
@@ -275,7 +275,7 @@ func TestWrongClusterIsDetectedDespiteFrozenNode(t *testing.T) {
 	if err == nil {
 		started.Kill()
 	}
-	if refused := new(datadir.StartError); !errors.As(err, &refused) || refused.Failure != datadir.WrongCluster {
+	if startErr := new(datadir.StartError); !errors.As(err, &startErr) || startErr.Failure != datadir.WrongCluster {
 		t.Errorf("got %v, want failure WrongCluster", err)
 	}
 }

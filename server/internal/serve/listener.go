@@ -7,7 +7,7 @@ import (
 
 // drainingListener leaves accepted connections open when it is closed. http.Server.Shutdown closes
 // its listener first, and closing the peer port's own listener would abort in-flight requests.
-type gentle struct {
+type drainingListener struct {
 	net.Listener
 	conns  chan net.Conn
 	closed chan struct{}
@@ -16,13 +16,13 @@ type gentle struct {
 
 // peerListener returns the listener for the peer service.
 func (s *Server) peerListener() net.Listener {
-	l := &gentle{Listener: s.port.HTTP(), conns: make(chan net.Conn), closed: make(chan struct{})}
-	s.serving.Go(l.pass)
+	l := &drainingListener{Listener: s.port.HTTP(), conns: make(chan net.Conn), closed: make(chan struct{})}
+	s.serving.Go(l.acceptLoop)
 	return l
 }
 
 // acceptLoop relays connections until the underlying listener is closed.
-func (l *gentle) pass() {
+func (l *drainingListener) acceptLoop() {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
@@ -37,7 +37,7 @@ func (l *gentle) pass() {
 	}
 }
 
-func (l *gentle) Accept() (net.Conn, error) {
+func (l *drainingListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
@@ -46,7 +46,7 @@ func (l *gentle) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *gentle) Close() error {
+func (l *drainingListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }

@@ -20,23 +20,23 @@ import (
 type members struct{ *Server }
 
 func (m members) Add(ctx context.Context, nodeID, peerAddr string) error {
-	return m.place(ctx, nodeID, peerAddr, m.node.AddLearner)
+	return m.assignAddress(ctx, nodeID, peerAddr, m.node.AddLearner)
 }
 
 func (m members) Move(ctx context.Context, nodeID, peerAddr string) error {
 	if !m.node.Has(nodeID) { // checked first, because assignAddress may displace another member
-		return m.failure(raftnode.ErrNotMember, nodeID)
+		return m.toAPIError(raftnode.ErrNotMember, nodeID)
 	}
-	return m.place(ctx, nodeID, peerAddr, m.node.Move)
+	return m.assignAddress(ctx, nodeID, peerAddr, m.node.Move)
 }
 
 // assignAddress calls apply to record peerAddr as the node's address. It first checks that the node
 // is reachable at that address and that no other member uses it.
-func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(context.Context, string, string) error) error {
-	if slices.ContainsFunc(m.node.Members(), func(has raftnode.Member) bool { return has.ID == nodeID && has.Address == peerAddr }) {
+func (m members) assignAddress(ctx context.Context, nodeID, peerAddr string, apply func(context.Context, string, string) error) error {
+	if slices.ContainsFunc(m.node.Members(), func(other raftnode.Member) bool { return other.ID == nodeID && other.Address == peerAddr }) {
 		return nil
 	}
-	if err := m.reach(ctx, nodeID, peerAddr); err != nil {
+	if err := m.probe(ctx, nodeID, peerAddr); err != nil {
 		return rpc.InvalidFieldError("peer_address", fmt.Sprintf("leader cannot reach %s at %s: %v", nodeID, peerAddr, err),
 			"check its --listen and --advertise, and that its peer port is open")
 	}
@@ -51,19 +51,19 @@ func (m members) place(ctx context.Context, nodeID, peerAddr string, put func(co
 		// The other member has also moved, possibly by swapping addresses with this node. Raft
 		// requires unique addresses, so use a placeholder until that member registers its new one.
 		if err := m.node.Move(ctx, member.ID, member.ID+".invalid:0"); err != nil {
-			return m.failure(err, member.ID)
+			return m.toAPIError(err, member.ID)
 		}
 	}
-	return m.failure(put(ctx, nodeID, peerAddr), nodeID)
+	return m.toAPIError(apply(ctx, nodeID, peerAddr), nodeID)
 }
 
 // probe checks, over a new connection, that the given node responds at peerAddr.
-func (m members) reach(ctx context.Context, nodeID, peerAddr string) error {
-	ctx, cancel := context.WithTimeout(ctx, reachLimit)
+func (m members) probe(ctx context.Context, nodeID, peerAddr string) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	there, err := m.peers.once(peerAddr).Describe(ctx, &peerv1.DescribeRequest{})
-	if err == nil && there.GetNodeId() != nodeID {
-		return fmt.Errorf("address belongs to node %s", there.GetNodeId())
+	resp, err := m.peers.unpooledClient(peerAddr).Describe(ctx, &peerv1.DescribeRequest{})
+	if err == nil && resp.GetNodeId() != nodeID {
+		return fmt.Errorf("address belongs to node %s", resp.GetNodeId())
 	}
 	return err
 }
@@ -73,7 +73,7 @@ func (m members) Promote(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	return m.failure(m.node.Promote(ctx, nodeID), nodeID)
+	return m.toAPIError(m.node.Promote(ctx, nodeID), nodeID)
 }
 
 // Remove rejects a removal that would leave no reachable quorum, since undoing it would need one.
@@ -82,15 +82,15 @@ func (m members) Remove(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	if m.isVoter(nodeID) && m.voters() > 1 {
+	if m.isVoter(nodeID) && m.countVoters() > 1 {
 		m.poll(ctx)
-		if reachable, voters := m.reachable(nodeID); 2*reachable <= voters {
+		if reachable, voters := m.countReachable(nodeID); 2*reachable <= voters {
 			return rpc.InvalidFieldError("node_id",
 				fmt.Sprintf("removing %s would lose quorum: only %d of the remaining %d voters are reachable", nodeID, reachable, voters),
 				"restart or remove the unreachable members first")
 		}
 	}
-	return m.failure(m.node.Remove(ctx, nodeID), nodeID)
+	return m.toAPIError(m.node.Remove(ctx, nodeID), nodeID)
 }
 
 func (m members) Transfer(ctx context.Context, node string) (leaderID string, err error) {
@@ -98,7 +98,7 @@ func (m members) Transfer(ctx context.Context, node string) (leaderID string, er
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, transferLimit)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	if nodeID == m.node.ID() {
 		return nodeID, nil
@@ -106,14 +106,14 @@ func (m members) Transfer(ctx context.Context, node string) (leaderID string, er
 	if nodeID != "" && !m.isVoter(nodeID) {
 		return "", rpc.InvalidFieldError("node_id", nodeID+" is not a voter in this cluster", "`holdfast cluster status` lists the members")
 	}
-	if nodeID != "" && !m.answers(ctx, nodeID) { // even a failed transfer briefly blocks all commands
+	if nodeID != "" && !m.responds(ctx, nodeID) { // even a failed transfer briefly blocks all commands
 		return "", rpc.InvalidFieldError("node_id", nodeID+" is unreachable", "choose another voter, or omit the node to let the leader choose")
 	}
-	if m.voters() < 2 {
+	if m.countVoters() < 2 {
 		return "", rpc.InvalidFieldError("node_id", "there is no other voter", "add a node first")
 	}
 	if err := m.node.TransferLeadership(ctx, nodeID); err != nil {
-		return "", m.failure(err, nodeID)
+		return "", m.toAPIError(err, nodeID)
 	}
 	leaderID, _ = m.node.Leader() // empty if another election has started
 	return leaderID, nil
@@ -122,7 +122,7 @@ func (m members) Transfer(ctx context.Context, node string) (leaderID string, er
 func (m members) Has(nodeID string) bool { return m.node.Has(nodeID) }
 
 // toAPIError converts an error from a membership change. It returns nil if err is nil.
-func (m members) failure(err error, nodeID string) error {
+func (m members) toAPIError(err error, nodeID string) error {
 	var behind *raftnode.NotCaughtUpError
 	switch {
 	case err == nil:
@@ -146,7 +146,7 @@ func (m members) failure(err error, nodeID string) error {
 	return rpc.OutcomeUnknownError(err)
 }
 
-func (m members) voters() int {
+func (m members) countVoters() int {
 	voters := 0
 	for _, member := range m.node.Members() {
 		if member.Voter {
@@ -157,13 +157,13 @@ func (m members) voters() int {
 }
 
 // countReachable counts the voters other than exclude, and those that responded to the last poll.
-func (m members) reachable(without string) (reachable, voters int) {
+func (m members) countReachable(exclude string) (reachable, voters int) {
 	for _, member := range m.node.Members() {
-		if !member.Voter || member.ID == without {
+		if !member.Voter || member.ID == exclude {
 			continue
 		}
 		voters++
-		if m.show(member).GetReachable() {
+		if m.memberStatus(member).GetReachable() {
 			reachable++
 		}
 	}
@@ -171,11 +171,11 @@ func (m members) reachable(without string) (reachable, voters int) {
 }
 
 // responds reports whether a member responds to Describe now.
-func (m members) answers(ctx context.Context, nodeID string) bool {
+func (m members) responds(ctx context.Context, nodeID string) bool {
 	for _, member := range m.node.Members() {
 		if member.ID == nodeID {
-			answer, err := m.ask(ctx, m.peers.Client(m.port.AddressOf(member.ID, member.Address)))
-			return err == nil && answer.GetNodeId() == nodeID
+			resp, err := m.describePeer(ctx, m.peers.Client(m.port.AddressOf(member.ID, member.Address)))
+			return err == nil && resp.GetNodeId() == nodeID
 		}
 	}
 	return false
@@ -191,15 +191,15 @@ func (m members) isVoter(nodeID string) bool {
 }
 
 // Describe returns this node's identity and state, and records the caller's address.
-func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeResponse {
-	m.heardOf(asker.GetNodeId(), asker.GetPeerAddress())
+func (m members) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse {
+	m.learnAddress(req.GetNodeId(), req.GetPeerAddress())
 	leader, address := m.node.Leader()
-	var founders []*peerv1.Founder
+	var initial []*peerv1.Founder
 	for _, f := range m.node.InitialMembers() {
-		founders = append(founders, &peerv1.Founder{NodeId: f.ID, PeerAddress: f.Address})
+		initial = append(initial, &peerv1.Founder{NodeId: f.ID, PeerAddress: f.Address})
 	}
 	return &peerv1.DescribeResponse{
-		Founders:            founders,
+		Founders:            initial,
 		ClusterId:           m.node.ClusterID(),
 		NodeId:              m.node.ID(),
 		ClientUrl:           m.clientURL,
@@ -210,40 +210,40 @@ func (m members) Describe(asker *peerv1.DescribeRequest) *peerv1.DescribeRespons
 		LeaderAddress:       address,
 		TakingOver:          leader == m.node.ID() && !m.proposer.IsLeader(),
 		PeerAddress:         m.port.Addr(),
-		MemberAddresses:     append(m.addresses(), m.peers.strangers()...),
+		MemberAddresses:     append(m.memberAddresses(), m.peers.nonMemberAddresses()...),
 	}
 }
 
 // StateHashes returns the state hashes at recent checkpoints (HF-10.5).
 func (m members) StateHashes() []*peerv1.Checkpoint {
-	points := m.node.StateHashes()
-	out := make([]*peerv1.Checkpoint, len(points))
-	for i, p := range points {
+	checkpoints := m.node.StateHashes()
+	out := make([]*peerv1.Checkpoint, len(checkpoints))
+	for i, p := range checkpoints {
 		out[i] = &peerv1.Checkpoint{Index: p.Index, Hash: p.Hash}
 	}
 	return out
 }
 
 // Status polls the members and fills in the fields of resp that do not come from the lock table.
-func (m members) Status(ctx context.Context, into *v1.GetStatusResponse) {
+func (m members) Status(ctx context.Context, resp *v1.GetStatusResponse) {
 	m.poll(ctx)
 	leader, _ := m.node.Leader()
 	hash := m.node.StateHash()
-	into.NodeId = m.node.ID()
-	into.LeaderId = leader
-	into.Term = m.node.Term()
-	into.StateHash = fmt.Sprintf("%016x", hash.Hash)
-	into.Stamp.Index = hash.Index
-	into.ServerVersion = m.config.Version
-	into.Uptime = durationpb.New(time.Since(m.started).Truncate(time.Millisecond))
+	resp.NodeId = m.node.ID()
+	resp.LeaderId = leader
+	resp.Term = m.node.Term()
+	resp.StateHash = fmt.Sprintf("%016x", hash.Hash)
+	resp.Stamp.Index = hash.Index
+	resp.ServerVersion = m.config.Version
+	resp.Uptime = durationpb.New(time.Since(m.started).Truncate(time.Millisecond))
 	for _, member := range m.node.Members() {
-		into.Members = append(into.Members, m.show(member))
+		resp.Members = append(resp.Members, m.memberStatus(member))
 	}
-	reachable, voters := m.reachable("")
-	into.Healthy = leader != "" && 2*reachable > voters
+	reachable, voters := m.countReachable("")
+	resp.Healthy = leader != "" && 2*reachable > voters
 }
 
-func (m members) show(member raftnode.Member) *v1.Member {
+func (m members) memberStatus(member raftnode.Member) *v1.Member {
 	out := &v1.Member{NodeId: member.ID, PeerAddress: member.Address, Role: role(member)}
 	if member.ID == m.node.ID() {
 		out.ClientUrl, out.Reachable, out.AppliedIndex = m.clientURL, true, m.node.AppliedIndex()
@@ -270,22 +270,22 @@ func role(member raftnode.Member) v1.MemberRole {
 
 // watchRemoval stops a node that was removed while it was offline. The leader no longer contacts
 // such a node, so a node that has no leader asks whether it is still a member.
-func (s *Server) watchMembership(ctx context.Context) {
+func (s *Server) watchRemoval(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return
 		}
-		if s.node.Leaderless() < pollEvery || !s.node.Added() {
+		if s.node.Leaderless() < pollInterval || !s.node.Added() {
 			continue
 		}
 		leader, err := s.findLeader(ctx)
 		if err != nil {
 			continue
 		}
-		answer, err := s.peers.Client(leader).Removed(ctx, &peerv1.RemovedRequest{NodeId: s.node.ID()})
-		if err == nil && answer.GetRemoved() {
+		resp, err := s.peers.Client(leader).Removed(ctx, &peerv1.RemovedRequest{NodeId: s.node.ID()})
+		if err == nil && resp.GetRemoved() {
 			s.node.Removed()
 		}
 	}

@@ -36,7 +36,7 @@ func TestBackToBackLeadershipTransfers(t *testing.T) {
 func TestTransferFailsOnSingleNode(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
 	_, err := c.cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{})
-	if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT || got.GetField() != "node_id" {
+	if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT || got.GetField() != "node_id" {
 		t.Errorf("got %v, want INVALID_ARGUMENT for node_id", got)
 	}
 }
@@ -76,24 +76,24 @@ func TestMembershipRPCsOnFollowers(t *testing.T) {
 	if got := moved.GetLeaderId(); got != "" && got != follower.NodeID() {
 		t.Errorf("leadership moved to %s, not %s", got, follower.NodeID())
 	}
-	var gone *holdfasttest.Server
+	var removed *holdfasttest.Server
 	for _, s := range cluster.Servers() {
 		if s != follower {
-			gone = s
+			removed = s
 		}
 	}
-	elsewhere := newClient(t, gone.URL())
-	if _, err := elsewhere.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: gone.NodeID()}); err != nil {
+	viaRemoved := newClient(t, removed.URL())
+	if _, err := viaRemoved.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: removed.NodeID()}); err != nil {
 		t.Fatal(err)
 	}
-	if err := gone.Wait(); err != nil {
+	if err := removed.Wait(); err != nil {
 		t.Errorf("Wait() on the removed node = %v, want nil", err)
 	}
 	waitFor(t, "two members", func() bool {
 		status, err := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
 		return err == nil && len(status.GetMembers()) == 2
 	})
-	c.acquired(&v1.AcquireRequest{Name: "a"})
+	c.mustAcquire(&v1.AcquireRequest{Name: "a"})
 	for what, call := range map[string]func() error{
 		"remove": func() error {
 			_, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: "unknown"})
@@ -108,7 +108,7 @@ func TestMembershipRPCsOnFollowers(t *testing.T) {
 			return err
 		},
 	} {
-		if got := detail(t, call()); got.GetField() != "node_id" {
+		if got := errorDetail(t, call()); got.GetField() != "node_id" {
 			t.Errorf("%s of an unknown node: got %v, want an error for node_id", what, got)
 		}
 	}
@@ -118,12 +118,12 @@ func TestMembershipRPCsOnFollowers(t *testing.T) {
 func TestRestartPreservesAcknowledgedWrites(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	c := newClient(t, srv.URL())
-	session := c.open()
-	before := c.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+	session := c.openSession()
+	before := c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 	for _, stop := range []func(){srv.Stop, srv.Kill} {
 		stop()
 		srv.Restart()
-		again := c.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+		again := c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 		if again.GetGrant().GetToken() != before.GetGrant().GetToken() || again.GetFirstIndex() == 0 {
 			t.Errorf("before %v, after %v", before, again)
 		}
@@ -193,7 +193,7 @@ func TestStartErrorsHaveMessageAndHint(t *testing.T) {
 
 func TestAdminPort(t *testing.T) {
 	srv := holdfasttest.Start(t)
-	newClient(t, srv.URL()).acquired(&v1.AcquireRequest{Name: "a"})
+	newClient(t, srv.URL()).mustAcquire(&v1.AcquireRequest{Name: "a"})
 	for path, want := range map[string]string{
 		"/healthz":      "ok",
 		"/readyz":       "ok",
@@ -273,39 +273,39 @@ func TestRemoveMemberPreservesQuorum(t *testing.T) {
 			followers = append(followers, s)
 		}
 	}
-	down, works := followers[0], followers[1]
+	down, healthy := followers[0], followers[1]
 	down.Kill()
-	for _, s := range []*holdfasttest.Server{works, leader} {
+	for _, s := range []*holdfasttest.Server{healthy, leader} {
 		_, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: s.NodeID()})
-		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT || got.GetField() != "node_id" {
+		if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT || got.GetField() != "node_id" {
 			t.Errorf("got %v, want INVALID_ARGUMENT for node_id", got)
 		}
 	}
 	if _, err := c.cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: down.NodeID()}); err != nil {
 		t.Errorf("remove the dead node: %v", err)
 	}
-	c.acquired(&v1.AcquireRequest{Name: "a"})
+	c.mustAcquire(&v1.AcquireRequest{Name: "a"})
 }
 
 // HF-10.3: the leader transfers leadership and is removed by its successor. This works through any
 // node, and also when only one node remains.
 func TestRemoveLeader(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
-	left := cluster.Servers()
-	for _, askItself := range []bool{true, false} {
-		leader := left[slices.IndexFunc(left, (*holdfasttest.Server).IsLeader)]
-		left = slices.DeleteFunc(slices.Clone(left), func(s *holdfasttest.Server) bool { return s == leader })
-		asked := left[0]
-		if askItself {
-			asked = leader
+	remaining := cluster.Servers()
+	for _, viaLeader := range []bool{true, false} {
+		leader := remaining[slices.IndexFunc(remaining, (*holdfasttest.Server).IsLeader)]
+		remaining = slices.DeleteFunc(slices.Clone(remaining), func(s *holdfasttest.Server) bool { return s == leader })
+		via := remaining[0]
+		if viaLeader {
+			via = leader
 		}
-		_, err := newClient(t, asked.URL()).cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: leader.NodeID()})
+		_, err := newClient(t, via.URL()).cluster.RemoveMember(t.Context(), &v1.RemoveMemberRequest{NodeId: leader.NodeID()})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := leader.Wait(); err != nil {
 			t.Errorf("Wait() on the removed node = %v, want nil", err)
 		}
-		newClient(t, left[0].URL()).acquired(&v1.AcquireRequest{Name: leader.NodeID()})
+		newClient(t, remaining[0].URL()).mustAcquire(&v1.AcquireRequest{Name: leader.NodeID()})
 	}
 }

@@ -15,71 +15,71 @@ import (
 
 // Fractions of the memory limit at which the flag is set and cleared. The gap prevents flapping.
 const (
-	memoryFull  = 0.85
-	memoryRoomy = 0.75
+	memoryHighWatermark = 0.85
+	memoryLowWatermark  = 0.75
 )
 
-const memoryEvery = 100 * time.Millisecond
+const memoryCheckInterval = 100 * time.Millisecond
 
 // watchMemory maintains the memory-full flag. It checks less often while the flag is set, because
 // each check then forces a garbage collection.
 func (s *Server) watchMemory(ctx context.Context) {
-	w := memoryWatch{Server: s}
-	for pause := memoryEvery; ; {
+	w := memoryMonitor{Server: s}
+	for interval := memoryCheckInterval; ; {
 		select {
-		case <-time.After(pause):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			return
 		}
-		pause = memoryEvery
-		if w.look(ctx) {
-			pause = pollEvery
+		interval = memoryCheckInterval
+		if w.check(ctx) {
+			interval = pollInterval
 		}
 	}
 }
 
 // memoryMonitor holds the state of watchMemory.
-type memoryWatch struct {
+type memoryMonitor struct {
 	*Server
-	most int // max of sessions + grants + waiters since the flag was set
+	peakSize int // max of sessions + grants + waiters since the flag was set
 }
 
 // check updates the flag on the leader, and reports whether it was set before. A follower returns
 // false and only tracks peakSize, which it needs if it becomes the leader.
-func (w *memoryWatch) look(ctx context.Context) (wasFull bool) {
-	var now locktable.Status
-	w.node.View(func(t *locktable.Table) { now = t.Status() })
-	size := now.Sessions + now.Grants + now.Waiting
-	full := now.MemoryFull
-	if !full || size > w.most {
-		w.most = size
+func (w *memoryMonitor) check(ctx context.Context) (wasFull bool) {
+	var status locktable.Status
+	w.node.View(func(t *locktable.Table) { status = t.Status() })
+	size := status.Sessions + status.Grants + status.Waiting
+	full := status.MemoryFull
+	if !full || size > w.peakSize {
+		w.peakSize = size
 	}
 	if !w.proposer.IsLeader() {
 		return false
 	}
 	if !full {
-		if w.config.MemoryInUse() > memoryFull && w.set(ctx, true) {
+		if w.config.MemoryInUse() > memoryHighWatermark && w.set(ctx, true) {
 			w.log.Error("memory is full; rejecting new sessions, grants and waiters",
-				"sessions", now.Sessions, "grants", now.Grants, "waiters", now.Waiting)
+				"sessions", status.Sessions, "grants", status.Grants, "waiters", status.Waiting)
 		}
 		return false
 	}
 	// A node that rejects requests allocates too little to trigger a collection.
 	runtime.GC()
-	enough := memoryRoomy
+	threshold := memoryLowWatermark
 	// If the table has shrunk by over 10%, it has free slots that the Go runtime still counts as
 	// used, so usage may never fall to the low watermark.
-	if 10*size < 9*w.most {
-		enough = memoryFull
+	if 10*size < 9*w.peakSize {
+		threshold = memoryHighWatermark
 	}
-	if w.config.MemoryInUse() < enough && w.set(ctx, false) {
+	if w.config.MemoryInUse() < threshold && w.set(ctx, false) {
 		w.log.Info("memory pressure ended; accepting new sessions, grants and waiters")
 	}
 	return true
 }
 
 // set replicates the memory-full flag and reports whether it succeeded.
-func (w *memoryWatch) set(ctx context.Context, full bool) bool {
+func (w *memoryMonitor) set(ctx context.Context, full bool) bool {
 	err := w.submit(ctx, &locktable.SetMemoryFull{Full: full})
 	if err != nil {
 		w.log.Debug("failed to update the memory-full flag", "error", err)

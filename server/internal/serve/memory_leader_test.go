@@ -13,23 +13,23 @@ import (
 // table's peak size as a follower.
 func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	var percent atomic.Int32
-	long := 3 * time.Second // with two voters, one slow sync could otherwise depose the leader
+	timeout := 3 * time.Second // with two voters, one slow sync could otherwise depose the leader
 	config := Config{
 		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
-		Timing:      raftnode.Timing{Heartbeat: long, Election: long, Lease: long},
+		Timing:      raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout},
 		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
 	}
 	old := startNode(t, config)
 	config.Dir, config.Bootstrap, config.Join = t.TempDir(), false, []string{old.PeerAddr()}
 	next := startNode(t, config)
-	soon(t, "two voters", func() bool { return old.IsLeader() && (members{next}).voters() == 2 })
+	waitFor(t, "two voters", func() bool { return old.IsLeader() && (members{next}).countVoters() == 2 })
 	if err := old.submit(t.Context(), &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 600_000}); err != nil {
 		t.Fatal(err)
 	}
 	percent.Store(90)
-	soon(t, "memory is full", next.Full)
-	since := next.Time()
-	soon(t, "ten memory check intervals", func() bool { return next.Time() > since+10*memoryEvery })
+	waitFor(t, "memory is full", next.MemoryFull)
+	since := next.ClusterTime()
+	waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*memoryCheckInterval })
 
 	var sessions []locktable.SessionView
 	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(locktable.DefaultNamespace, 0, 1) })
@@ -39,9 +39,9 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	if _, err := (members{old}).Transfer(t.Context(), next.NodeID()); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the follower becomes leader", next.IsLeader)
+	waitFor(t, "the follower becomes leader", next.IsLeader)
 	percent.Store(80)
-	soon(t, "memory is no longer full", func() bool { return !next.Full() })
+	waitFor(t, "memory is no longer full", func() bool { return !next.MemoryFull() })
 }
 
 // HF-10.6: recovering from memory pressure must not reset the operator's quotas.
@@ -51,15 +51,15 @@ func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
 		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
 		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
 	})
-	soon(t, "the node is the leader", s.IsLeader)
+	waitFor(t, "the node is the leader", s.IsLeader)
 	want := locktable.Limits{WaitersPerName: 3, GrantsPerSession: 4, SessionsPerPrincipal: 5}
 	if err := s.submit(t.Context(), &locktable.SetLimits{Limits: want}); err != nil {
 		t.Fatal(err)
 	}
 	percent.Store(90)
-	soon(t, "memory is full", s.Full)
+	waitFor(t, "memory is full", s.MemoryFull)
 	percent.Store(10)
-	soon(t, "memory is no longer full", func() bool { return !s.Full() })
+	waitFor(t, "memory is no longer full", func() bool { return !s.MemoryFull() })
 	s.node.View(func(table *locktable.Table) {
 		if got := table.Status().Limits; got != want {
 			t.Errorf("limits = %+v, want %+v", got, want)

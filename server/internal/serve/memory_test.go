@@ -12,20 +12,20 @@ import (
 )
 
 // memoryFixture is a node whose reported memory usage is set by the test.
-type filling struct {
+type memoryFixture struct {
 	*client
 	node    *serve.Server
 	dir     string
 	percent atomic.Int32
 }
 
-func startFilling(t *testing.T) *filling {
-	f := &filling{dir: t.TempDir()}
+func newMemoryFixture(t *testing.T) *memoryFixture {
+	f := &memoryFixture{dir: t.TempDir()}
 	f.start(t, func() float64 { return float64(f.percent.Load()) / 100 })
 	return f
 }
 
-func (f *filling) start(t *testing.T, inUse func() float64) {
+func (f *memoryFixture) start(t *testing.T, inUse func() float64) {
 	t.Helper()
 	node, err := serve.Start(t.Context(), serve.Config{
 		Dir: f.dir, ClientAddr: anyAddress, PeerAddr: anyAddress, Bootstrap: true, Logger: slog.New(slog.DiscardHandler),
@@ -39,27 +39,27 @@ func (f *filling) start(t *testing.T, inUse func() float64) {
 	f.node, f.client = node, newClient(t, node.ClientURL())
 }
 
-func (f *filling) fill() {
+func (f *memoryFixture) fill() {
 	f.t.Helper()
 	f.percent.Store(90)
-	waitFor(f.t, "memory is full", f.node.Full)
+	waitFor(f.t, "memory is full", f.node.MemoryFull)
 }
 
-func (f *filling) awaitRoom() {
+func (f *memoryFixture) waitUntilNotFull() {
 	f.t.Helper()
-	waitFor(f.t, "memory is no longer full", func() bool { return !f.node.Full() })
+	waitFor(f.t, "memory is no longer full", func() bool { return !f.node.MemoryFull() })
 }
 
-func (f *filling) refused(r *v1.AcquireRequest) {
+func (f *memoryFixture) wantRejected(r *v1.AcquireRequest) {
 	f.t.Helper()
 	_, err := f.Acquire(f.t.Context(), r)
-	if got := detail(f.t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ||
+	if got := errorDetail(f.t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ||
 		!strings.Contains(got.GetMessage(), "memory") {
 		f.t.Errorf("acquire %v: got %v, want QUOTA_EXCEEDED due to memory", r, got)
 	}
 }
 
-func (f *filling) release(session uint64, grant int64) {
+func (f *memoryFixture) release(session uint64, grant int64) {
 	f.t.Helper()
 	if _, err := f.Release(f.t.Context(), &v1.ReleaseRequest{GrantId: grant, SessionId: session}); err != nil {
 		f.t.Fatal(err)
@@ -68,57 +68,57 @@ func (f *filling) release(session uint64, grant int64) {
 
 // HF-10.6: retries, releases, existing waiters and reentrant acquires keep working.
 func TestMemoryFullRejectsOnlyNewState(t *testing.T) {
-	f := startFilling(t)
-	session := f.open()
+	f := newMemoryFixture(t)
+	session := f.openSession()
 	first := &v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1, Owner: "holder"}
-	held := f.acquired(first).GetGrant().GetId()
+	held := f.mustAcquire(first).GetGrant().GetId()
 	f.queue(session, 2, "waiter", "a")
 
 	f.fill()
 	if status, err := f.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{}); !status.GetMemoryFull() {
 		t.Errorf("status = %v, %v; want memory_full", status, err)
 	}
-	f.refused(&v1.AcquireRequest{Name: "b"})
-	f.refused(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 3})
-	if again := f.acquired(first).GetGrant().GetId(); again != held {
+	f.wantRejected(&v1.AcquireRequest{Name: "b"})
+	f.wantRejected(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 3})
+	if again := f.mustAcquire(first).GetGrant().GetId(); again != held {
 		t.Errorf("retry returned grant %d, want %d", again, held)
 	}
 	f.release(session, held)
-	f.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 4, Owner: "waiter"}) // reentrant
+	f.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 4, Owner: "waiter"}) // reentrant
 
 	f.percent.Store(70)
-	f.awaitRoom()
-	f.acquired(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 5})
+	f.waitUntilNotFull()
+	f.mustAcquire(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 5})
 }
 
 // Freed slots still count as used memory, so usage need not fall to the low watermark.
 func TestMemoryFullClearsAfterTableShrinks(t *testing.T) {
-	f := startFilling(t)
-	session := f.open()
-	held := f.acquired(&v1.AcquireRequest{Name: "a", SessionId: session}).GetGrant().GetId()
+	f := newMemoryFixture(t)
+	session := f.openSession()
+	held := f.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session}).GetGrant().GetId()
 	f.fill()
 	f.release(session, held)
 	f.percent.Store(80)
-	f.awaitRoom()
+	f.waitUntilNotFull()
 }
 
 // Ended sessions are purged by cluster time, so it must advance even if no session is open.
 func TestClusterTimeAdvancesWhileMemoryFull(t *testing.T) {
-	f := startFilling(t)
+	f := newMemoryFixture(t)
 	f.fill()
 	f.percent.Store(80)
-	since := f.node.Time()
-	waitFor(t, "a second of cluster time", func() bool { return f.node.Time() > since+time.Second })
-	if !f.node.Full() {
+	since := f.node.ClusterTime()
+	waitFor(t, "a second of cluster time", func() bool { return f.node.ClusterTime() > since+time.Second })
+	if !f.node.MemoryFull() {
 		t.Error("flag was cleared above the low watermark although the table did not shrink")
 	}
 }
 
 func TestLeaderWithoutMemoryInUseClearsFlag(t *testing.T) {
-	f := startFilling(t)
+	f := newMemoryFixture(t)
 	f.fill()
 	f.node.Kill()
 	f.start(t, nil)
-	f.awaitRoom()
-	f.acquired(&v1.AcquireRequest{Name: "a"})
+	f.waitUntilNotFull()
+	f.mustAcquire(&v1.AcquireRequest{Name: "a"})
 }

@@ -22,26 +22,26 @@ import (
 // configuration. The two would share one vote, and each would lack entries that the other
 // acknowledged. The check also runs if the address is unchanged, because a cloned machine may
 // advertise the original's address.
-func (s *Server) checkNoCopy(ctx context.Context) error {
+func (s *Server) checkNotClone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	me, belongs := s.self()
-	if !belongs || !s.port.HasCloneAt(ctx, me.Address) {
+	self, isMember := s.self()
+	if !isMember || !s.port.HasCloneAt(ctx, self.Address) {
 		return nil
 	}
-	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s is already running at %s", s.config.Dir, me.ID, me.Address),
+	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s is already running at %s", s.config.Dir, self.ID, self.Address),
 		"to add a node, start it with an empty data directory and --join"}
 }
 
 // describePeer calls Describe on a node and records the address that it reports.
-func (s *Server) ask(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
-	answer, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: s.node.ID(), PeerAddress: s.port.Addr()})
-	s.heardOf(answer.GetNodeId(), answer.GetPeerAddress())
-	return answer, err
+func (s *Server) describePeer(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
+	resp, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: s.node.ID(), PeerAddress: s.port.Addr()})
+	s.learnAddress(resp.GetNodeId(), resp.GetPeerAddress())
+	return resp, err
 }
 
 // learnAddress records the address that a node reported for itself.
-func (s *Server) heardOf(nodeID, address string) {
+func (s *Server) learnAddress(nodeID, address string) {
 	if address == "" || nodeID == s.node.ID() {
 		return
 	}
@@ -49,7 +49,7 @@ func (s *Server) heardOf(nodeID, address string) {
 	members := s.node.Members()
 	switch i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == nodeID }); {
 	case i < 0: // the node may have joined while this one was offline
-		s.peers.noteStranger(address)
+		s.peers.addNonMember(address)
 	case known.reachable: // possibly a clone; keep the old address until a poll fails
 	case address != s.port.AddressOf(nodeID, members[i].Address):
 		s.log.Info("member address changed", "member", nodeID, "address", address)
@@ -59,29 +59,29 @@ func (s *Server) heardOf(nodeID, address string) {
 }
 
 // memberAddresses returns the last known addresses of the other members.
-func (s *Server) addresses() (all []string) {
+func (s *Server) memberAddresses() (addrs []string) {
 	for _, m := range s.node.Members() {
 		if m.ID != s.node.ID() {
-			all = append(all, s.port.AddressOf(m.ID, m.Address))
+			addrs = append(addrs, s.port.AddressOf(m.ID, m.Address))
 		}
 	}
-	return all
+	return addrs
 }
 
 // searchMembers periodically looks for unreachable members at other addresses.
 func (s *Server) searchMembers(ctx context.Context) {
 	for {
-		var all sync.WaitGroup
-		for _, lead := range s.leadsToMissing() {
-			all.Go(func() {
-				for _, address := range resolve(ctx, lead) {
-					all.Go(func() { _, _ = s.ask(ctx, s.peers.once(address)) }) // records the address
+		var wg sync.WaitGroup
+		for _, candidate := range s.searchAddresses() {
+			wg.Go(func() {
+				for _, address := range resolve(ctx, candidate) {
+					wg.Go(func() { _, _ = s.describePeer(ctx, s.peers.unpooledClient(address)) }) // records the address
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		select {
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return
 		}
@@ -91,12 +91,12 @@ func (s *Server) searchMembers(ctx context.Context) {
 // searchAddresses returns the addresses at which an unreachable member might be found: those in
 // Config.Join, in the Raft configuration and known to other members, minus those that poll covers.
 // It returns nil if all members are reachable.
-func (s *Server) leadsToMissing() []string {
-	leads, missing := slices.Clone(s.config.Join), false
+func (s *Server) searchAddresses() []string {
+	candidates, missing := slices.Clone(s.config.Join), false
 	for _, m := range s.node.Members() {
-		leads = append(leads, m.Address) // including our old address, which another node may have now
+		candidates = append(candidates, m.Address) // including our old address, which another node may have now
 		if known, _ := s.peers.get(m.ID); known.reachable {
-			leads = append(leads, known.GetMemberAddresses()...)
+			candidates = append(candidates, known.GetMemberAddresses()...)
 		} else if m.ID != s.node.ID() {
 			missing = true
 		}
@@ -104,20 +104,20 @@ func (s *Server) leadsToMissing() []string {
 	if !missing {
 		return nil
 	}
-	polled := append(s.addresses(), s.port.Addr())
-	slices.Sort(leads)
-	return slices.DeleteFunc(slices.Compact(leads), func(lead string) bool { return slices.Contains(polled, lead) })
+	polled := append(s.memberAddresses(), s.port.Addr())
+	slices.Sort(candidates)
+	return slices.DeleteFunc(slices.Compact(candidates), func(candidate string) bool { return slices.Contains(polled, candidate) })
 }
 
 // resolve expands host:port to all its IP addresses. One DNS name may cover the whole cluster, so
 // dialing only the first address could reach this node every time.
-func resolve(ctx context.Context, address string) (all []string) {
-	ctx, cancel := context.WithTimeout(ctx, pollEvery)
+func resolve(ctx context.Context, address string) (addrs []string) {
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	name, port, _ := net.SplitHostPort(address)
 	hosts, _ := net.DefaultResolver.LookupHost(ctx, name) // best effort
 	for _, host := range hosts {
-		all = append(all, net.JoinHostPort(host, port))
+		addrs = append(addrs, net.JoinHostPort(host, port))
 	}
-	return all
+	return addrs
 }

@@ -50,7 +50,7 @@ func startInDirs(t *testing.T, dirs, addresses []string) (nodes []*serve.Server)
 
 // waitForVoters waits until every node is ready and lists all nodes as voters at their current
 // addresses.
-func settle(t *testing.T, nodes ...*serve.Server) {
+func waitForVoters(t *testing.T, nodes ...*serve.Server) {
 	t.Helper()
 	for _, node := range nodes {
 		c := newClient(t, node.ClientURL())
@@ -75,12 +75,12 @@ func tempDirs(t *testing.T, n int) (dirs []string) {
 func TestOneNodeChangesAddress(t *testing.T) {
 	dirs := tempDirs(t, 3)
 	nodes := startInDirs(t, dirs, nil)
-	settle(t, nodes...)
+	waitForVoters(t, nodes...)
 	nodes[1].Kill()
 	nodes[1] = startAt(t, dirs[1], anyAddress, nodes[0].PeerAddr())
-	settle(t, nodes...)
+	waitForVoters(t, nodes...)
 	nodes[0].Kill() // the quorum now depends on the moved node
-	newClient(t, nodes[2].ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
+	newClient(t, nodes[2].ClientURL()).mustAcquire(&v1.AcquireRequest{Name: "a"})
 }
 
 // HF-10.8: containers that restart together can get new addresses, or each other's.
@@ -92,12 +92,12 @@ func TestAllNodesChangeAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dirs := tempDirs(t, c.nodes)
 			nodes := startInDirs(t, dirs, nil)
-			settle(t, nodes...)
+			waitForVoters(t, nodes...)
 			if c.nodes == 5 {
 				nodes[0].Kill()
 				waitForLeader(t, nodes[1:]...)
 			}
-			newClient(t, nodes[1].ClientURL()).acquired(&v1.AcquireRequest{Name: "a"})
+			newClient(t, nodes[1].ClientURL()).mustAcquire(&v1.AcquireRequest{Name: "a"})
 			var addresses []string
 			for i, node := range nodes {
 				node.Kill()
@@ -106,8 +106,8 @@ func TestAllNodesChangeAddress(t *testing.T) {
 				}
 			}
 			nodes = startInDirs(t, dirs, addresses)
-			settle(t, nodes...)
-			newClient(t, nodes[0].ClientURL()).outcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
+			waitForVoters(t, nodes...)
+			newClient(t, nodes[0].ClientURL()).wantOutcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
 		})
 	}
 }
@@ -118,11 +118,11 @@ func waitForLeader(t *testing.T, among ...*serve.Server) {
 }
 
 // stoppedCluster forms a three-node cluster, kills it, and returns its directories and addresses.
-func killed(t *testing.T) (dirs, addresses []string) {
+func stoppedCluster(t *testing.T) (dirs, addresses []string) {
 	t.Helper()
 	dirs = tempDirs(t, 3)
 	nodes := startInDirs(t, dirs, nil)
-	settle(t, nodes...)
+	waitForVoters(t, nodes...)
 	for _, node := range nodes {
 		node.Kill()
 		addresses = append(addresses, node.PeerAddr())
@@ -132,38 +132,38 @@ func killed(t *testing.T) (dirs, addresses []string) {
 
 // HF-10.8: each node reaches itself when it dials the other's old address.
 func TestTwoNodesSwapAddressesWhileThirdIsDown(t *testing.T) {
-	dirs, at := killed(t)
-	waitForLeader(t, startAt(t, dirs[0], at[1], at[1], at[2]), startAt(t, dirs[1], at[0], at[0], at[2]))
+	dirs, addrs := stoppedCluster(t)
+	waitForLeader(t, startAt(t, dirs[0], addrs[1], addrs[1], addrs[2]), startAt(t, dirs[1], addrs[0], addrs[0], addrs[2]))
 }
 
 // HF-10.8: the join address is a load balancer that initially routes the node to itself.
 func TestJoinThroughLoadBalancer(t *testing.T) {
-	dirs, _ := killed(t)
-	service, err := net.Listen("tcp", anyAddress)
+	dirs, _ := stoppedCluster(t)
+	balancer, err := net.Listen("tcp", anyAddress)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var carrying sync.WaitGroup
-	t.Cleanup(func() { _ = service.Close(); carrying.Wait() })
-	var to atomic.Pointer[serve.Server]
-	var carried atomic.Int32
-	carrying.Go(func() {
-		for in, err := service.Accept(); err == nil; in, err = service.Accept() {
-			node := to.Load()
+	var proxies sync.WaitGroup
+	t.Cleanup(func() { _ = balancer.Close(); proxies.Wait() })
+	var backend atomic.Pointer[serve.Server]
+	var proxied atomic.Int32
+	proxies.Go(func() {
+		for in, err := balancer.Accept(); err == nil; in, err = balancer.Accept() {
+			node := backend.Load()
 			if node == nil {
 				_ = in.Close()
 			} else if out, err := net.Dial("tcp", node.PeerAddr()); err == nil {
-				carried.Add(1)
-				carrying.Go(func() { _, _ = io.Copy(out, in); _ = out.Close() })
-				carrying.Go(func() { _, _ = io.Copy(in, out); _ = in.Close() })
+				proxied.Add(1)
+				proxies.Go(func() { _, _ = io.Copy(out, in); _ = out.Close() })
+				proxies.Go(func() { _, _ = io.Copy(in, out); _ = in.Close() })
 			}
 		}
 	})
-	first := startAt(t, dirs[0], anyAddress, service.Addr().String())
-	to.Store(first)
-	waitFor(t, "the node dials itself", func() bool { return carried.Load() > 1 })
+	first := startAt(t, dirs[0], anyAddress, balancer.Addr().String())
+	backend.Store(first)
+	waitFor(t, "the node dials itself", func() bool { return proxied.Load() > 1 })
 	second := startAt(t, dirs[1], anyAddress)
-	to.Store(second)
+	backend.Store(second)
 	waitForLeader(t, first, second)
 }
 
@@ -171,12 +171,12 @@ func TestJoinThroughLoadBalancer(t *testing.T) {
 func TestMembersFindEachOtherThroughStaleSeed(t *testing.T) {
 	dirs := tempDirs(t, 5)
 	nodes := startInDirs(t, dirs[:3], nil)
-	settle(t, nodes...)
+	waitForVoters(t, nodes...)
 	nodes[0].Kill()
 	for _, dir := range dirs[3:] {
 		nodes = append(nodes, startAt(t, dir, anyAddress, nodes[1].PeerAddr()))
 	}
-	settle(t, nodes[1:]...)
+	waitForVoters(t, nodes[1:]...)
 	for _, node := range nodes {
 		node.Kill()
 	}
@@ -194,22 +194,22 @@ func TestMembersFindEachOtherThroughStaleSeed(t *testing.T) {
 // create a second cluster and grant locks that are already held.
 func TestWipedMemberDoesNotBootstrapSecondCluster(t *testing.T) {
 	nodes := startInDirs(t, tempDirs(t, 3), nil)
-	settle(t, nodes...)
+	waitForVoters(t, nodes...)
 	nodes[0].Kill()
-	anew := serve.Config{
+	wiped := serve.Config{
 		Dir: t.TempDir(), ClientAddr: anyAddress, PeerAddr: nodes[0].PeerAddr(),
 		Bootstrap: true, BootstrapWait: 20 * time.Second, Logger: slog.New(slog.DiscardHandler),
 	}
-	refused := func() {
+	wantStartFails := func() {
 		t.Helper()
-		if s, err := serve.Start(t.Context(), anew); err == nil {
+		if s, err := serve.Start(t.Context(), wiped); err == nil {
 			s.Kill()
 			t.Fatal("wiped member bootstrapped a second cluster")
 		} else if !strings.Contains(err.Error(), nodes[1].ClusterID()+" expects a member") {
 			t.Fatal(err)
 		}
 	}
-	refused()
+	wantStartFails()
 
 	// After the old member is removed, the cluster stops dialing it. A restart with the same flags
 	// must still fail.
@@ -220,12 +220,12 @@ func TestWipedMemberDoesNotBootstrapSecondCluster(t *testing.T) {
 		_, err := c.cluster.RemoveMember(t.Context(), removal)
 		return err == nil || strings.Contains(err.Error(), "is not a member")
 	})
-	anew.BootstrapWait = time.Millisecond
-	refused()
-	settle(t, startAt(t, anew.Dir, anew.PeerAddr, nodes[1].PeerAddr()), nodes[1], nodes[2])
+	wiped.BootstrapWait = time.Millisecond
+	wantStartFails()
+	waitForVoters(t, startAt(t, wiped.Dir, wiped.PeerAddr, nodes[1].PeerAddr()), nodes[1], nodes[2])
 
-	anew.Dir, anew.PeerAddr = t.TempDir(), anyAddress
-	s, err := serve.Start(t.Context(), anew)
+	wiped.Dir, wiped.PeerAddr = t.TempDir(), anyAddress
+	s, err := serve.Start(t.Context(), wiped)
 	if err != nil {
 		t.Fatalf("bootstrap at an unused address: %v", err)
 	}
@@ -234,14 +234,14 @@ func TestWipedMemberDoesNotBootstrapSecondCluster(t *testing.T) {
 
 // A cloned machine must not take over the identity of its running original.
 func TestCloneOfRunningNodeFailsToStart(t *testing.T) {
-	dirs, at := killed(t)
+	dirs, addrs := stoppedCluster(t)
 	clone := t.TempDir()
 	if err := os.CopyFS(clone, os.DirFS(dirs[1])); err != nil {
 		t.Fatal(err)
 	}
-	nodes := startInDirs(t, dirs, at)
-	settle(t, nodes...)
-	for _, advertise := range []string{"", at[1]} { // its own address, then the original's
+	nodes := startInDirs(t, dirs, addrs)
+	waitForVoters(t, nodes...)
+	for _, advertise := range []string{"", addrs[1]} { // its own address, then the original's
 		s, err := serve.Start(t.Context(), serve.Config{
 			Dir: clone, ClientAddr: anyAddress, PeerAddr: anyAddress, AdvertisePeer: advertise, Logger: slog.New(slog.DiscardHandler),
 		})
@@ -249,7 +249,7 @@ func TestCloneOfRunningNodeFailsToStart(t *testing.T) {
 			s.Kill()
 			t.Fatalf("clone started at %s", s.PeerAddr())
 		}
-		if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" is already running at "+at[1]) {
+		if !strings.Contains(err.Error(), "is a copy: node "+nodes[1].NodeID()+" is already running at "+addrs[1]) {
 			t.Error(err)
 		}
 	}

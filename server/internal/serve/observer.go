@@ -16,13 +16,13 @@ import (
 // observers fans out notifications from the Raft node. The proposer must come before waiters: it
 // parks the calls that an entry queues, and events in the same entry may complete them.
 type observers struct {
-	proposer *proposer.Proposer
-	waiters  *waiters.Waiters
-	hub      *watch.Hub
-	metrics  *metrics.Metrics
-	epoch    atomic.Uint32
-	leading  func(leads bool)
-	announce func() // raftnode.Node.Announce; set before this node proposes
+	proposer           *proposer.Proposer
+	waiters            *waiters.Waiters
+	hub                *watch.Hub
+	metrics            *metrics.Metrics
+	epoch              atomic.Uint32
+	onLeadershipChange func(leads bool)
+	announce           func() // raftnode.Node.Announce; set before this node proposes
 }
 
 func (o *observers) Applied(a raftnode.Applied) {
@@ -54,14 +54,14 @@ func (o *observers) Leading(term uint64) {
 	o.proposer.Leading(term)
 	o.waiters.Leading(term)
 	o.hub.Leading(term)
-	o.leading(true)
+	o.onLeadershipChange(true)
 }
 
 func (o *observers) Following() {
 	o.proposer.Following()
 	o.waiters.Following()
 	o.hub.Following()
-	o.leading(false)
+	o.onLeadershipChange(false)
 }
 
 // raftLog adapts raftnode.Node to proposer.Log.
@@ -78,10 +78,10 @@ func (l raftLog) View(f func(proposer.Table)) {
 func (l raftLog) Leader() (id, addr string) { return l.node.Leader() }
 
 // future translates raftnode errors to the errors of proposer.Future.
-type future struct{ of *raftnode.Future }
+type future struct{ inner *raftnode.Future }
 
 func (f future) Err() error {
-	err := f.of.Err()
+	err := f.inner.Err()
 	switch {
 	case errors.Is(err, raftnode.ErrNotLeader):
 		return proposer.ErrLogNotLeader

@@ -20,13 +20,13 @@ import (
 // peers holds RPC clients for other nodes and the results of polling them. It is safe for
 // concurrent use.
 type peers struct {
-	client *http.Client
-	anew   *http.Client
+	pooled   *http.Client
+	unpooled *http.Client
 
-	mu      sync.RWMutex
-	clients map[string]peerv1connect.PeerServiceClient // by peer address
-	known   map[string]peer                            // by node ID
-	strange []string                                   // addresses of recently seen non-members, oldest first
+	mu         sync.RWMutex
+	clients    map[string]peerv1connect.PeerServiceClient // by peer address
+	known      map[string]peer                            // by node ID
+	nonMembers []string                                   // addresses of recently seen non-members, oldest first
 }
 
 // peer is a member's last Describe response, which is nil if it has never responded.
@@ -37,14 +37,14 @@ type peer struct {
 
 // notReadyReason returns why a follower of leader p is not ready, or "" if it is. The follower's
 // applied index may be at most maxLag entries behind the leader's.
-func (p peer) unready(applied uint64, mayLag int64) string {
+func (p peer) notReadyReason(applied uint64, maxLag int64) string {
 	behind := int64(p.GetAppliedIndex()) - int64(applied)
 	switch {
 	case !p.reachable:
 		return "leader is not responding"
 	case p.GetTakingOver():
 		return "leader is applying entries from earlier terms"
-	case behind > mayLag:
+	case behind > maxLag:
 		return fmt.Sprintf("applied index is %d behind the leader", behind)
 	}
 	return ""
@@ -70,13 +70,13 @@ func newPeers(port *peerport.Port) *peers {
 		},
 		IdleConnTimeout: 2 * time.Minute,
 	}
-	anew := transport.Clone()
-	anew.DisableKeepAlives = true
+	noKeepAlive := transport.Clone()
+	noKeepAlive.DisableKeepAlives = true
 	return &peers{
-		client:  &http.Client{Transport: transport},
-		anew:    &http.Client{Transport: anew},
-		clients: make(map[string]peerv1connect.PeerServiceClient),
-		known:   make(map[string]peer),
+		pooled:   &http.Client{Transport: transport},
+		unpooled: &http.Client{Transport: noKeepAlive},
+		clients:  make(map[string]peerv1connect.PeerServiceClient),
+		known:    make(map[string]peer),
 	}
 }
 
@@ -91,7 +91,7 @@ func (p *peers) Client(addr string) peerv1connect.PeerServiceClient {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.clients[addr] == nil {
-		p.clients[addr] = peerv1connect.NewPeerServiceClient(p.client, "http://"+addr,
+		p.clients[addr] = peerv1connect.NewPeerServiceClient(p.pooled, "http://"+addr,
 			connect.WithAcceptCompression("gzip", nil, nil))
 	}
 	return p.clients[addr]
@@ -114,50 +114,50 @@ func (p *peers) get(nodeID string) (peer, bool) {
 
 // unpooledClient returns a client that dials for every call. A pooled connection would keep
 // reaching the same node after the address has started to route to another.
-func (p *peers) once(addr string) peerv1connect.PeerServiceClient {
-	return peerv1connect.NewPeerServiceClient(p.anew, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
+func (p *peers) unpooledClient(addr string) peerv1connect.PeerServiceClient {
+	return peerv1connect.NewPeerServiceClient(p.unpooled, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
 }
 
 // describe calls Describe with pollTimeout.
-func describe(ctx context.Context, node peerv1connect.PeerServiceClient, asker *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
+func describe(ctx context.Context, node peerv1connect.PeerServiceClient, req *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	return node.Describe(ctx, asker)
+	return node.Describe(ctx, req)
 }
 
-const strangersMost = 8
+const maxNonMembers = 8
 
 // addNonMember records the address of a node that is not in the local Raft configuration. Describe
 // passes it on, so that members can find each other through a node whose configuration is stale.
-func (p *peers) noteStranger(addr string) {
+func (p *peers) addNonMember(addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.Contains(p.strange, addr) {
-		p.strange = append(p.strange[max(0, len(p.strange)+1-strangersMost):], addr)
+	if !slices.Contains(p.nonMembers, addr) {
+		p.nonMembers = append(p.nonMembers[max(0, len(p.nonMembers)+1-maxNonMembers):], addr)
 	}
 }
 
-func (p *peers) strangers() []string {
+func (p *peers) nonMemberAddresses() []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return slices.Clone(p.strange)
+	return slices.Clone(p.nonMembers)
 }
 
 // recordPoll stores a poll result. After a failure, it keeps the previous response.
-func (p *peers) note(nodeID string, answer *peerv1.DescribeResponse, err error) {
+func (p *peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil || answer.GetNodeId() != nodeID {
+	if err != nil || resp.GetNodeId() != nodeID {
 		known := p.known[nodeID]
 		known.reachable = false
 		p.known[nodeID] = known
 		return
 	}
-	p.known[nodeID] = peer{DescribeResponse: answer, reachable: true}
+	p.known[nodeID] = peer{DescribeResponse: resp, reachable: true}
 }
 
 // prune deletes the poll results of former members.
-func (p *peers) forget(isMember func(nodeID string) bool) {
+func (p *peers) prune(isMember func(nodeID string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id := range p.known {
@@ -167,4 +167,4 @@ func (p *peers) forget(isMember func(nodeID string) bool) {
 	}
 }
 
-func (p *peers) close() { p.client.CloseIdleConnections() }
+func (p *peers) close() { p.pooled.CloseIdleConnections() }

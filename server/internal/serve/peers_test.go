@@ -13,24 +13,24 @@ import (
 // report ready to a load balancer in that time.
 func TestFollowerReadiness(t *testing.T) {
 	const applied = 5000
-	says := func(index uint64, takingOver bool) *peerv1.DescribeResponse {
+	response := func(index uint64, takingOver bool) *peerv1.DescribeResponse {
 		return &peerv1.DescribeResponse{AppliedIndex: index, TakingOver: takingOver}
 	}
 	for name, test := range map[string]struct {
 		leader peer
-		mayLag int64
-		why    string
+		maxLag int64
+		reason string
 	}{
-		"caught up":      {peer{says(applied, false), true}, 0, ""},
-		"lag at startup": {peer{says(applied+1, false), true}, 0, "applied index is 1 behind the leader"},
-		"lag at limit":   {peer{says(applied+readyBehind, false), true}, readyBehind, ""},
-		"lag over limit": {peer{says(applied+readyBehind+1, false), true}, readyBehind, "applied index is 1025 behind the leader"},
-		"new leader":     {peer{says(100, true), true}, 0, "leader is applying entries from earlier terms"},
+		"caught up":      {peer{response(applied, false), true}, 0, ""},
+		"lag at startup": {peer{response(applied+1, false), true}, 0, "applied index is 1 behind the leader"},
+		"lag at limit":   {peer{response(applied+maxReadyLag, false), true}, maxReadyLag, ""},
+		"lag over limit": {peer{response(applied+maxReadyLag+1, false), true}, maxReadyLag, "applied index is 1025 behind the leader"},
+		"new leader":     {peer{response(100, true), true}, 0, "leader is applying entries from earlier terms"},
 		"never polled":   {peer{}, 0, "leader is not responding"},
-		"poll failed":    {peer{says(applied, false), false}, 0, "leader is not responding"},
+		"poll failed":    {peer{response(applied, false), false}, 0, "leader is not responding"},
 	} {
-		if why := test.leader.unready(applied, test.mayLag); why != test.why {
-			t.Errorf("%s: %q, want %q", name, why, test.why)
+		if reason := test.leader.notReadyReason(applied, test.maxLag); reason != test.reason {
+			t.Errorf("%s: %q, want %q", name, reason, test.reason)
 		}
 	}
 }
@@ -39,12 +39,12 @@ func TestFollowerReadiness(t *testing.T) {
 func TestCancelledPollKeepsMembersReachable(t *testing.T) {
 	nodes := startNodes(t, 2, raftnode.LAN)
 	leader, follower := nodes[0].NodeID(), nodes[1]
-	soon(t, "the follower is ready", follower.Ready)
-	follower.halt() // stop background polls
+	waitFor(t, "the follower is ready", follower.Ready)
+	follower.cancelBackground() // stop background polls
 	follower.tasks.Wait()
-	follower.peers.note(leader, &peerv1.DescribeResponse{NodeId: leader}, nil)
-	ctx, leave := context.WithCancel(t.Context())
-	leave()
+	follower.peers.recordPoll(leader, &peerv1.DescribeResponse{NodeId: leader}, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
 	members{follower}.Status(ctx, &v1.GetStatusResponse{Stamp: &v1.Stamp{}})
 	if known, _ := follower.peers.get(leader); !known.reachable {
 		t.Error("leader was marked unreachable")
@@ -55,9 +55,9 @@ func TestCancelledPollKeepsMembersReachable(t *testing.T) {
 // correct node.
 func TestFetchHashesRejectsWrongNode(t *testing.T) {
 	nodes := startNodes(t, 2, raftnode.LAN)
-	for id, taken := range map[string]bool{nodes[1].NodeID(): true, "n-elsewhere": false} {
-		_, err := nodes[0].askHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].PeerAddr()})
-		if (err == nil) != taken {
+	for id, wantOK := range map[string]bool{nodes[1].NodeID(): true, "n-elsewhere": false} {
+		_, err := nodes[0].fetchHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].PeerAddr()})
+		if (err == nil) != wantOK {
 			t.Errorf("%s: %v", id, err)
 		}
 	}

@@ -52,7 +52,7 @@ func newClient(t testing.TB, url string, options ...connect.ClientOption) *clien
 	}
 }
 
-func (c *client) open() uint64 {
+func (c *client) openSession() uint64 {
 	c.t.Helper()
 	r, err := c.sessions.OpenSession(c.t.Context(), &v1.OpenSessionRequest{})
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *client) open() uint64 {
 }
 
 // wantOutcome calls Acquire and fails the test unless the outcome is want.
-func (c *client) outcome(r *v1.AcquireRequest, want v1.Outcome) *v1.AcquireResponse {
+func (c *client) wantOutcome(r *v1.AcquireRequest, want v1.Outcome) *v1.AcquireResponse {
 	c.t.Helper()
 	got, err := c.Acquire(c.t.Context(), r)
 	if err != nil {
@@ -74,13 +74,13 @@ func (c *client) outcome(r *v1.AcquireRequest, want v1.Outcome) *v1.AcquireRespo
 	return got
 }
 
-func (c *client) acquired(r *v1.AcquireRequest) *v1.AcquireResponse {
+func (c *client) mustAcquire(r *v1.AcquireRequest) *v1.AcquireResponse {
 	c.t.Helper()
-	return c.outcome(r, v1.Outcome_OUTCOME_GRANTED)
+	return c.wantOutcome(r, v1.Outcome_OUTCOME_GRANTED)
 }
 
 // errorDetail extracts the v1.Error from a Connect error.
-func detail(t testing.TB, err error) *v1.Error {
+func errorDetail(t testing.TB, err error) *v1.Error {
 	t.Helper()
 	failed := new(connect.Error)
 	if !errors.As(err, &failed) || len(failed.Details()) != 1 {
@@ -105,8 +105,8 @@ func TestAllProtocolsAndEncodings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClient(t, srv.URL(), options...)
-			session := c.open()
-			got := c.acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+			session := c.openSession()
+			got := c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 			released, err := c.Release(t.Context(), &v1.ReleaseRequest{
 				GrantId: got.GetGrant().GetId(), SessionId: session, RequestId: 2,
 			})
@@ -114,7 +114,7 @@ func TestAllProtocolsAndEncodings(t *testing.T) {
 				t.Errorf("release: %v, %v", released, err)
 			}
 			_, err = c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: session})
-			if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_HOLDER {
+			if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_HOLDER {
 				t.Errorf("second release: got %v, want NOT_HOLDER", got)
 			}
 			if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
@@ -127,14 +127,14 @@ func TestAllProtocolsAndEncodings(t *testing.T) {
 // HF-2.1: after a cluster is recreated, an old client's session ID must not match a new session,
 // even if each was the first session of its cluster.
 func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
-	stale := newClient(t, holdfasttest.Start(t).URL()).open()
+	stale := newClient(t, holdfasttest.Start(t).URL()).openSession()
 	c := newClient(t, holdfasttest.Start(t).URL())
-	c.acquired(&v1.AcquireRequest{Name: "a", SessionId: c.open(), RequestId: 1})
+	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: c.openSession(), RequestId: 1})
 
 	_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: stale, Abandon: true})
 
-	c.outcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
-	if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
+	c.wantOutcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
+	if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
 		t.Errorf("closing a session of another cluster: %v", got)
 	}
 }
@@ -142,10 +142,10 @@ func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
 // HF-2.1: a session ID that is slightly off does not close another session.
 func TestMistypedSessionIsNotFound(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
-	_, mine, _ := c.open(), c.open(), c.open()
+	_, mine, _ := c.openSession(), c.openSession(), c.openSession()
 	for _, typo := range []uint64{mine - 1, mine + 1} {
 		_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: typo})
-		if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
+		if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
 			t.Errorf("closing %d instead of %d: %v", typo, mine, got)
 		}
 	}
@@ -158,8 +158,8 @@ func TestEveryNodeServesBlockingAcquires(t *testing.T) {
 	for _, url := range cluster.URLs() {
 		clients = append(clients, newClient(t, url))
 	}
-	session := clients[0].open()
-	held := clients[0].acquired(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+	session := clients[0].openSession()
+	held := clients[0].mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 	var waits sync.WaitGroup
 	for i, c := range clients {
 		waits.Go(func() {
@@ -189,11 +189,11 @@ func TestEveryNodeServesBlockingAcquires(t *testing.T) {
 }
 
 // waitFor polls cond, and fails the test after 20s.
-func waitFor(t testing.TB, what string, is func() bool) {
+func waitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	for !is() {
+	for !cond() {
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-ctx.Done():

@@ -34,17 +34,17 @@ type Server struct {
 	started   time.Time
 	clientURL string
 
-	clients, admin net.Listener // adminListener is nil if disabled
-	port           *peerport.Port
-	node           *raftnode.Node
-	proposer       *proposer.Proposer
-	waiters        *waiters.Waiters
-	hub            *watch.Hub
-	metrics        *metrics.Metrics
-	observers      *observers
-	peers          *peers
-	budget         *admission.Budget
-	services       *rpc.Services
+	clientListener, adminListener net.Listener // adminListener is nil if disabled
+	port                          *peerport.Port
+	node                          *raftnode.Node
+	proposer                      *proposer.Proposer
+	waiters                       *waiters.Waiters
+	hub                           *watch.Hub
+	metrics                       *metrics.Metrics
+	observers                     *observers
+	peers                         *peers
+	budget                        *admission.Budget
+	services                      *rpc.Services
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
 	serving                         sync.WaitGroup
@@ -54,14 +54,14 @@ type Server struct {
 	openedSignal chan struct{}                  // closed after opened is set
 	discovery    atomic.Pointer[discoveryState] // nil unless the node is waiting for a cluster
 
-	background context.Context // context of background tasks; cancelled when shutdown begins
-	halt       context.CancelFunc
-	tasks      sync.WaitGroup
-	pollNow    chan struct{}
+	background       context.Context // context of background tasks; cancelled when shutdown begins
+	cancelBackground context.CancelFunc
+	tasks            sync.WaitGroup
+	pollNow          chan struct{}
 
 	stopOnce sync.Once
-	ended    chan struct{} // closed after shutdown, once stopErr is set
-	endErr   error
+	stopped  chan struct{} // closed after shutdown, once stopErr is set
+	stopErr  error
 	failed   chan error // receives the first fatal error
 }
 
@@ -70,7 +70,7 @@ type Server struct {
 // no effect after Start returns.
 func Start(ctx context.Context, config Config) (*Server, error) {
 	config = config.withDefaults()
-	if err := config.check(); err != nil {
+	if err := config.validate(); err != nil {
 		return nil, err
 	}
 	s := &Server{
@@ -79,35 +79,35 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		started: time.Now(),
 		budget:  admission.NewBudget(config.MemoryLimit),
 		pollNow: make(chan struct{}, 1),
-		ended:   make(chan struct{}),
+		stopped: make(chan struct{}),
 		failed:  make(chan error, 1),
 
 		openedSignal: make(chan struct{}),
 	}
-	s.background, s.halt = context.WithCancel(context.Background())
+	s.background, s.cancelBackground = context.WithCancel(context.Background())
 	if err := s.open(ctx); err != nil {
 		s.abort(err)
 		return nil, err
 	}
 	s.serve()
-	s.runTasks()
+	s.startTasks()
 	return s, nil
 }
 
 // open creates the node's components in dependency order. On error, the caller must call abort.
 func (s *Server) open(ctx context.Context) error {
 	var err error
-	if s.clients, err = listen("client", s.config.ClientAddr); err != nil {
+	if s.clientListener, err = listen("client", s.config.ClientAddr); err != nil {
 		return err
 	}
 	if s.config.AdminAddr != "" {
-		if s.admin, err = listen("admin", s.config.AdminAddr); err != nil {
+		if s.adminListener, err = listen("admin", s.config.AdminAddr); err != nil {
 			return err
 		}
-		s.adminHTTP = s.run(s.adminHandler(), s.admin,
+		s.adminHTTP = s.startHTTPServer(s.adminHandler(), s.adminListener,
 			admission.NewConnectionLimit("admin", func() int64 { return maxAdminConnections }, admission.NewBudget(0), s.log))
 	}
-	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clients.Addr()); err != nil {
+	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clientListener.Addr()); err != nil {
 		return err
 	}
 	dir, err := datadir.OpenNamed(s.config.Dir, s.config.Name)
@@ -125,7 +125,7 @@ func (s *Server) open(ctx context.Context) error {
 	if err := s.openNode(dir); err != nil {
 		return err
 	}
-	if err := s.checkNoCopy(ctx); err != nil || !restarted {
+	if err := s.checkNotClone(ctx); err != nil || !restarted {
 		return err
 	}
 	return s.checkCluster(ctx, dir)
@@ -143,7 +143,7 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 		return err
 	}
 	s.port = port
-	_, err = advertised(s.config.AdvertisePeer, port.ListenAddr())
+	_, err = advertisedAddr(s.config.AdvertisePeer, port.ListenAddr())
 	return err
 }
 
@@ -152,9 +152,9 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID()})
 	s.waiters = waiters.New(s.proposer, waiters.Config{})
 	s.hub = watch.New(watch.Config{})
-	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.state)
+	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
 	s.observers = &observers{
-		proposer: s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, leading: s.leading,
+		proposer: s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
 	}
 	node, err := raftnode.Open(raftnode.Config{
 		Dir:           dir,
@@ -192,16 +192,16 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 
 // ListenError reports a failure to bind the client or admin port.
 type ListenError struct {
-	What, Addr string
+	Port, Addr string
 	InUse      bool
 	Err        error
 }
 
 func (e *ListenError) Error() string {
 	if e.InUse {
-		return fmt.Sprintf("%s port %s is already in use", e.What, e.Addr)
+		return fmt.Sprintf("%s port %s is already in use", e.Port, e.Addr)
 	}
-	return fmt.Sprintf("cannot listen on %s port %s: %v", e.What, e.Addr, e.Err)
+	return fmt.Sprintf("cannot listen on %s port %s: %v", e.Port, e.Addr, e.Err)
 }
 
 func (e *ListenError) Unwrap() error { return e.Err }
@@ -214,10 +214,10 @@ func (e *ListenError) Hint() string {
 	return "check the address"
 }
 
-func listen(what, addr string) (net.Listener, error) {
+func listen(port, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, &ListenError{What: what, Addr: addr, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
+		return nil, &ListenError{Port: port, Addr: addr, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}
 	return l, nil
 }
@@ -232,20 +232,20 @@ func (s *Server) serve() {
 }
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
-	s.clientHTTP = s.run(allowOrigins(s.config.AllowOrigins, clients), admission.ThrottledListener(s.clients),
+	s.clientHTTP = s.startHTTPServer(withCORS(s.config.AllowOrigins, clients), admission.ThrottledListener(s.clientListener),
 		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
-	s.peerHTTP = s.run(peers, s.peerListener(), nil)
+	s.peerHTTP = s.startHTTPServer(peers, s.peerListener(), nil)
 }
 
-func (s *Server) run(handler http.Handler, on net.Listener, limit *admission.ConnectionLimit) *http.Server {
+func (s *Server) startHTTPServer(handler http.Handler, listener net.Listener, limit *admission.ConnectionLimit) *http.Server {
 	server := rpc.NewHTTPServer(handler)
 	if limit != nil {
 		limit.Install(server)
 	}
 	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // mostly broken connections
 	s.serving.Go(func() {
-		if err := server.Serve(on); !errors.Is(err, http.ErrServerClosed) {
-			s.fail(fmt.Errorf("serve %s: %w", on.Addr(), err))
+		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+			s.fail(fmt.Errorf("serve %s: %w", listener.Addr(), err))
 		}
 	})
 	return server
@@ -272,17 +272,17 @@ func (s *Server) fail(err error) {
 func (s *Server) ClientURL() string { return s.clientURL }
 
 // ClientAddr returns the bound address of the client port.
-func (s *Server) ClientAddr() string { return s.clients.Addr().String() }
+func (s *Server) ClientAddr() string { return s.clientListener.Addr().String() }
 
 // PeerAddr returns the advertised address of the peer port.
 func (s *Server) PeerAddr() string { return s.port.Addr() }
 
 // AdminURL returns the base URL of the admin port, or "" if it is disabled.
 func (s *Server) AdminURL() string {
-	if s.admin == nil {
+	if s.adminListener == nil {
 		return ""
 	}
-	return "http://" + s.admin.Addr().String()
+	return "http://" + s.adminListener.Addr().String()
 }
 
 // NodeID returns the node's ID, which is stable across restarts.
@@ -299,10 +299,10 @@ func (s *Server) IsVoter(node string) bool { return members{s}.isVoter(node) }
 
 // Ready reports whether the cluster has a working leader and this node has caught up with it; see
 // maxReadyLag.
-func (s *Server) Ready() bool { return s.unready() == "" }
+func (s *Server) Ready() bool { return s.notReadyReason() == "" }
 
 // notReadyReason returns the body of a failing /readyz response, or "" if the node is ready.
-func (s *Server) unready() string {
+func (s *Server) notReadyReason() string {
 	if state := s.discovery.Load(); state != nil {
 		return "waiting for a cluster: " + state.waitingFor.Error()
 	}
@@ -323,20 +323,20 @@ func (s *Server) unready() string {
 		s.caughtUp.Store(true)
 		return ""
 	}
-	mayLag := int64(0)
+	maxLag := int64(0)
 	if s.caughtUp.Load() {
-		mayLag = readyBehind
+		maxLag = maxReadyLag
 	}
 	known, _ := s.peers.get(leader)
-	why := known.unready(s.node.AppliedIndex(), mayLag)
-	if why == "" {
+	reason := known.notReadyReason(s.node.AppliedIndex(), maxLag)
+	if reason == "" {
 		s.caughtUp.Store(true)
 	}
-	return why
+	return reason
 }
 
 // metricsState samples the node's state for a metrics scrape.
-func (s *Server) state() metrics.State {
+func (s *Server) metricsState() metrics.State {
 	if s.node == nil {
 		return metrics.State{}
 	}

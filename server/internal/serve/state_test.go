@@ -4,5 +4,5 @@ import "time"
 
 // Accessors for tests in package serve_test.
 
-func (s *Server) Full() bool          { return s.state().MemoryFull }
-func (s *Server) Time() time.Duration { return s.state().ClusterTime }
+func (s *Server) MemoryFull() bool           { return s.metricsState().MemoryFull }
+func (s *Server) ClusterTime() time.Duration { return s.metricsState().ClusterTime }

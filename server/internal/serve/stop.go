@@ -14,26 +14,26 @@ import (
 // until the node has stopped; use Wait to get the error.
 func (s *Server) Stop(ctx context.Context) {
 	s.stopOnce.Do(func() {
-		s.halt() // also fails /readyz
+		s.cancelBackground() // also fails /readyz
 		s.services.Stop()
 		// The router then cancels the waits that clients cannot resume, so the proposer must still
 		// be open.
 		s.waiters.Close(ctx)
-		s.handOver(ctx)
+		s.transferLeadership(ctx)
 		s.hub.Close()
-		s.shutdown(ctx)
+		s.drainHTTP(ctx)
 		s.proposer.Close(ctx)
 		s.close(nil)
 	})
-	<-s.ended
+	<-s.stopped
 }
 
 // transferLeadership does nothing unless this node is the leader and there is another voter.
-func (s *Server) handOver(ctx context.Context) {
-	if !s.proposer.IsLeader() || (members{s}).voters() < 2 {
+func (s *Server) transferLeadership(ctx context.Context) {
+	if !s.proposer.IsLeader() || (members{s}).countVoters() < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, transferLimit)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	if err := s.node.TransferLeadership(ctx, ""); err != nil && !errors.Is(err, raftnode.ErrNotLeader) {
 		s.log.Warn("failed to transfer leadership before shutdown", "error", err)
@@ -41,19 +41,19 @@ func (s *Server) handOver(ctx context.Context) {
 }
 
 // drainHTTP shuts down the HTTP servers, waiting for in-flight requests until ctx ends.
-func (s *Server) shutdown(ctx context.Context) {
-	var all sync.WaitGroup
-	for _, server := range s.servers() {
-		all.Go(func() {
+func (s *Server) drainHTTP(ctx context.Context) {
+	var wg sync.WaitGroup
+	for _, server := range s.httpServers() {
+		wg.Go(func() {
 			if server.Shutdown(ctx) != nil {
 				_ = server.Close()
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-func (s *Server) servers() []*http.Server {
+func (s *Server) httpServers() []*http.Server {
 	var out []*http.Server
 	for _, server := range []*http.Server{s.clientHTTP, s.peerHTTP, s.adminHTTP} {
 		if server != nil {
@@ -67,24 +67,24 @@ func (s *Server) servers() []*http.Server {
 // crash.
 func (s *Server) Kill() {
 	s.abort(nil)
-	<-s.ended
+	<-s.stopped
 }
 
 // abort stops the node immediately and makes Wait return err. The node may be only partly opened.
 func (s *Server) abort(err error) {
 	s.stopOnce.Do(func() {
-		s.halt()
-		over, cancel := context.WithCancel(context.Background())
+		s.cancelBackground()
+		expired, cancel := context.WithCancel(context.Background())
 		cancel()
 		if s.services != nil {
 			s.services.Stop()
 		}
 		if s.node != nil {
 			s.hub.Close()
-			s.waiters.Close(over)
-			s.proposer.Close(over)
+			s.waiters.Close(expired)
+			s.proposer.Close(expired)
 		}
-		for _, server := range s.servers() {
+		for _, server := range s.httpServers() {
 			_ = server.Close()
 		}
 		s.close(err)
@@ -98,7 +98,7 @@ func (s *Server) close(err error) {
 			err = closeErr
 		}
 	}
-	for _, l := range []interface{ Close() error }{s.clients, s.admin} {
+	for _, l := range []interface{ Close() error }{s.clientListener, s.adminListener} {
 		if l != nil {
 			_ = l.Close() // may already be closed by its HTTP server
 		}
@@ -111,16 +111,16 @@ func (s *Server) close(err error) {
 	if s.peers != nil {
 		s.peers.close()
 	}
-	s.endErr = err
-	close(s.ended)
+	s.stopErr = err
+	close(s.stopped)
 }
 
 // Wait blocks until the node has stopped. It returns the fatal error that stopped it or, after
 // Stop, Kill or removal from the cluster, any error from closing the Raft node.
 func (s *Server) Wait() error {
-	<-s.ended
-	return s.endErr
+	<-s.stopped
+	return s.stopErr
 }
 
 // Done returns a channel that is closed when the node has stopped.
-func (s *Server) Done() <-chan struct{} { return s.ended }
+func (s *Server) Done() <-chan struct{} { return s.stopped }

@@ -36,9 +36,9 @@ func nextLockEvent(t testing.TB, s *connect.ServerStreamForClient[v1.WatchLocksR
 
 func TestEventsResumeOnAnotherNode(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
-	here, there := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
-	session := here.open()
-	events, err := there.sessions.Events(t.Context(), &v1.EventsRequest{SessionId: session})
+	leader, follower := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
+	session := leader.openSession()
+	events, err := follower.sessions.Events(t.Context(), &v1.EventsRequest{SessionId: session})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +47,8 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 		t.Errorf("state: %v", state)
 	}
 
-	first, second := here.acquired(&v1.AcquireRequest{Name: "a"}), here.acquired(&v1.AcquireRequest{Name: "b"})
-	queued, err := there.Execute(t.Context(), &v1.ExecuteRequest{SessionId: session, Operations: []*v1.Operation{
+	first, second := leader.mustAcquire(&v1.AcquireRequest{Name: "a"}), leader.mustAcquire(&v1.AcquireRequest{Name: "b"})
+	queued, err := follower.Execute(t.Context(), &v1.ExecuteRequest{SessionId: session, Operations: []*v1.Operation{
 		{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{
 			Name: "a", RequestId: 1, Wait: durationpb.New(time.Minute),
 		}}},
@@ -66,7 +66,7 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 	}
 	release := func(got *v1.AcquireResponse) {
 		t.Helper()
-		if _, err := here.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
+		if _, err := leader.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 	_ = events.Close() // simulate a broken stream
 
 	release(second)
-	events, err = here.sessions.Events(t.Context(), &v1.EventsRequest{SessionId: session, Cursor: outcome.GetCursor()})
+	events, err = leader.sessions.Events(t.Context(), &v1.EventsRequest{SessionId: session, Cursor: outcome.GetCursor()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 	if outcome.GetRequestId() != 2 {
 		t.Errorf("resumed: %v", outcome)
 	}
-	if _, err := here.admin.RevokeSession(t.Context(), &v1.RevokeSessionRequest{SessionId: session, Reason: "test"}); err != nil {
+	if _, err := leader.admin.RevokeSession(t.Context(), &v1.RevokeSessionRequest{SessionId: session, Reason: "test"}); err != nil {
 		t.Fatal(err)
 	}
 	ended := nextEvent(t, events, v1.SessionEventKind_SESSION_EVENT_KIND_ENDED)
@@ -102,7 +102,7 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 
 func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
-	session := c.open()
+	session := c.openSession()
 	if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
 		}
 		for stream.Receive() {
 		}
-		if got := detail(t, stream.Err()); got.GetReason() != want {
+		if got := errorDetail(t, stream.Err()); got.GetReason() != want {
 			t.Errorf("session %d: %v", id, got)
 		}
 	}
@@ -126,16 +126,16 @@ func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
 // rejects a cursor from another cluster.
 func TestWatchLocks(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
-	here, there := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
-	stream, err := there.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a"})
+	leader, follower := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
+	stream, err := follower.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a"})
 	if err != nil || !stream.Receive() || stream.Msg().GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
 		t.Fatalf("no first message: %v", err)
 	}
 	from, index := stream.Msg().GetCursor(), stream.Msg().GetStamp().GetIndex()
-	here.acquired(&v1.AcquireRequest{Name: "ab"})
-	held := here.acquired(&v1.AcquireRequest{Name: "a/1"})
+	leader.mustAcquire(&v1.AcquireRequest{Name: "ab"})
+	held := leader.mustAcquire(&v1.AcquireRequest{Name: "a/1"})
 	revoke := &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId(), Reason: "test"}
-	if _, err := here.admin.RevokeGrant(t.Context(), revoke); err != nil {
+	if _, err := leader.admin.RevokeGrant(t.Context(), revoke); err != nil {
 		t.Fatal(err)
 	}
 	want := []v1.LockEventKind{v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, v1.LockEventKind_LOCK_EVENT_KIND_REVOKED}
@@ -149,7 +149,7 @@ func TestWatchLocks(t *testing.T) {
 		}
 	}
 	check(stream)
-	again, err := here.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a", Cursor: from})
+	again, err := leader.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a", Cursor: from})
 	if err != nil || !again.Receive() || again.Msg().GetStamp().GetIndex() != index {
 		t.Fatalf("watch did not resume at index %d: %v, %v", index, again.Msg(), err)
 	}
@@ -162,7 +162,7 @@ func TestWatchLocks(t *testing.T) {
 	}
 	for lost.Receive() {
 	}
-	if got := detail(t, lost.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_COMPACTED ||
+	if got := errorDetail(t, lost.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_COMPACTED ||
 		connect.CodeOf(lost.Err()) != connect.CodeOutOfRange {
 		t.Errorf("got %v, want COMPACTED with code out_of_range", got)
 	}

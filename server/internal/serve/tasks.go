@@ -15,22 +15,22 @@ import (
 
 // maxReadyLag is the number of entries by which a ready follower may lag behind the leader. After a
 // start, it must first catch up completely, because one entry can hold thousands of commands.
-const readyBehind = 1024
+const maxReadyLag = 1024
 
 // startTasks starts the background goroutines.
-func (s *Server) runTasks() {
+func (s *Server) startTasks() {
 	s.tasks.Go(func() { s.pollMembers(s.background) })
 	s.tasks.Go(func() { s.searchMembers(s.background) })
-	s.tasks.Go(func() { s.node.CheckHashes(s.background, hashEvery, s.askHashes) })
-	s.tasks.Go(func() { s.beVoter(s.background) })
-	s.tasks.Go(func() { s.watchMembership(s.background) })
+	s.tasks.Go(func() { s.node.CheckHashes(s.background, hashCheckInterval, s.fetchHashes) })
+	s.tasks.Go(func() { s.joinLoop(s.background) })
+	s.tasks.Go(func() { s.watchRemoval(s.background) })
 	s.tasks.Go(func() { s.watchMemory(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
-	go s.watchOver() // not in s.tasks, because shutdown waits for those
+	go s.supervise() // not in s.tasks, because shutdown waits for those
 }
 
 // supervise stops the node after a fatal error or its removal from the cluster.
-func (s *Server) watchOver() {
+func (s *Server) supervise() {
 	var err error
 	select {
 	case err = <-s.failed:
@@ -38,12 +38,12 @@ func (s *Server) watchOver() {
 		if err = s.node.Err(); errors.Is(err, raftnode.ErrRemoved) {
 			s.log.Info("node was removed from the cluster; shutting down (its data directory cannot be reused)")
 			// Stop gracefully, because this node may still be serving the RemoveMember request.
-			ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
+			ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 			defer cancel()
 			s.Stop(ctx)
 			return
 		}
-	case <-s.ended:
+	case <-s.stopped:
 	}
 	if err != nil {
 		s.log.Error("fatal error; shutting down", "error", err)
@@ -55,13 +55,13 @@ func (s *Server) watchOver() {
 func (s *Server) pollMembers(ctx context.Context) {
 	for {
 		s.poll(ctx)
-		s.raiseSemantics(ctx)
-		pause := pollEvery
+		s.upgradeSemantics(ctx)
+		interval := pollInterval
 		if !s.Ready() {
-			pause = pollEvery / 20 // readiness depends on a poll of the leader
+			interval = pollInterval / 20 // readiness depends on a poll of the leader
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(interval):
 		case <-s.pollNow:
 		case <-ctx.Done():
 			return
@@ -80,47 +80,47 @@ func (s *Server) pollSoon() {
 // poll calls Describe on all other members concurrently and records the results.
 func (s *Server) poll(ctx context.Context) {
 	present := map[string]bool{}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, m := range s.node.Members() {
 		present[m.ID] = true
 		if m.ID == s.node.ID() {
 			continue
 		}
-		all.Go(func() {
-			answer, err := s.ask(ctx, s.peers.Client(s.port.AddressOf(m.ID, m.Address)))
+		wg.Go(func() {
+			resp, err := s.describePeer(ctx, s.peers.Client(s.port.AddressOf(m.ID, m.Address)))
 			if err == nil || ctx.Err() == nil { // a cancelled poll does not mean that the member is down
-				s.peers.note(m.ID, answer, err)
+				s.peers.recordPoll(m.ID, resp, err)
 			}
 		})
 	}
-	all.Wait()
-	s.peers.forget(func(id string) bool { return present[id] })
+	wg.Wait()
+	s.peers.prune(func(id string) bool { return present[id] })
 }
 
 // fetchHashes returns another member's state hashes (HF-10.5).
-func (s *Server) askHashes(ctx context.Context, m raftnode.Member) ([]raftnode.Checkpoint, error) {
-	answer, err := s.peers.Client(s.port.AddressOf(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
+func (s *Server) fetchHashes(ctx context.Context, m raftnode.Member) ([]raftnode.Checkpoint, error) {
+	resp, err := s.peers.Client(s.port.AddressOf(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
 	if err != nil {
 		return nil, err
 	}
-	if other := answer.GetNodeId(); other != "" && other != m.ID { // do not count one node's hashes twice
+	if other := resp.GetNodeId(); other != "" && other != m.ID { // do not count one node's hashes twice
 		return nil, fmt.Errorf("found node %s at the address of node %s", other, m.ID)
 	}
-	points := make([]raftnode.Checkpoint, len(answer.GetCheckpoints()))
-	for i, p := range answer.GetCheckpoints() {
-		points[i] = raftnode.Checkpoint{Index: p.GetIndex(), Hash: p.GetHash()}
+	checkpoints := make([]raftnode.Checkpoint, len(resp.GetCheckpoints()))
+	for i, p := range resp.GetCheckpoints() {
+		checkpoints[i] = raftnode.Checkpoint{Index: p.GetIndex(), Hash: p.GetHash()}
 	}
-	return points, nil
+	return checkpoints, nil
 }
 
 // upgradeSemantics activates the highest semantics version that all members support (HF-10.7). It
 // does nothing unless this node is the leader and all members responded to the last poll.
-func (s *Server) raiseSemantics(ctx context.Context) {
+func (s *Server) upgradeSemantics(ctx context.Context) {
 	if !s.proposer.IsLeader() {
 		return
 	}
-	var present uint32
-	s.node.View(func(t *locktable.Table) { present = t.SemanticsVersion() })
+	var current uint32
+	s.node.View(func(t *locktable.Table) { current = t.SemanticsVersion() })
 	var others []*peerv1.DescribeResponse
 	for _, m := range s.node.Members() {
 		if m.ID == s.node.ID() {
@@ -133,19 +133,19 @@ func (s *Server) raiseSemantics(ctx context.Context) {
 		others = append(others, known.DescribeResponse)
 	}
 	version := commonSemantics(locktable.MaxSemanticsVersion, others)
-	if version <= present {
+	if version <= current {
 		return
 	}
 	if err := s.submit(ctx, &locktable.SetSemantics{Version: version}); err != nil {
-		s.log.Info("failed to upgrade semantics version; retrying", "from", present, "to", version, "error", err)
+		s.log.Info("failed to upgrade semantics version; retrying", "from", current, "to", version, "error", err)
 		return
 	}
-	s.log.Info("upgraded semantics version", "from", present, "to", version)
+	s.log.Info("upgraded semantics version", "from", current, "to", version)
 }
 
 // submit proposes a command on the node's own behalf and waits until it is applied.
 func (s *Server) submit(ctx context.Context, command locktable.Command) error {
-	ctx, cancel := context.WithTimeout(ctx, transferLimit)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	_, err := s.proposer.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
 	return err

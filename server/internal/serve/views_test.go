@@ -32,10 +32,10 @@ func TestGetLockAndExplainWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.acquired(&v1.AcquireRequest{
+	c.mustAcquire(&v1.AcquireRequest{
 		Name: "a/b", SessionId: holder.GetSessionId(), RequestId: 1, Metadata: "the grant", Lease: durationpb.New(time.Minute),
 	})
-	waiting := c.open()
+	waiting := c.openSession()
 	c.queue(waiting, 7, "o", "a/b")
 
 	got, err := c.GetLock(t.Context(), &v1.GetLockRequest{Name: "a/b"})
@@ -52,11 +52,11 @@ func TestGetLockAndExplainWait(t *testing.T) {
 		t.Errorf("waiter: %v", w)
 	}
 	for _, r := range []*v1.ExplainWaitRequest{{SessionId: waiting, RequestId: 7}, {Name: "a/b"}} {
-		why, err := c.ExplainWait(t.Context(), r)
-		if err != nil || !why.GetWaiting() || len(why.GetSteps()) != 1 {
-			t.Fatalf("explain: %v, %v", why, err)
+		reason, err := c.ExplainWait(t.Context(), r)
+		if err != nil || !reason.GetWaiting() || len(reason.GetSteps()) != 1 {
+			t.Fatalf("explain: %v, %v", reason, err)
 		}
-		step := why.GetSteps()[0]
+		step := reason.GetSteps()[0]
 		if step.GetDistance() != 1 || step.GetSessionMetadata() != "the holder" || step.GetSessionAtRisk() ||
 			step.GetBlocker().GetKind() != v1.BlockerKind_BLOCKER_KIND_HOLDER {
 			t.Errorf("step: %v", step)
@@ -66,22 +66,22 @@ func TestGetLockAndExplainWait(t *testing.T) {
 	if err != nil || cancelled.GetOutcome() != v1.Outcome_OUTCOME_CANCELLED {
 		t.Errorf("cancel: %v, %v", cancelled, err)
 	}
-	if why, err := c.ExplainWait(t.Context(), &v1.ExplainWaitRequest{SessionId: waiting, RequestId: 7}); err != nil || why.GetWaiting() {
-		t.Errorf("explain after cancel: %v, %v", why, err)
+	if reason, err := c.ExplainWait(t.Context(), &v1.ExplainWaitRequest{SessionId: waiting, RequestId: 7}); err != nil || reason.GetWaiting() {
+		t.Errorf("explain after cancel: %v, %v", reason, err)
 	}
 }
 
 func TestPagination(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
 	want := []string{"p"}
-	session := c.open()
+	session := c.openSession()
 	for i := range uint64(25) {
 		name := fmt.Sprintf("p/%02d", i)
 		want = append(want, name)
-		c.acquired(&v1.AcquireRequest{Name: name, SessionId: session, RequestId: i + 1})
-		c.open()
+		c.mustAcquire(&v1.AcquireRequest{Name: name, SessionId: session, RequestId: i + 1})
+		c.openSession()
 	}
-	c.acquired(&v1.AcquireRequest{Name: "pq", SessionId: session, RequestId: 99})
+	c.mustAcquire(&v1.AcquireRequest{Name: "pq", SessionId: session, RequestId: 99})
 	var names []string
 	for token, more := "", true; more; more = token != "" {
 		page, err := c.ListLocks(t.Context(), &v1.ListLocksRequest{Prefix: "p", PageSize: 7, PageToken: token, Stale: true})
@@ -118,11 +118,11 @@ func TestPagination(t *testing.T) {
 // HF-8.4: the cycle appears both in the victim's response and in ListDeadlocks.
 func TestDeadlockIsReported(t *testing.T) {
 	c := newClient(t, holdfasttest.Start(t).URL())
-	one, two := c.open(), c.open()
-	c.acquired(&v1.AcquireRequest{Name: "a", SessionId: one, RequestId: 1})
-	c.acquired(&v1.AcquireRequest{Name: "b", SessionId: two, RequestId: 1})
+	one, two := c.openSession(), c.openSession()
+	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: one, RequestId: 1})
+	c.mustAcquire(&v1.AcquireRequest{Name: "b", SessionId: two, RequestId: 1})
 	c.queue(one, 2, "", "b")
-	victim := c.outcome(&v1.AcquireRequest{
+	victim := c.wantOutcome(&v1.AcquireRequest{
 		Name: "a", SessionId: two, RequestId: 2, Wait: durationpb.New(time.Minute),
 	}, v1.Outcome_OUTCOME_DEADLOCK_VICTIM)
 	if len(victim.GetCycle().GetSteps()) != 2 {
@@ -141,7 +141,7 @@ func TestDeadlockIsReported(t *testing.T) {
 func TestExecute(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := newClient(t, cluster.Follower().URL())
-	session := c.open()
+	session := c.openSession()
 	batch := &v1.ExecuteRequest{SessionId: session, Operations: []*v1.Operation{
 		{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a", RequestId: 1}}},
 		{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{GrantId: 12345, RequestId: 2}}},
@@ -162,16 +162,16 @@ func TestExecute(t *testing.T) {
 			t.Errorf("batch: %v", r)
 		}
 	}
-	grant := c.acquired(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 3, Mode: v1.Mode_MODE_SHARED}).GetGrant()
-	raised, err := c.Convert(t.Context(), &v1.ConvertRequest{
+	grant := c.mustAcquire(&v1.AcquireRequest{Name: "b", SessionId: session, RequestId: 3, Mode: v1.Mode_MODE_SHARED}).GetGrant()
+	upgraded, err := c.Convert(t.Context(), &v1.ConvertRequest{
 		GrantId: grant.GetId(), Mode: v1.Mode_MODE_EXCLUSIVE, SessionId: session, RequestId: 4, Wait: durationpb.New(time.Second),
 	})
-	if err != nil || raised.GetOutcome() != v1.Outcome_OUTCOME_GRANTED || raised.GetGrant().GetToken() <= grant.GetToken() {
-		t.Errorf("convert: %v, %v", raised, err)
+	if err != nil || upgraded.GetOutcome() != v1.Outcome_OUTCOME_GRANTED || upgraded.GetGrant().GetToken() <= grant.GetToken() {
+		t.Errorf("convert: %v, %v", upgraded, err)
 	}
 	reused := &v1.ReleaseRequest{GrantId: grant.GetId(), SessionId: session, RequestId: 1}
 	_, err = c.Release(t.Context(), reused)
-	if got := detail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_REQUEST_ID_REUSED {
+	if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_REQUEST_ID_REUSED {
 		t.Errorf("got %v, want REQUEST_ID_REUSED", got)
 	}
 }

@@ -59,36 +59,36 @@ type Response struct {
 // It must observe each entry after the proposer does. One entry can both queue and grant a request,
 // so the proposer has to park the call before Applied scans the entry's events.
 type Waiters struct {
-	cfg    Config
-	submit Submitter
+	cfg       Config
+	submitter Submitter
 
-	mu     sync.Mutex                             // guards the fields below and every parkedCall
-	parked map[locktable.Index]map[*wait]struct{} // by the request's arrival index; no set is empty
-	count  int                                    // total size of the sets in parked
-	reigns int                                    // number of times this node lost leadership
-	closed bool
-	closes chan struct{}  // closed by Close
-	calls  sync.WaitGroup // running Await calls
-	last   time.Time      // maintained only while count > 0
-	silent *time.Timer    // runs checkIdle
+	mu          sync.Mutex                                   // guards the fields below and every parkedCall
+	parked      map[locktable.Index]map[*parkedCall]struct{} // by the request's arrival index; no set is empty
+	count       int                                          // total size of the sets in parked
+	stepDowns   int                                          // number of times this node lost leadership
+	closed      bool
+	closing     chan struct{}  // closed by Close
+	calls       sync.WaitGroup // running Await calls
+	lastApplied time.Time      // maintained only while count > 0
+	idleTimer   *time.Timer    // runs checkIdle
 }
 
 // parkedCall is the state of one Await.
-type wait struct {
-	arrival locktable.Index
-	reigns  int // Waiters.stepDowns at the start of the call
-	done    chan struct{}
-	over    bool // response and err are final, and done is closed
-	answer  Response
-	err     error
+type parkedCall struct {
+	arrival   locktable.Index
+	stepDowns int // Waiters.stepDowns at the start of the call
+	done      chan struct{}
+	completed bool // response and err are final, and done is closed
+	response  Response
+	err       error
 }
 
 // New returns a Waiters that proposes commands through submitter.
-func New(submit Submitter, cfg Config) *Waiters {
+func New(submitter Submitter, cfg Config) *Waiters {
 	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, 2*time.Second)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Second)
 	return &Waiters{
-		cfg: cfg, submit: submit, parked: make(map[locktable.Index]map[*wait]struct{}), closes: make(chan struct{}),
+		cfg: cfg, submitter: submitter, parked: make(map[locktable.Index]map[*parkedCall]struct{}), closing: make(chan struct{}),
 	}
 }
 
@@ -104,70 +104,70 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Response, error) {
 		return Response{}, proposer.ErrShuttingDown
 	}
 	w.calls.Add(1)
-	mine := &wait{reigns: w.reigns, done: make(chan struct{})}
+	pc := &parkedCall{stepDowns: w.stepDowns, done: make(chan struct{})}
 	w.mu.Unlock()
 	defer w.calls.Done()
 
 	session := call.Command.Subject().Session
-	_, err := w.submit.Submit(ctx, proposer.Batch{
+	_, err := w.submitter.Submit(ctx, proposer.Batch{
 		Session:   session,
 		Commands:  []locktable.Command{call.Command},
-		OnApplied: func(a proposer.Response) { w.park(mine, a) },
+		OnApplied: func(a proposer.Response) { w.park(pc, a) },
 	})
 	if err == nil {
 		select {
-		case <-mine.done:
+		case <-pc.done:
 		case <-ctx.Done():
 			err = fmt.Errorf("%w: %w", proposer.ErrOutcomeUnknown, context.Cause(ctx))
 		}
 	}
 	if err != nil {
-		lingers := call.AwaitRetry && ctx.Err() != nil
-		if lingers {
-			w.linger(mine)
+		awaitRetry := call.AwaitRetry && ctx.Err() != nil
+		if awaitRetry {
+			w.waitForRetry(pc)
 		}
-		if w.leave(mine, err) && lingers {
+		if w.cancel(pc, err) && awaitRetry {
 			return Response{}, ErrAbandoned
 		}
 	}
-	return mine.answer, mine.err
+	return pc.response, pc.err
 }
 
 // waitForRetry blocks for RetryWindow, or until the call completes or w is closed.
-func (w *Waiters) linger(mine *wait) {
+func (w *Waiters) waitForRetry(pc *parkedCall) {
 	select {
-	case <-mine.done:
-	case <-w.closes:
+	case <-pc.done:
+	case <-w.closing:
 	case <-time.After(w.cfg.RetryWindow):
 	}
 }
 
 // park parks the call if its request was queued, and completes it otherwise. It runs on the apply
 // goroutine before Applied sees the same entry.
-func (w *Waiters) park(mine *wait, a proposer.Response) {
+func (w *Waiters) park(pc *parkedCall, response proposer.Response) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	result := a.Results[0]
-	if mine.over {
+	result := response.Results[0]
+	if pc.completed {
 		return
 	}
 	if result.Outcome != locktable.Queued {
-		mine.end(Response{Result: result, Index: a.Index, Time: a.Time}, nil)
+		pc.complete(Response{Result: result, Index: response.Index, Time: response.Time}, nil)
 		return
 	}
 	if w.closed {
-		mine.end(Response{}, errStopped)
+		pc.complete(Response{}, errClosed)
 		return
 	}
-	mine.arrival = result.Arrival
-	set := w.parked[mine.arrival]
+	pc.arrival = result.Arrival
+	set := w.parked[pc.arrival]
 	if set == nil {
-		set = make(map[*wait]struct{}, 1)
-		w.parked[mine.arrival] = set
+		set = make(map[*parkedCall]struct{}, 1)
+		w.parked[pc.arrival] = set
 	}
-	set[mine] = struct{}{}
+	set[pc] = struct{}{}
 	w.count++
-	w.listen()
+	w.armIdleTimer()
 }
 
 // Applied completes the calls whose requests reached a final outcome in this entry.
@@ -177,7 +177,7 @@ func (w *Waiters) Applied(a proposer.Applied) {
 	if w.count == 0 {
 		return
 	}
-	w.last = time.Now()
+	w.lastApplied = time.Now()
 	for i := range a.Effects.Events {
 		event := &a.Effects.Events[i]
 		if event.Kind != locktable.EventOutcome {
@@ -187,9 +187,9 @@ func (w *Waiters) Applied(a proposer.Applied) {
 		if !ok {
 			continue
 		}
-		answer := Response{Result: resultOf(event), Index: a.Effects.Index, Time: a.Effects.Time}
-		for mine := range set {
-			mine.end(answer, nil)
+		response := Response{Result: resultOf(event), Index: a.Effects.Index, Time: a.Effects.Time}
+		for pc := range set {
+			pc.complete(response, nil)
 		}
 		w.count -= len(set)
 		delete(w.parked, event.Arrival)
@@ -204,7 +204,7 @@ func (w *Waiters) Leading(uint64) {}
 func (w *Waiters) Following() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.reigns++
+	w.stepDowns++
 }
 
 // Restored fails all parked calls after a snapshot restore, which may have skipped their outcome
@@ -212,7 +212,7 @@ func (w *Waiters) Following() {
 func (w *Waiters) Restored() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.endAll(fmt.Errorf("%w: node restored a snapshot", proposer.ErrOutcomeUnknown))
+	w.failAll(fmt.Errorf("%w: node restored a snapshot", proposer.ErrOutcomeUnknown))
 }
 
 // resultOf converts an outcome event to a result. It copies the claims and the cycle, because the
@@ -228,72 +228,72 @@ func resultOf(e *locktable.Event) locktable.Result {
 }
 
 // complete wakes the caller, unless the call is already complete. It requires Waiters.mu.
-func (m *wait) end(a Response, err error) {
-	if !m.over {
-		m.over, m.answer, m.err = true, a, err
-		close(m.done)
+func (pc *parkedCall) complete(response Response, err error) {
+	if !pc.completed {
+		pc.completed, pc.response, pc.err = true, response, err
+		close(pc.done)
 	}
 }
 
 // cancel fails the call with err unless it is already complete. It reports whether the request is
 // now certain to have no parked call on any node.
-func (w *Waiters) leave(mine *wait, err error) (last bool) {
+func (w *Waiters) cancel(pc *parkedCall, err error) (abandoned bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if mine.over {
+	if pc.completed {
 		return false
 	}
-	mine.end(Response{}, err)
-	set := w.parked[mine.arrival]
-	if _, ok := set[mine]; !ok {
+	pc.complete(Response{}, err)
+	set := w.parked[pc.arrival]
+	if _, ok := set[pc]; !ok {
 		return false
 	}
-	delete(set, mine)
+	delete(set, pc)
 	w.count--
 	if len(set) == 0 {
-		delete(w.parked, mine.arrival)
+		delete(w.parked, pc.arrival)
 	}
-	return len(set) == 0 && mine.reigns == w.reigns
+	return len(set) == 0 && pc.stepDowns == w.stepDowns
 }
 
 // armIdleTimer starts the idle timer when the first call is parked. It requires w.mu.
-func (w *Waiters) listen() {
-	w.last = time.Now()
+func (w *Waiters) armIdleTimer() {
+	w.lastApplied = time.Now()
 	if w.count > 1 {
 		return
 	}
-	if w.silent == nil {
-		w.silent = time.AfterFunc(w.cfg.IdleTimeout, w.checkSilence)
+	if w.idleTimer == nil {
+		w.idleTimer = time.AfterFunc(w.cfg.IdleTimeout, w.checkIdle)
 		return
 	}
-	w.silent.Reset(w.cfg.IdleTimeout)
+	w.idleTimer.Reset(w.cfg.IdleTimeout)
 }
 
 // checkIdle fails all parked calls if IdleTimeout has expired, and reschedules itself otherwise.
-func (w *Waiters) checkSilence() {
+func (w *Waiters) checkIdle() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.count == 0 {
 		return
 	}
-	if left := w.cfg.IdleTimeout - time.Since(w.last); left > 0 {
-		w.silent.Reset(left)
+	if remaining := w.cfg.IdleTimeout - time.Since(w.lastApplied); remaining > 0 {
+		w.idleTimer.Reset(remaining)
 		return
 	}
-	w.endAll(fmt.Errorf("%w: no log entry applied for %v", proposer.ErrOutcomeUnknown, w.cfg.IdleTimeout))
+	w.failAll(fmt.Errorf("%w: no log entry applied for %v", proposer.ErrOutcomeUnknown, w.cfg.IdleTimeout))
 }
 
-func (w *Waiters) endAll(err error) {
+func (w *Waiters) failAll(err error) {
 	for _, set := range w.parked {
-		for mine := range set {
-			mine.end(Response{}, err)
+		for pc := range set {
+			pc.complete(Response{}, err)
 		}
 	}
 	clear(w.parked)
 	w.count = 0
 }
 
-var errStopped = fmt.Errorf("%w: %w", proposer.ErrOutcomeUnknown, proposer.ErrShuttingDown)
+var errClosed = fmt.Errorf("%w: %w", proposer.ErrOutcomeUnknown, proposer.ErrShuttingDown)
 
 // Close fails all parked calls and blocks until they have returned or ctx ends. Their requests stay
 // queued, so the error matches both proposer.ErrOutcomeUnknown and proposer.ErrShuttingDown.
@@ -301,20 +301,20 @@ func (w *Waiters) Close(ctx context.Context) {
 	w.mu.Lock()
 	if !w.closed {
 		w.closed = true
-		close(w.closes)
+		close(w.closing)
 	}
-	w.endAll(errStopped)
-	if w.silent != nil {
-		w.silent.Stop()
+	w.failAll(errClosed)
+	if w.idleTimer != nil {
+		w.idleTimer.Stop()
 	}
 	w.mu.Unlock()
-	gone := make(chan struct{})
+	returned := make(chan struct{})
 	go func() {
 		w.calls.Wait()
-		close(gone)
+		close(returned)
 	}()
 	select {
-	case <-gone:
+	case <-returned:
 	case <-ctx.Done():
 	}
 }

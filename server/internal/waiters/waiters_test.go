@@ -35,7 +35,7 @@ func (o observers) Applied(a proposer.Applied) {
 }
 
 // fixture is a node with a real lock table and an in-memory log, running in virtual time.
-type rig struct {
+type fixture struct {
 	*testing.T
 	*waiters.Waiters
 	p     *proposer.Proposer
@@ -44,9 +44,9 @@ type rig struct {
 	table *locktable.Table
 }
 
-func bubble(t *testing.T, f func(*rig)) {
+func withFixture(t *testing.T, f func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, table: locktable.New()}
+		r := &fixture{T: t, table: locktable.New()}
 		r.p = proposer.New(proposer.Config{NodeID: "n1"})
 		r.Waiters = waiters.New(r.p, waiters.Config{})
 		r.hub = watch.New(watch.Config{})
@@ -68,7 +68,7 @@ func bubble(t *testing.T, f func(*rig)) {
 }
 
 // do submits one command and returns its result.
-func (r *rig) do(session locktable.SessionID, c locktable.Command) locktable.Result {
+func (r *fixture) do(session locktable.SessionID, c locktable.Command) locktable.Result {
 	r.Helper()
 	a, err := r.p.Submit(r.Context(), proposer.Batch{Session: session, Commands: []locktable.Command{c}})
 	if err != nil {
@@ -77,7 +77,7 @@ func (r *rig) do(session locktable.SessionID, c locktable.Command) locktable.Res
 	return a.Results[0]
 }
 
-func (r *rig) open() locktable.SessionID {
+func (r *fixture) open() locktable.SessionID {
 	r.Helper()
 	return r.do(0, &locktable.OpenSession{Namespace: "default", TTL: 24 * 3600 * 1000}).Session
 }
@@ -92,21 +92,21 @@ func acquire(session locktable.SessionID, request uint64, name string) *locktabl
 }
 
 // sessionless returns an acquire that opens an implicit session.
-func anonymous(nonce, name string) *locktable.Acquire {
+func sessionless(nonce, name string) *locktable.Acquire {
 	a := acquire(0, 0, name)
 	a.Namespace, a.TTL, a.Nonce = "default", 30_000, nonce
 	return a
 }
 
 type outcome struct {
-	answer waiters.Response
-	err    error
-	at     time.Time
+	response waiters.Response
+	err      error
+	at       time.Time
 }
 
 // await calls Await in a goroutine, and sleeps long enough for the command to linger in the
 // proposer and be applied.
-func (r *rig) await(ctx context.Context, call waiters.Call) <-chan outcome {
+func (r *fixture) await(ctx context.Context, call waiters.Call) <-chan outcome {
 	done := make(chan outcome, 1)
 	go func() {
 		a, err := r.Await(ctx, call)
@@ -117,17 +117,17 @@ func (r *rig) await(ctx context.Context, call waiters.Call) <-chan outcome {
 	return done
 }
 
-func (r *rig) want(o outcome, want locktable.Outcome) {
+func (r *fixture) want(o outcome, want locktable.Outcome) {
 	r.Helper()
 	if o.err != nil {
 		r.Fatal(o.err)
 	}
-	if o.answer.Result.Outcome != want {
-		r.Fatalf("outcome %d, want %d", o.answer.Result.Outcome, want)
+	if o.response.Result.Outcome != want {
+		r.Fatalf("outcome %d, want %d", o.response.Result.Outcome, want)
 	}
 }
 
-func (r *rig) wantUnknown(o outcome) {
+func (r *fixture) wantUnknown(o outcome) {
 	r.Helper()
 	if !errors.Is(o.err, proposer.ErrOutcomeUnknown) {
 		r.Fatalf("got %+v, want ErrOutcomeUnknown", o)
@@ -136,7 +136,7 @@ func (r *rig) wantUnknown(o outcome) {
 
 // HF-4.7
 func TestParkedCallCompletesWithGrantingEntry(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		first := <-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "orders/42")})
 		r.want(first, locktable.Granted)
@@ -145,25 +145,25 @@ func TestParkedCallCompletesWithGrantingEntry(t *testing.T) {
 			t.Fatalf("Parked() = %d, want 1", r.Parked())
 		}
 		release := r.do(a, &locktable.Release{
-			Caller: locktable.Caller{Session: a, Request: 2}, Grant: first.answer.Result.Grant.ID,
+			Caller: locktable.Caller{Session: a, Request: 2}, Grant: first.response.Result.Grant.ID,
 		})
 		o := <-parked
 		r.want(o, locktable.Granted)
-		if o.answer.Index != release.At.Entry {
-			t.Errorf("granted at index %d, want the index of the release, %d", o.answer.Index, release.At.Entry)
+		if o.response.Index != release.At.Entry {
+			t.Errorf("granted at index %d, want the index of the release, %d", o.response.Index, release.At.Entry)
 		}
-		got := o.answer.Result
-		if got.Session != b || got.Grant.Token <= first.answer.Result.Grant.Token || got.Grant.Deadlines.Session == 0 {
+		got := o.response.Result
+		if got.Session != b || got.Grant.Token <= first.response.Result.Grant.Token || got.Grant.Deadlines.Session == 0 {
 			t.Errorf("wrong session, token or deadline: %+v", got)
 		}
-		if o.answer.Time == 0 && got.At.Entry == 0 {
+		if o.response.Time == 0 && got.At.Entry == 0 {
 			t.Error("response has neither a cluster time nor a log index")
 		}
 	})
 }
 
 func TestImmediateOutcomesAreNotParked(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), locktable.Granted)
 		try := acquire(b, 1, "x")
@@ -174,7 +174,7 @@ func TestImmediateOutcomesAreNotParked(t *testing.T) {
 }
 
 func TestWaitLimitCompletesParkedCall(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), locktable.Granted)
 		start := time.Now()
@@ -189,16 +189,16 @@ func TestWaitLimitCompletesParkedCall(t *testing.T) {
 }
 
 func TestQueuedAndGrantedInOneEntry(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		r.log.Hold()
-		plugs := []<-chan outcome{ // fill the pipeline, so that the next commands share an entry
+		fillers := []<-chan outcome{ // fill the pipeline, so that the next commands share an entry
 			r.await(r.Context(), waiters.Call{Command: acquire(a, 7, "plug/1")}),
 			r.await(r.Context(), waiters.Call{Command: acquire(a, 8, "plug/2")}),
 		}
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
-		again := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
+		retry := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
 		go func() {
 			_, _ = r.p.Submit(context.Background(), proposer.Batch{Session: a, Commands: []locktable.Command{
 				&locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant},
@@ -206,18 +206,18 @@ func TestQueuedAndGrantedInOneEntry(t *testing.T) {
 		}()
 		synctest.Wait()
 		r.log.Release()
-		for _, p := range plugs {
+		for _, p := range fillers {
 			<-p
 		}
 		o := <-parked
 		r.want(o, locktable.Granted)
-		r.want(<-again, locktable.Granted)
+		r.want(<-retry, locktable.Granted)
 	})
 }
 
 // HF-7.5
 func TestRetryParksOnSameRequest(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		ctx, cancel := context.WithCancel(r.Context())
@@ -240,7 +240,7 @@ func TestRetryParksOnSameRequest(t *testing.T) {
 
 // HF-7.5
 func TestCancelledCallLeavesRequestQueued(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		ctx, cancel := context.WithCancel(r.Context())
@@ -255,19 +255,19 @@ func TestCancelledCallLeavesRequestQueued(t *testing.T) {
 // HF-4.12: a forwarding node retries when its connection breaks, so a disconnect alone does not
 // mean that the client is gone.
 func TestRequestIsAbandonedOnlyWithoutRetry(t *testing.T) {
-	for _, midway := range []bool{false, true} {
-		bubble(t, func(r *rig) {
+	for _, cancelBeforeApply := range []bool{false, true} {
+		withFixture(t, func(r *fixture) {
 			a := r.open()
 			grant := r.do(a, acquire(a, 1, "x")).Grant.ID
-			if midway {
+			if cancelBeforeApply {
 				r.log.Hold()
 			}
 			ctx, cancel := context.WithCancel(r.Context())
-			call := waiters.Call{Command: anonymous("nonce", "x"), AwaitRetry: true}
+			call := waiters.Call{Command: sessionless("nonce", "x"), AwaitRetry: true}
 			first := r.await(ctx, call)
 			cancel()
 			synctest.Wait()
-			if midway {
+			if cancelBeforeApply {
 				r.log.Release()
 			}
 			ctx, cancel = context.WithCancel(r.Context())
@@ -293,11 +293,11 @@ func TestRequestIsAbandonedOnlyWithoutRetry(t *testing.T) {
 // HF-10.3: the forwarding node can become leader, park the call locally and transfer leadership
 // back. Its request must not be cancelled.
 func TestRequestIsNotAbandonedAfterLeaderChange(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a := r.open()
 		r.do(a, acquire(a, 1, "x"))
 		ctx, cancel := context.WithCancel(r.Context())
-		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), AwaitRetry: true})
+		parked := r.await(ctx, waiters.Call{Command: sessionless("nonce", "x"), AwaitRetry: true})
 		r.Following()
 		cancel()
 		r.Leading(3)
@@ -310,11 +310,11 @@ func TestRequestIsNotAbandonedAfterLeaderChange(t *testing.T) {
 }
 
 func TestOutcomeDuringRetryWindowIsReturned(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a := r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		ctx, cancel := context.WithCancel(r.Context())
-		parked := r.await(ctx, waiters.Call{Command: anonymous("nonce", "x"), AwaitRetry: true})
+		parked := r.await(ctx, waiters.Call{Command: sessionless("nonce", "x"), AwaitRetry: true})
 		cancel()
 		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
 		r.want(<-parked, locktable.Granted)
@@ -322,21 +322,21 @@ func TestOutcomeDuringRetryWindowIsReturned(t *testing.T) {
 }
 
 func TestTimeoutBeforeProposalReturnsNoQuorum(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a := r.open()
 		r.log.Hold()
-		plugs := []<-chan outcome{
+		fillers := []<-chan outcome{
 			r.await(r.Context(), waiters.Call{Command: acquire(a, 7, "plug/1")}),
 			r.await(r.Context(), waiters.Call{Command: acquire(a, 8, "plug/2")}),
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), 100*time.Millisecond)
 		defer cancel()
-		o := <-r.await(ctx, waiters.Call{Command: anonymous("n", "x")})
+		o := <-r.await(ctx, waiters.Call{Command: sessionless("n", "x")})
 		if !errors.Is(o.err, proposer.ErrNoQuorum) {
 			t.Errorf("error = %v, want ErrNoQuorum", o.err)
 		}
 		r.log.Release()
-		for _, p := range plugs {
+		for _, p := range fillers {
 			<-p
 		}
 	})
@@ -344,7 +344,7 @@ func TestTimeoutBeforeProposalReturnsNoQuorum(t *testing.T) {
 
 // HF-7.5: a former leader keeps applying entries, so it still sees the outcome.
 func TestCallStaysParkedAcrossLeaderChange(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		grant := r.do(a, acquire(a, 1, "x")).Grant.ID
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
@@ -358,7 +358,7 @@ func TestCallStaysParkedAcrossLeaderChange(t *testing.T) {
 }
 
 func TestIdleTimeoutFailsCallsOnPartitionedNode(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
@@ -377,7 +377,7 @@ func TestIdleTimeoutFailsCallsOnPartitionedNode(t *testing.T) {
 }
 
 func TestSnapshotRestoreFailsParkedCalls(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
@@ -387,18 +387,18 @@ func TestSnapshotRestoreFailsParkedCalls(t *testing.T) {
 }
 
 func TestCloseFailsParkedCalls(t *testing.T) {
-	bubble(t, func(r *rig) {
+	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
 		inSession := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
-		alone := r.await(r.Context(), waiters.Call{Command: anonymous("alone", "x")})
+		withoutSession := r.await(r.Context(), waiters.Call{Command: sessionless("alone", "x")})
 		ctx, cancel := context.WithCancel(r.Context())
-		lingering := r.await(ctx, waiters.Call{Command: anonymous("lingering", "x"), AwaitRetry: true})
+		disconnected := r.await(ctx, waiters.Call{Command: sessionless("lingering", "x"), AwaitRetry: true})
 		cancel()
 		synctest.Wait()
 		start := time.Now()
 		r.Close(r.Context())
-		for _, parked := range []<-chan outcome{inSession, alone, lingering} {
+		for _, parked := range []<-chan outcome{inSession, withoutSession, disconnected} {
 			o := <-parked
 			r.wantUnknown(o)
 			if errors.Is(o.err, waiters.ErrAbandoned) || !o.at.Equal(start) {
@@ -416,20 +416,20 @@ func TestCloseFailsParkedCalls(t *testing.T) {
 // be granted and released.
 func TestConcurrentParkGrantAndCancel(t *testing.T) {
 	for seed := range uint64(20) {
-		bubble(t, func(r *rig) {
+		withFixture(t, func(r *fixture) {
 			rng := rand.New(rand.NewPCG(seed, 7))
 			const sessions, rounds = 8, 12
 			grantCounts := make(chan int, sessions)
 			for range sessions {
-				pauses := make([]time.Duration, 4*rounds)
-				for j := range pauses {
-					pauses[j] = time.Duration(rng.IntN(5000)) * time.Microsecond
+				delays := make([]time.Duration, 4*rounds)
+				for j := range delays {
+					delays[j] = time.Duration(rng.IntN(5000)) * time.Microsecond
 				}
 				id := r.open()
 				go func() {
 					granted := 0
 					for n := range rounds {
-						granted += r.useLock(id, uint64(2*n+1), pauses[4*n:])
+						granted += r.useLock(id, uint64(2*n+1), delays[4*n:])
 					}
 					grantCounts <- granted
 				}()
@@ -445,11 +445,11 @@ func TestConcurrentParkGrantAndCancel(t *testing.T) {
 
 // useLock retries an acquire with short timeouts until it is granted, and then releases the lock.
 // It returns 1 if the release succeeded and 0 otherwise.
-func (r *rig) useLock(id locktable.SessionID, request uint64, pauses []time.Duration) int {
+func (r *fixture) useLock(id locktable.SessionID, request uint64, delays []time.Duration) int {
 	ctx := context.Background()
 	var grant locktable.GrantID
 	for try := 0; grant == 0; try++ {
-		limit := pauses[try%2] + latency
+		limit := delays[try%2] + latency
 		if try > 3 {
 			limit = time.Hour
 		}
@@ -460,7 +460,7 @@ func (r *rig) useLock(id locktable.SessionID, request uint64, pauses []time.Dura
 			grant = a.Result.Grant.ID
 		}
 	}
-	time.Sleep(pauses[2])
+	time.Sleep(delays[2])
 	a, err := r.p.Submit(ctx, proposer.Batch{Session: id, Commands: []locktable.Command{
 		&locktable.Release{Caller: locktable.Caller{Session: id, Request: request + 1}, Grant: grant},
 	}})

@@ -12,14 +12,14 @@ import (
 var ErrMalformedCursor = errors.New("malformed cursor")
 
 // position identifies an event in the total order shared by all nodes.
-type place struct {
+type position struct {
 	index uint64 // Raft index of the entry
 	seq   uint32 // zero-based event number within the entry, or endOfEntry
 }
 
-const wholeBatch = math.MaxUint32
+const endOfEntry = math.MaxUint32
 
-func (p place) compare(q place) int {
+func (p position) compare(q position) int {
 	return cmp.Or(cmp.Compare(p.index, q.index), cmp.Compare(p.seq, q.seq))
 }
 
@@ -31,44 +31,44 @@ type Incarnation struct {
 }
 
 const (
-	cursorVersion  = 1
-	cursorUsual    = 64  // cursors up to this size are built on the stack
-	clusterIDBytes = 128 // bounds the input that parseCursor decodes
+	cursorVersion      = 1
+	typicalCursorBytes = 64  // cursors up to this size are built on the stack
+	maxClusterIDBytes  = 128 // bounds the input that parseCursor decodes
 )
 
 // cursor encodes p as an opaque string: base64url of a version byte, the epoch, index and seq as
 // uvarints, and the cluster ID.
-func (h Incarnation) cursor(p place) string {
-	b := make([]byte, 0, cursorUsual)
+func (inc Incarnation) cursor(p position) string {
+	b := make([]byte, 0, typicalCursorBytes)
 	b = append(b, cursorVersion)
-	b = binary.AppendUvarint(b, uint64(h.Epoch))
+	b = binary.AppendUvarint(b, uint64(inc.Epoch))
 	b = binary.AppendUvarint(b, p.index)
 	b = binary.AppendUvarint(b, uint64(p.seq))
-	b = append(b, h.ClusterID...)
-	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 2*cursorUsual), b))
+	b = append(b, inc.ClusterID...)
+	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 2*typicalCursorBytes), b))
 }
 
 // parseCursor is the inverse of Incarnation.cursor.
-func parseCursor(s string) (Incarnation, place, error) {
-	if len(s) > base64.RawURLEncoding.EncodedLen(32+clusterIDBytes) {
-		return Incarnation{}, place{}, ErrMalformedCursor
+func parseCursor(s string) (Incarnation, position, error) {
+	if len(s) > base64.RawURLEncoding.EncodedLen(32+maxClusterIDBytes) {
+		return Incarnation{}, position{}, ErrMalformedCursor
 	}
 	b, err := base64.RawURLEncoding.DecodeString(s)
 	if err != nil || len(b) == 0 || b[0] != cursorVersion {
-		return Incarnation{}, place{}, ErrMalformedCursor
+		return Incarnation{}, position{}, ErrMalformedCursor
 	}
 	b = b[1:]
 	var fields [3]uint64
 	for i := range fields {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
-			return Incarnation{}, place{}, ErrMalformedCursor
+			return Incarnation{}, position{}, ErrMalformedCursor
 		}
 		fields[i], b = v, b[n:]
 	}
 	if fields[0] > math.MaxUint32 || fields[2] > math.MaxUint32 {
-		return Incarnation{}, place{}, ErrMalformedCursor
+		return Incarnation{}, position{}, ErrMalformedCursor
 	}
 	return Incarnation{ClusterID: string(b), Epoch: uint32(fields[0])},
-		place{index: fields[1], seq: uint32(fields[2])}, nil
+		position{index: fields[1], seq: uint32(fields[2])}, nil
 }

@@ -20,8 +20,8 @@ func TestCursorFromOtherIncarnationIsCompacted(t *testing.T) {
 	if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
 		t.Errorf("cursor from an older epoch: got %v, want ErrCompacted", err)
 	}
-	if s := f.session(7, f.session(7, "").Cursor()); s.hub.history.Epoch != 3 {
-		t.Errorf("incarnation = %+v, want epoch 3", s.hub.history)
+	if s := f.session(7, f.session(7, "").Cursor()); s.hub.incarnation.Epoch != 3 {
+		t.Errorf("incarnation = %+v, want epoch 3", s.hub.incarnation)
 	}
 }
 
@@ -36,16 +36,16 @@ func TestMalformedCursors(t *testing.T) {
 }
 
 func FuzzCursor(f *testing.F) {
-	f.Add((&Incarnation{ClusterID: "c1", Epoch: 7}).cursor(place{12, 34}))
+	f.Add((&Incarnation{ClusterID: "c1", Epoch: 7}).cursor(position{12, 34}))
 	f.Add("")
 	f.Fuzz(func(t *testing.T, s string) {
-		history, at, err := parseCursor(s)
+		incarnation, at, err := parseCursor(s)
 		if err != nil {
 			return
 		}
-		again, at2, err := parseCursor(history.cursor(at))
-		if err != nil || again != history || at2 != at {
-			t.Errorf("%q: %+v %+v became %+v %+v, %v", s, history, at, again, at2, err)
+		again, at2, err := parseCursor(incarnation.cursor(at))
+		if err != nil || again != incarnation || at2 != at {
+			t.Errorf("%q: %+v %+v became %+v %+v, %v", s, incarnation, at, again, at2, err)
 		}
 	})
 }

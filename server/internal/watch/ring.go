@@ -12,31 +12,31 @@ type Item struct {
 	Event       locktable.Event
 	Time        locktable.Millis // cluster time of the event's entry
 	Incarnation Incarnation
-	place       place
+	pos         position
 }
 
 // Cursor returns a cursor that resumes immediately after this event.
-func (i Item) Cursor() string { return i.Incarnation.cursor(i.place) }
+func (i Item) Cursor() string { return i.Incarnation.cursor(i.pos) }
 
 // ring is a bounded FIFO of events, numbered consecutively from 0. Events are stored encoded,
 // because most are never read and the garbage collector does not scan byte slices. Hub.mu guards
 // all fields.
 type ring struct {
-	slots    []slot // event n is in slots[n%len]; len is a power of two
-	from, to uint64 // event n is retained if from <= n < to
-	floor    place  // no event after this position has been evicted
-	bytes    int
-	countMax int
-	bytesMax int
+	slots     []slot   // event n is in slots[n%len]; len is a power of two
+	from, to  uint64   // event n is retained if from <= n < to
+	floor     position // no event after this position has been evicted
+	bytes     int
+	maxEvents int
+	maxBytes  int
 
-	chunks [][]byte // encoded events, oldest first
-	begun  uint32   // chunk number of chunks[0]
-	spare  []byte   // an evicted chunk kept for reuse
+	chunks     [][]byte // encoded events, oldest first
+	firstChunk uint32   // chunk number of chunks[0]
+	spare      []byte   // an evicted chunk kept for reuse
 }
 
 // slot locates an encoded event, and holds the fields needed to seek and filter without decoding.
 type slot struct {
-	place   place
+	pos     position
 	session locktable.SessionID
 	chunk   uint32
 	offset  uint32
@@ -60,35 +60,35 @@ func appendItem(b []byte, e *locktable.Event, time locktable.Millis, epoch uint3
 // item decodes event n. The caller fills in the cluster ID.
 func (r *ring) item(n uint64) Item {
 	s := r.at(n)
-	data := r.chunks[s.chunk-r.begun][s.offset : s.offset+s.size]
-	time, data := readNumber(data)
-	epoch, data := readNumber(data)
+	data := r.chunks[s.chunk-r.firstChunk][s.offset : s.offset+s.size]
+	time, data := readUvarint(data)
+	epoch, data := readUvarint(data)
 	return Item{
-		Event: readEvent(data), Time: locktable.Millis(time), Incarnation: Incarnation{Epoch: uint32(epoch)}, place: s.place,
+		Event: readEvent(data), Time: locktable.Millis(time), Incarnation: Incarnation{Epoch: uint32(epoch)}, pos: s.pos,
 	}
 }
 
 // add appends an event encoded by appendItem. The ring must not be full.
-func (r *ring) add(event []byte, session locktable.SessionID, at place) {
+func (r *ring) add(event []byte, session locktable.SessionID, pos position) {
 	if int(r.to-r.from) == len(r.slots) {
 		r.grow()
 	}
 	last := len(r.chunks) - 1
 	if last < 0 || len(r.chunks[last])+len(event) > cap(r.chunks[last]) {
-		r.chunks = append(r.chunks, r.empty(len(event)))
+		r.chunks = append(r.chunks, r.newChunk(len(event)))
 		last++
 	}
 	r.to++
 	*r.at(r.to - 1) = slot{
-		place: at, session: session,
-		chunk: r.begun + uint32(last), offset: uint32(len(r.chunks[last])), size: uint32(len(event)),
+		pos: pos, session: session,
+		chunk: r.firstChunk + uint32(last), offset: uint32(len(r.chunks[last])), size: uint32(len(event)),
 	}
 	r.chunks[last] = append(r.chunks[last], event...)
 	r.bytes += slotBytes + len(event)
 }
 
 // newChunk returns an empty chunk with a capacity of at least size bytes.
-func (r *ring) empty(size int) []byte {
+func (r *ring) newChunk(size int) []byte {
 	chunk := r.spare
 	r.spare = nil
 	if cap(chunk) < size {
@@ -107,14 +107,14 @@ func (r *ring) grow() {
 
 // full reports whether an event must be evicted before the next add.
 func (r *ring) full() bool {
-	return r.from < r.to && (int(r.to-r.from) >= r.countMax || r.bytes >= r.bytesMax)
+	return r.from < r.to && (int(r.to-r.from) >= r.maxEvents || r.bytes >= r.maxBytes)
 }
 
 // evict removes the oldest event, and its chunk if no other event uses it.
-func (r *ring) drop() {
+func (r *ring) evict() {
 	s := r.at(r.from)
 	r.bytes -= slotBytes + int(s.size)
-	r.floor = s.place
+	r.floor = s.pos
 	r.from++
 	if r.from < r.to && r.at(r.from).chunk == s.chunk {
 		return
@@ -124,21 +124,21 @@ func (r *ring) drop() {
 	}
 	r.chunks[0] = nil
 	r.chunks = r.chunks[1:]
-	r.begun++
+	r.firstChunk++
 }
 
 // clear evicts all events and sets the floor.
-func (r *ring) clear(floor place) {
+func (r *ring) clear(floor position) {
 	for r.from < r.to {
-		r.drop()
+		r.evict()
 	}
 	r.floor = floor
 }
 
 // after returns the number of the first event after p, or r.to if there is none.
-func (r *ring) after(p place) uint64 {
+func (r *ring) after(p position) uint64 {
 	n := sort.Search(int(r.to-r.from), func(i int) bool {
-		return r.at(r.from+uint64(i)).place.compare(p) > 0
+		return r.at(r.from+uint64(i)).pos.compare(p) > 0
 	})
 	return r.from + uint64(n)
 }

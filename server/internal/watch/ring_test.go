@@ -51,42 +51,42 @@ func TestRingRoundTripsEveryEventField(t *testing.T) {
 	same := full
 	same.Claims = same.Grant.Claims
 	events = append(events, same)
-	r := ring{countMax: 1 << 10, bytesMax: 1 << 20}
+	r := ring{maxEvents: 1 << 10, maxBytes: 1 << 20}
 	for i := range events {
-		r.add(appendItem(nil, &events[i], int64(i)*10, 3), 0, place{index: uint64(i), seq: 7})
+		r.add(appendItem(nil, &events[i], int64(i)*10, 3), 0, position{index: uint64(i), seq: 7})
 	}
 	for i, want := range events {
 		item := r.item(uint64(i))
 		if !reflect.DeepEqual(item.Event, want) {
 			t.Errorf("stored %+v, read back %+v", want, item.Event)
 		}
-		if item.Time != int64(i)*10 || item.Incarnation.Epoch != 3 || item.place != (place{index: uint64(i), seq: 7}) {
+		if item.Time != int64(i)*10 || item.Incarnation.Epoch != 3 || item.pos != (position{index: uint64(i), seq: 7}) {
 			t.Errorf("event %d: %+v", i, item)
 		}
 	}
 }
 
 func TestRingMemoryIsBounded(t *testing.T) {
-	r := ring{countMax: 1000, bytesMax: 1 << 20}
+	r := ring{maxEvents: 1000, maxBytes: 1 << 20}
 	for i := range uint64(20_000) {
 		for r.full() {
-			r.drop()
+			r.evict()
 		}
 		e := locktable.Event{Request: i, Detail: strings.Repeat("x", int(i%2000))}
 		if i%3000 == 0 {
 			e.Detail = strings.Repeat("y", 2*chunkBytes)
 		}
-		r.add(appendItem(nil, &e, 1, 1), 0, place{index: i})
+		r.add(appendItem(nil, &e, 1, 1), 0, position{index: i})
 		for _, n := range []uint64{r.from, (r.from + r.to) / 2, r.to - 1} {
 			if got := r.item(n).Event; got.Request != n || n == i && got.Detail != e.Detail {
 				t.Fatalf("event %d: got request %d with %d bytes of detail", n, got.Request, len(got.Detail))
 			}
 		}
-		if room := len(r.chunks) * chunkBytes; room > r.bytesMax+4*chunkBytes {
+		if allocated := len(r.chunks) * chunkBytes; allocated > r.maxBytes+4*chunkBytes {
 			t.Fatalf("%d chunks for %d bytes", len(r.chunks), r.bytes)
 		}
 	}
-	r.clear(place{index: 20_000})
+	r.clear(position{index: 20_000})
 	if r.bytes != 0 || len(r.chunks) != 0 {
 		t.Errorf("%d bytes in %d chunks remain after clear", r.bytes, len(r.chunks))
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	scanMax      = 2048     // events examined per Read while catching up
-	portionBytes = 16 << 10 // about 150 typical events; the last event may exceed it
+	maxScanEvents = 2048     // events examined per Read while catching up
+	maxReadBytes  = 16 << 10 // about 150 typical events; the last event may exceed it
 )
 
 // Subscription reads the events of one session or prefix. It is not safe for concurrent use.
@@ -26,26 +26,26 @@ type Subscription struct {
 	namespace string
 	prefix    string
 
-	topic  *topic // nil while catching up from a cursor
-	among  int    // topic.subs[topicIndex] is this subscription
-	next   uint64 // number of the next event to examine
-	seen   place  // events up to here were delivered or do not match; never decreases
-	era    int
-	closed bool
-	asleep bool
-	alarm  chan struct{}
+	topic      *topic   // nil while catching up from a cursor
+	topicIndex int      // topic.subs[topicIndex] is this subscription
+	next       uint64   // number of the next event to examine
+	seen       position // events up to here were delivered or do not match; never decreases
+	generation int
+	closed     bool
+	asleep     bool
+	wakeup     chan struct{}
 }
 
 // readBuffer holds the decoded events of one Read.
-type portion struct {
+type readBuffer struct {
 	items []Item
 	bytes int // encoded size of items
 }
 
 // readBuffers are pooled, so that thousands of idle subscriptions hold no buffers.
-var portions = sync.Pool{New: func() any { return new(portion) }}
+var readBuffers = sync.Pool{New: func() any { return new(readBuffer) }}
 
-func (p *portion) full() bool { return p.bytes >= portionBytes }
+func (b *readBuffer) full() bool { return b.bytes >= maxReadBytes }
 
 // Session subscribes to a session's events: outcomes of waiting requests, grants that ended other
 // than by release, and the end of the session. It starts after cursor, or with the next event if
@@ -53,38 +53,38 @@ func (p *portion) full() bool { return p.bytes >= portionBytes }
 //
 // It returns ErrMalformedCursor, ErrCompacted or ErrClosed.
 func (h *Hub) Session(id locktable.SessionID, cursor string) (*Subscription, error) {
-	return h.subscribe(&Subscription{ring: &h.lives, session: id}, cursor)
+	return h.subscribe(&Subscription{ring: &h.sessionEvents, session: id}, cursor)
 }
 
 // Prefix subscribes to the events of locks at or below prefix. An empty prefix matches the whole
 // namespace. The cursor and errors are the same as for Session.
 func (h *Hub) Prefix(namespace, prefix, cursor string) (*Subscription, error) {
-	return h.subscribe(&Subscription{ring: &h.locks, namespace: namespace, prefix: prefix}, cursor)
+	return h.subscribe(&Subscription{ring: &h.lockEvents, namespace: namespace, prefix: prefix}, cursor)
 }
 
 func (h *Hub) subscribe(s *Subscription, cursor string) (*Subscription, error) {
-	s.hub, s.alarm = h, make(chan struct{}, 1)
+	s.hub, s.wakeup = h, make(chan struct{}, 1)
 	if cursor == "" {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		s.seen, s.next, s.era = h.head, s.ring.to, h.era
+		s.seen, s.next, s.generation = h.head, s.ring.to, h.generation
 		h.attach(s)
-		return s, h.gone()
+		return s, h.errIfClosed()
 	}
-	history, at, err := parseCursor(cursor)
+	incarnation, pos, err := parseCursor(cursor)
 	if err != nil {
 		return nil, err
 	}
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if history != h.history || at.compare(s.ring.floor) < 0 {
+	if incarnation != h.incarnation || pos.compare(s.ring.floor) < 0 {
 		return nil, ErrCompacted
 	}
-	s.seen, s.next, s.era = at, s.ring.after(at), h.era
-	return s, h.gone()
+	s.seen, s.next, s.generation = pos, s.ring.after(pos), h.generation
+	return s, h.errIfClosed()
 }
 
-func (h *Hub) gone() error {
+func (h *Hub) errIfClosed() error {
 	if h.closed {
 		return ErrClosed
 	}
@@ -96,33 +96,33 @@ func (h *Hub) gone() error {
 //
 // It returns the error from fn, ErrClosed or ErrCompacted. After an error, the subscription must be
 // closed.
-func (s *Subscription) Read(each func(*Item) error) (more bool, err error) {
-	p := portions.Get().(*portion)
-	defer portions.Put(p)
-	p.items, p.bytes = p.items[:0], 0
-	err = s.read(p)
-	for i := 0; err == nil && i < len(p.items); i++ {
-		err = each(&p.items[i])
+func (s *Subscription) Read(fn func(*Item) error) (more bool, err error) {
+	buf := readBuffers.Get().(*readBuffer)
+	defer readBuffers.Put(buf)
+	buf.items, buf.bytes = buf.items[:0], 0
+	err = s.read(buf)
+	for i := 0; err == nil && i < len(buf.items); i++ {
+		err = fn(&buf.items[i])
 	}
 	if err == nil && s.topic == nil {
-		s.attach()
+		s.attachIfCaughtUp()
 		return true, nil
 	}
-	return len(p.items) > 0, err
+	return len(buf.items) > 0, err
 }
 
 // Wait blocks until events may be available or tick fires. If either context ends, it returns that
 // context's cause.
-func (s *Subscription) Wait(ctx, end context.Context, tick <-chan time.Time) (ticked bool, err error) {
+func (s *Subscription) Wait(ctx, shutdown context.Context, tick <-chan time.Time) (ticked bool, err error) {
 	select {
-	case <-s.alarm:
+	case <-s.wakeup:
 		return false, nil
 	case <-tick:
 		return true, nil
 	case <-ctx.Done():
 		return false, context.Cause(ctx)
-	case <-end.Done():
-		return false, context.Cause(end)
+	case <-shutdown.Done():
+		return false, context.Cause(shutdown)
 	}
 }
 
@@ -132,10 +132,10 @@ func (s *Subscription) Wait(ctx, end context.Context, tick <-chan time.Time) (ti
 func (s *Subscription) Cursor() string {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	if s.topic != nil && s.topic.lost <= s.next && len(s.unread()) == 0 && s.era == s.hub.era {
-		s.skip()
+	if s.topic != nil && s.topic.evictedBefore <= s.next && len(s.unread()) == 0 && s.generation == s.hub.generation {
+		s.advanceToHead()
 	}
-	return s.hub.history.cursor(s.seen)
+	return s.hub.incarnation.cursor(s.seen)
 }
 
 // Index returns the Raft index of the last Cursor. No unread event has a lower index.
@@ -154,80 +154,80 @@ func (s *Subscription) Close() {
 
 // read fills buf. If an attached subscription has no pending events, read marks it as asleep under
 // the same lock, so no wakeup is lost.
-func (s *Subscription) read(p *portion) error {
+func (s *Subscription) read(buf *readBuffer) error {
 	h := s.hub
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	switch {
 	case h.closed || s.closed:
 		return ErrClosed
-	case s.era != h.era:
+	case s.generation != h.generation:
 		return ErrCompacted
 	case s.topic == nil:
-		return s.scan(p)
-	case s.topic.lost > s.next:
+		return s.scan(buf)
+	case s.topic.evictedBefore > s.next:
 		return ErrCompacted
 	}
 	for _, n := range s.unread() {
-		if p.full() {
+		if buf.full() {
 			return nil
 		}
-		s.take(p, n)
+		s.collect(buf, n)
 	}
-	s.skip()
-	s.asleep = len(p.items) == 0
+	s.advanceToHead()
+	s.asleep = len(buf.items) == 0
 	return nil
 }
 
 // scan catches up by filtering at most maxScanEvents events from the ring.
-func (s *Subscription) scan(p *portion) error {
+func (s *Subscription) scan(buf *readBuffer) error {
 	if s.next < s.ring.from {
 		return ErrCompacted
 	}
-	for end := min(s.next+scanMax, s.ring.to); s.next < end && !p.full(); {
-		if s.concerns(s.next) {
-			s.take(p, s.next)
+	for end := min(s.next+maxScanEvents, s.ring.to); s.next < end && !buf.full(); {
+		if s.matches(s.next) {
+			s.collect(buf, s.next)
 		} else {
-			s.pass(s.next)
+			s.advancePast(s.next)
 		}
 	}
 	return nil
 }
 
 // matches reports whether event n belongs to the subscription's session or prefix.
-func (s *Subscription) concerns(n uint64) (found bool) {
+func (s *Subscription) matches(n uint64) (found bool) {
 	if s.session != 0 {
 		return s.ring.at(n).session == s.session
 	}
 	if event := s.ring.item(n).Event; event.Namespace == s.namespace {
-		names(&event, func(name string) { found = found || below(name, s.prefix) })
+		forEachName(&event, func(name string) { found = found || hasPathPrefix(name, s.prefix) })
 	}
 	return found
 }
 
 // collect adds event n to buf, unless the cursor shows that another node already delivered it.
-func (s *Subscription) take(p *portion, n uint64) {
-	if at := s.ring.at(n); at.place.compare(s.seen) > 0 {
+func (s *Subscription) collect(buf *readBuffer, n uint64) {
+	if stored := s.ring.at(n); stored.pos.compare(s.seen) > 0 {
 		item := s.ring.item(n)
-		item.Incarnation.ClusterID = s.hub.history.ClusterID
-		p.items, p.bytes = append(p.items, item), p.bytes+slotBytes+int(at.size)
+		item.Incarnation.ClusterID = s.hub.incarnation.ClusterID
+		buf.items, buf.bytes = append(buf.items, item), buf.bytes+slotBytes+int(stored.size)
 	}
-	s.pass(n)
+	s.advancePast(n)
 }
 
 // advancePast marks event n as examined.
-func (s *Subscription) pass(n uint64) {
+func (s *Subscription) advancePast(n uint64) {
 	s.next = n + 1
-	s.see(s.ring.at(n).place)
+	s.markSeen(s.ring.at(n).pos)
 }
 
 // advanceToHead marks all events as examined.
-func (s *Subscription) skip() {
+func (s *Subscription) advanceToHead() {
 	s.next = s.ring.to
-	s.see(s.hub.head)
+	s.markSeen(s.hub.head)
 }
 
-func (s *Subscription) see(p place) {
+func (s *Subscription) markSeen(p position) {
 	if p.compare(s.seen) > 0 {
 		s.seen = p
 	}
@@ -241,17 +241,17 @@ func (s *Subscription) unread() []uint64 {
 }
 
 // attachIfCaughtUp adds s to its topic if it has reached the end of the ring.
-func (s *Subscription) attach() {
+func (s *Subscription) attachIfCaughtUp() {
 	h := s.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if s.era == h.era && s.next == s.ring.to {
+	if s.generation == h.generation && s.next == s.ring.to {
 		h.attach(s)
 	}
 }
 
 func (h *Hub) attach(s *Subscription) {
-	t := h.find(s)
+	t := h.topicOf(s)
 	if t == nil {
 		t = &topic{}
 		if s.session != 0 {
@@ -263,7 +263,7 @@ func (h *Hub) attach(s *Subscription) {
 			h.prefixes[s.namespace][s.prefix] = t
 		}
 	}
-	s.topic, s.among = t, len(t.subs)
+	s.topic, s.topicIndex = t, len(t.subs)
 	t.subs = append(t.subs, s)
 }
 
@@ -272,7 +272,7 @@ func (h *Hub) detach(s *Subscription) {
 	t := s.topic
 	s.topic = nil
 	last := len(t.subs) - 1
-	t.subs[s.among], t.subs[last].among = t.subs[last], s.among
+	t.subs[s.topicIndex], t.subs[last].topicIndex = t.subs[last], s.topicIndex
 	t.subs = slices.Delete(t.subs, last, last+1)
 	if len(t.subs) > 0 {
 		return
@@ -287,7 +287,7 @@ func (h *Hub) detach(s *Subscription) {
 	}
 }
 
-func (h *Hub) find(s *Subscription) *topic {
+func (h *Hub) topicOf(s *Subscription) *topic {
 	if s.session != 0 {
 		return h.sessions[s.session]
 	}

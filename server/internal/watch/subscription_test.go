@@ -21,7 +21,7 @@ func next(ctx context.Context, s *Subscription) (items []Item, err error) {
 }
 
 // drain returns all pending events without blocking.
-func have(t *testing.T, s *Subscription) (items []Item) {
+func drain(t *testing.T, s *Subscription) (items []Item) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -42,11 +42,11 @@ func TestReadIsLimitedByBytes(t *testing.T) {
 	f := newFeed(t, Config{})
 	subscriptions := []*Subscription{f.prefix("", ""), f.prefix("", f.startCursor())}
 	for range 10 {
-		f.events(grantedAt(strings.Repeat("a", portionBytes/2)))
+		f.events(grantedAt(strings.Repeat("a", maxReadBytes/2)))
 	}
 	for i, s := range subscriptions {
 		items, err := next(t.Context(), s)
-		if rest := have(t, s); len(items) != 2 || len(rest) != 8 || err != nil {
+		if rest := drain(t, s); len(items) != 2 || len(rest) != 8 || err != nil {
 			t.Errorf("subscription %d got %d events and then %d: %v", i, len(items), len(rest), err)
 		}
 	}
@@ -55,11 +55,11 @@ func TestReadIsLimitedByBytes(t *testing.T) {
 // Each Read must be short, so that a subscription that is catching up cannot starve others.
 func TestCatchUpScanIsBounded(t *testing.T) {
 	f := newFeed(t, Config{})
-	for range scanMax + 1 {
+	for range maxScanEvents + 1 {
 		f.events(grantedAt("busy"))
 	}
 	s := f.prefix("quiet", f.startCursor())
-	if more, err := s.Read(nil); !more || err != nil || s.next != scanMax {
+	if more, err := s.Read(nil); !more || err != nil || s.next != maxScanEvents {
 		t.Errorf("Read examined %d events and returned %v, %v; want maxScanEvents, true, nil", s.next, more, err)
 	}
 }

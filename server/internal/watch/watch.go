@@ -33,18 +33,18 @@ type Config struct {
 // Session events have their own ring, so that traffic on busy locks cannot evict the events that a
 // reconnecting client needs.
 type Hub struct {
-	mu       sync.RWMutex
-	lives    ring // see isSessionEvent
-	locks    ring // all events except EventSessionEnded
-	history  Incarnation
-	head     place // end of the last applied entry
-	era      int   // incremented by Restored to invalidate subscriptions
-	sessions map[locktable.SessionID]*topic
-	prefixes map[string]map[string]*topic // by namespace, then prefix
-	event    []byte                       // scratch: the current event, encoded
-	found    []*topic                     // scratch for matchingTopics
-	watched  []topicEvent                 // references from prefix topics to lockEvents, oldest first
-	closed   bool
+	mu            sync.RWMutex
+	sessionEvents ring // see isSessionEvent
+	lockEvents    ring // all events except EventSessionEnded
+	incarnation   Incarnation
+	head          position // end of the last applied entry
+	generation    int      // incremented by Restored to invalidate subscriptions
+	sessions      map[locktable.SessionID]*topic
+	prefixes      map[string]map[string]*topic // by namespace, then prefix
+	encoded       []byte                       // scratch: the current event, encoded
+	matched       []*topic                     // scratch for matchingTopics
+	prefixRefs    []topicEvent                 // references from prefix topics to lockEvents, oldest first
+	closed        bool
 }
 
 // topicEvent records that a topic references an event, so that eviction need not decode the event.
@@ -55,20 +55,20 @@ type topicEvent struct {
 
 // topic indexes the events of one session or prefix. It exists only while it has subscriptions.
 type topic struct {
-	numbers []uint64 // matching events in the ring, ascending
-	lost    uint64   // number of the last evicted matching event plus 1, or 0
-	subs    []*Subscription
+	numbers       []uint64 // matching events in the ring, ascending
+	evictedBefore uint64   // number of the last evicted matching event plus 1, or 0
+	subs          []*Subscription
 }
 
 // New returns an empty hub. Unless the hub will observe the log from its first entry, call Restored
 // before Applied.
 func New(cfg Config) *Hub {
-	kept := ring{countMax: cmp.Or(cfg.MaxEvents, 64<<10), bytesMax: cmp.Or(cfg.MaxBytes, 32<<20)}
+	empty := ring{maxEvents: cmp.Or(cfg.MaxEvents, 64<<10), maxBytes: cmp.Or(cfg.MaxBytes, 32<<20)}
 	return &Hub{
-		lives:    kept,
-		locks:    kept,
-		sessions: make(map[locktable.SessionID]*topic),
-		prefixes: make(map[string]map[string]*topic),
+		sessionEvents: empty,
+		lockEvents:    empty,
+		sessions:      make(map[locktable.SessionID]*topic),
+		prefixes:      make(map[string]map[string]*topic),
 	}
 }
 
@@ -76,19 +76,19 @@ func New(cfg Config) *Hub {
 func (h *Hub) Applied(a proposer.Applied) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.follow(a)
+	h.updateIncarnation(a)
 	for i := range a.Effects.Events {
 		event := &a.Effects.Events[i]
-		at := place{index: a.Effects.Index, seq: uint32(i)}
-		h.event = appendItem(h.event[:0], event, a.Effects.Time, h.history.Epoch)
-		if concernsSession(event) {
-			h.keepLife(event, at)
+		pos := position{index: a.Effects.Index, seq: uint32(i)}
+		h.encoded = appendItem(h.encoded[:0], event, a.Effects.Time, h.incarnation.Epoch)
+		if isSessionEvent(event) {
+			h.addSessionEvent(event, pos)
 		}
 		if event.Kind != locktable.EventSessionEnded {
-			h.keepLock(event, at)
+			h.addLockEvent(event, pos)
 		}
 	}
-	h.head = place{index: a.Effects.Index, seq: wholeBatch}
+	h.head = position{index: a.Effects.Index, seq: endOfEntry}
 }
 
 // HasRemoteOutcome reports whether events include an outcome for a session that has no subscription
@@ -105,50 +105,50 @@ func (h *Hub) HasRemoteOutcome(events []locktable.Event) bool {
 }
 
 // addSessionEvent appends h.encoded to the session ring, evicting old events as needed.
-func (h *Hub) keepLife(e *locktable.Event, at place) {
-	r := &h.lives
+func (h *Hub) addSessionEvent(e *locktable.Event, pos position) {
+	r := &h.sessionEvents
 	for r.full() {
 		if t := h.sessions[r.at(r.from).session]; t != nil {
-			t.drop(r.from)
+			t.evict(r.from)
 		}
-		r.drop()
+		r.evict()
 	}
 	if t := h.sessions[e.Session]; t != nil {
 		t.add(r.to)
 	}
-	r.add(h.event, e.Session, at)
+	r.add(h.encoded, e.Session, pos)
 }
 
 // addLockEvent appends h.encoded to the lock ring, evicting old events as needed.
-func (h *Hub) keepLock(e *locktable.Event, at place) {
-	r := &h.locks
+func (h *Hub) addLockEvent(e *locktable.Event, pos position) {
+	r := &h.lockEvents
 	for r.full() {
-		for len(h.watched) > 0 && h.watched[0].number == r.from {
-			h.watched[0].topic.drop(r.from)
-			h.watched = h.watched[1:]
+		for len(h.prefixRefs) > 0 && h.prefixRefs[0].number == r.from {
+			h.prefixRefs[0].topic.evict(r.from)
+			h.prefixRefs = h.prefixRefs[1:]
 		}
-		r.drop()
+		r.evict()
 	}
 	if len(h.prefixes) > 0 {
-		for _, t := range h.topics(e) {
+		for _, t := range h.matchingTopics(e) {
 			t.add(r.to)
-			h.watched = append(h.watched, topicEvent{r.to, t})
+			h.prefixRefs = append(h.prefixRefs, topicEvent{r.to, t})
 		}
 	}
-	r.add(h.event, e.Session, at)
+	r.add(h.encoded, e.Session, pos)
 }
 
 // updateIncarnation tracks changes of the cluster ID and epoch.
-func (h *Hub) follow(a proposer.Applied) {
+func (h *Hub) updateIncarnation(a proposer.Applied) {
 	for i, command := range a.Commands {
 		switch c := command.(type) { //nolint:gochecksumtype // no other command changes the incarnation
 		case *locktable.Bootstrap:
-			if h.history.ClusterID == "" {
-				h.history = Incarnation{ClusterID: c.ClusterID, Epoch: h.history.Epoch}
+			if h.incarnation.ClusterID == "" {
+				h.incarnation = Incarnation{ClusterID: c.ClusterID, Epoch: h.incarnation.Epoch}
 			}
 		case *locktable.RaiseEpoch:
 			if i >= len(a.Effects.Results) || a.Effects.Results[i].Outcome == locktable.Done {
-				h.history = Incarnation{ClusterID: h.history.ClusterID, Epoch: c.Epoch}
+				h.incarnation = Incarnation{ClusterID: h.incarnation.ClusterID, Epoch: c.Epoch}
 			}
 		}
 	}
@@ -162,16 +162,16 @@ func (h *Hub) Following() {}
 
 // Restored resets the hub after the table was restored from a snapshot at index. Existing
 // subscriptions, and cursors before index, fail with ErrCompacted.
-func (h *Hub) Restored(history Incarnation, index uint64) {
+func (h *Hub) Restored(incarnation Incarnation, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.history = history
-	h.head = place{index: index, seq: wholeBatch}
-	h.lives.clear(h.head)
-	h.locks.clear(h.head)
-	h.watched = nil
-	h.era++
-	h.all((*topic).reset)
+	h.incarnation = incarnation
+	h.head = position{index: index, seq: endOfEntry}
+	h.sessionEvents.clear(h.head)
+	h.lockEvents.clear(h.head)
+	h.prefixRefs = nil
+	h.generation++
+	h.forEachTopic((*topic).reset)
 }
 
 // Close ends all subscriptions.
@@ -179,10 +179,10 @@ func (h *Hub) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.closed = true
-	h.all((*topic).wake)
+	h.forEachTopic((*topic).wake)
 }
 
-func (h *Hub) all(f func(*topic)) {
+func (h *Hub) forEachTopic(f func(*topic)) {
 	for _, t := range h.sessions {
 		f(t)
 	}
@@ -195,31 +195,31 @@ func (h *Hub) all(f func(*topic)) {
 
 // matchingTopics returns the prefix topics that match e, possibly with duplicates. The result is
 // valid until the next call.
-func (h *Hub) topics(e *locktable.Event) []*topic {
-	h.found = h.found[:0]
+func (h *Hub) matchingTopics(e *locktable.Event) []*topic {
+	h.matched = h.matched[:0]
 	prefixes := h.prefixes[e.Namespace]
 	if prefixes == nil {
 		return nil
 	}
-	names(e, func(name string) {
+	forEachName(e, func(name string) {
 		if t := prefixes[""]; t != nil {
-			h.found = append(h.found, t)
+			h.matched = append(h.matched, t)
 		}
 		for i := range len(name) + 1 {
 			if i < len(name) && name[i] != '/' {
 				continue
 			}
 			if t := prefixes[name[:i]]; t != nil {
-				h.found = append(h.found, t)
+				h.matched = append(h.matched, t)
 			}
 		}
 	})
-	return h.found
+	return h.matched
 }
 
 // isSessionEvent reports whether e goes to its session's stream, which omits changes that the
 // client learns from the responses to its own commands.
-func concernsSession(e *locktable.Event) bool {
+func isSessionEvent(e *locktable.Event) bool {
 	//exhaustive:enforce
 	switch e.Kind {
 	case locktable.EventOutcome, locktable.EventSessionEnded:
@@ -232,7 +232,7 @@ func concernsSession(e *locktable.Event) bool {
 }
 
 // forEachName calls f with every lock name in e.
-func names(e *locktable.Event, f func(string)) {
+func forEachName(e *locktable.Event, f func(string)) {
 	claims := e.Claims
 	if len(claims) == 0 {
 		claims = e.Grant.Claims
@@ -249,7 +249,7 @@ func names(e *locktable.Event, f func(string)) {
 
 // hasPathPrefix matches whole segments: "a/b" has the prefixes "", "a" and "a/b", but "ab" does not
 // have the prefix "a".
-func below(name, prefix string) bool {
+func hasPathPrefix(name, prefix string) bool {
 	n := len(prefix)
 	return n == 0 || len(name) >= n && name[:n] == prefix && (len(name) == n || name[n] == '/')
 }
@@ -262,10 +262,10 @@ func (t *topic) add(n uint64) {
 	t.wake()
 }
 
-func (t *topic) drop(n uint64) {
+func (t *topic) evict(n uint64) {
 	if len(t.numbers) > 0 && t.numbers[0] == n {
 		t.numbers = t.numbers[1:]
-		t.lost = n + 1
+		t.evictedBefore = n + 1
 	}
 }
 
@@ -281,7 +281,7 @@ func (t *topic) wake() {
 		if s.asleep {
 			s.asleep = false
 			select {
-			case s.alarm <- struct{}{}:
+			case s.wakeup <- struct{}{}:
 			default: // an earlier wakeup is still pending
 			}
 		}

@@ -121,7 +121,7 @@ func TestSessionSubscriptionFiltersEvents(t *testing.T) {
 	end := locktable.Event{Kind: locktable.EventSessionEnded, Namespace: "default", Session: 7, Request: 9}
 	f.events(outcomeOf(7, 1, "x"), released, expired, other)
 	f.events(end)
-	items := have(t, s)
+	items := drain(t, s)
 	if got := requests(items); !slices.Equal(got, []uint64{1, 2, 9}) {
 		t.Errorf("requests = %v, want [1 2 9]", got)
 	}
@@ -134,7 +134,7 @@ func TestSessionSubscriptionFiltersEvents(t *testing.T) {
 func TestPrefixMatchesWholeSegments(t *testing.T) {
 	f := newFeed(t, Config{})
 	all, orders, one := f.prefix("", ""), f.prefix("orders", ""), f.prefix("orders/42", "")
-	elsewhere, err := f.Prefix("other", "", "")
+	otherNamespace, err := f.Prefix("other", "", "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,22 +150,22 @@ func TestPrefixMatchesWholeSegments(t *testing.T) {
 		{all, append(slices.Clone(names), "a")},
 		{orders, []string{"orders", "orders/42", "orders/42/line", "orders/421", "a"}},
 		{one, []string{"orders/42", "orders/42/line", "a"}},
-		{elsewhere, nil},
+		{otherNamespace, nil},
 	} {
-		if got := firstNames(have(t, c.s)); !slices.Equal(got, c.want) {
+		if got := firstNames(drain(t, c.s)); !slices.Equal(got, c.want) {
 			t.Errorf("prefix %q: got %v, want %v", c.s.prefix, got, c.want)
 		}
 		again, err := f.Prefix(c.s.namespace, c.s.prefix, f.startCursor())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := firstNames(have(t, again)); !slices.Equal(got, c.want) {
+		if got := firstNames(drain(t, again)); !slices.Equal(got, c.want) {
 			t.Errorf("prefix %q, resumed from a cursor: got %v, want %v", c.s.prefix, got, c.want)
 		}
 	}
 }
 
-func (f *feed) startCursor() string { return f.history.cursor(place{}) }
+func (f *feed) startCursor() string { return f.incarnation.cursor(position{}) }
 
 func TestDeadlockEventMatchesNamesInCycle(t *testing.T) {
 	f := newFeed(t, Config{})
@@ -174,7 +174,7 @@ func TestDeadlockEventMatchesNamesInCycle(t *testing.T) {
 		Kind: locktable.EventDeadlock, Namespace: "default",
 		Cycle: []locktable.CycleStep{{Name: "a/1"}, {Name: "b/2"}},
 	})
-	if len(have(t, s)) != 1 || len(have(t, other)) != 0 {
+	if len(drain(t, s)) != 1 || len(drain(t, other)) != 0 {
 		t.Error("want one event for prefix b and none for prefix c")
 	}
 }
@@ -184,16 +184,16 @@ func TestResumeFromCursor(t *testing.T) {
 	f := newFeed(t, Config{})
 	s := f.session(7, "")
 	f.events(outcomeOf(7, 1), outcomeOf(7, 2), outcomeOf(8, 1), outcomeOf(7, 3))
-	first := have(t, s)[0] // the stream breaks after one message
+	first := drain(t, s)[0] // the stream breaks after one message
 	s.Close()
 	f.events(outcomeOf(7, 4))
 	s = f.session(7, first.Cursor())
 	defer s.Close()
 	f.events(outcomeOf(7, 5))
-	if got := requests(have(t, s)); !slices.Equal(got, []uint64{2, 3, 4, 5}) {
+	if got := requests(drain(t, s)); !slices.Equal(got, []uint64{2, 3, 4, 5}) {
 		t.Errorf("requests = %v, want [2 3 4 5]", got)
 	}
-	if got := requests(have(t, f.session(7, s.Cursor()))); got != nil {
+	if got := requests(drain(t, f.session(7, s.Cursor()))); got != nil {
 		t.Errorf("requests after the latest cursor = %v, want none", got)
 	}
 }
@@ -205,11 +205,11 @@ func TestResumeOnLaggingNodeSkipsDeliveredEvents(t *testing.T) {
 		ahead.events(outcomeOf(7, i))
 	}
 	behind.events(outcomeOf(7, 0))
-	cursor := have(t, s)[1].Cursor()
+	cursor := drain(t, s)[1].Cursor()
 	s = behind.session(7, cursor)
 	behind.events(outcomeOf(7, 1))
 	behind.events(outcomeOf(7, 2))
-	if got := requests(have(t, s)); !slices.Equal(got, []uint64{2}) {
+	if got := requests(drain(t, s)); !slices.Equal(got, []uint64{2}) {
 		t.Errorf("requests = %v, want [2]", got)
 	}
 }
@@ -235,20 +235,20 @@ func TestSlowReaderGetsErrCompacted(t *testing.T) {
 		for i := range uint64(1000) {
 			f.events(outcomeOf(7, i, "orders/1"))
 		}
-		if n := f.lives.to - f.lives.from; n > 80 {
+		if n := f.sessionEvents.to - f.sessionEvents.from; n > 80 {
 			t.Errorf("ring retains %d events, want at most 80", n)
 		}
 		wantErr(t, slow, ErrCompacted)
 		wantErr(t, slow, ErrCompacted)
 		wantErr(t, locks, ErrCompacted)
-		if got := have(t, idle); len(got) != 0 {
+		if got := drain(t, idle); len(got) != 0 {
 			t.Errorf("idle subscription got %v, want no events", got)
 		}
 		if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
 			t.Errorf("old cursor: got %v, want ErrCompacted", err)
 		}
 		f.events(outcomeOf(9, 5))
-		if got := requests(have(t, idle)); !slices.Equal(got, []uint64{5}) {
+		if got := requests(drain(t, idle)); !slices.Equal(got, []uint64{5}) {
 			t.Errorf("idle subscription got %v, want [5]", got)
 		}
 	}
@@ -263,7 +263,7 @@ func TestLockEventsDoNotEvictSessionEvents(t *testing.T) {
 	for range 1000 {
 		f.events(grantedAt("orders/1"))
 	}
-	if got := requests(have(t, f.session(7, cursor))); !slices.Equal(got, []uint64{1}) {
+	if got := requests(drain(t, f.session(7, cursor))); !slices.Equal(got, []uint64{1}) {
 		t.Errorf("requests = %v, want [1]", got)
 	}
 }
@@ -281,10 +281,10 @@ func TestSnapshotRestoreCompactsSubscriptions(t *testing.T) {
 	fresh := f.session(7, "") // shares its topic with an invalidated subscription
 	f.index = 500
 	f.events(outcomeOf(7, 1))
-	if got := requests(have(t, fresh)); !slices.Equal(got, []uint64{1}) {
+	if got := requests(drain(t, fresh)); !slices.Equal(got, []uint64{1}) {
 		t.Errorf("requests = %v, want [1]", got)
 	}
-	if got := requests(have(t, f.session(7, f.history.cursor(place{500, wholeBatch})))); !slices.Equal(got, []uint64{1}) {
+	if got := requests(drain(t, f.session(7, f.incarnation.cursor(position{500, endOfEntry})))); !slices.Equal(got, []uint64{1}) {
 		t.Errorf("requests after the snapshot index = %v, want [1]", got)
 	}
 }
@@ -317,21 +317,21 @@ func TestDetachKeepsOtherSubscriptions(t *testing.T) {
 		for range 6 {
 			subs = append(subs, f.prefix("a", ""))
 		}
-		for _, gone := range []int{0, 5, 3} { // the first, the one swapped into its slot, and the last
-			subs[gone].Close()
+		for _, i := range []int{0, 5, 3} { // the first, the one swapped into its slot, and the last
+			subs[i].Close()
 		}
-		var all sync.WaitGroup
-		for _, left := range []int{1, 2, 4} {
-			all.Go(func() {
-				defer subs[left].Close()
-				if items, err := next(t.Context(), subs[left]); err != nil || len(items) != 1 {
-					t.Errorf("subscription %d got %v, %v", left, items, err)
+		var wg sync.WaitGroup
+		for _, i := range []int{1, 2, 4} {
+			wg.Go(func() {
+				defer subs[i].Close()
+				if items, err := next(t.Context(), subs[i]); err != nil || len(items) != 1 {
+					t.Errorf("subscription %d got %v, %v", i, items, err)
 				}
 			})
 		}
 		synctest.Wait()
 		f.events(grantedAt("a/b"))
-		all.Wait()
+		wg.Wait()
 		if len(f.Hub.prefixes) != 0 {
 			t.Errorf("leaked topics: %v", f.Hub.prefixes)
 		}
@@ -344,10 +344,10 @@ func TestOnlyMatchingSubscriptionsAreWoken(t *testing.T) {
 		const sessions = 1000
 		woken := make([]int, sessions)
 		ctx, cancel := context.WithCancel(t.Context())
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range woken {
 			s := f.session(locktable.SessionID(i+1), "")
-			all.Go(func() {
+			wg.Go(func() {
 				defer s.Close()
 				for {
 					items, err := next(ctx, s)
@@ -366,7 +366,7 @@ func TestOnlyMatchingSubscriptionsAreWoken(t *testing.T) {
 		f.events(event)
 		synctest.Wait()
 		cancel()
-		all.Wait()
+		wg.Wait()
 		if woken[4] != 1 {
 			t.Errorf("session 5 read %d events, want 1", woken[4])
 		}
@@ -381,17 +381,17 @@ func TestOnlyMatchingSubscriptionsAreWoken(t *testing.T) {
 func TestStaleWakeupDoesNotBlockApply(t *testing.T) {
 	f := newFeed(t, Config{})
 	s := f.session(7, "")
-	gone, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	for i := range uint64(10) {
-		if _, err := next(gone, s); !errors.Is(err, context.Canceled) && err != nil {
+		if _, err := next(cancelled, s); !errors.Is(err, context.Canceled) && err != nil {
 			t.Fatal(err)
 		}
 		f.events(outcomeOf(7, i))
-		if err := s.read(new(portion)); err != nil {
+		if err := s.read(new(readBuffer)); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.read(new(portion)); err != nil { // asleep again, with a wakeup pending
+		if err := s.read(new(readBuffer)); err != nil { // asleep again, with a wakeup pending
 			t.Fatal(err)
 		}
 		f.events(outcomeOf(7, i))
@@ -408,13 +408,13 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 			var log []locktable.Event
 			var mu sync.Mutex
 			compacted, complete := 0, 0
-			var all sync.WaitGroup
-			stop, cancel := context.WithCancel(t.Context())
+			var wg sync.WaitGroup
+			ctx, cancel := context.WithCancel(t.Context())
 			for i := range 20 {
-				pauses := rng.IntN(20)
-				resume := rng.IntN(10) + 1
-				all.Go(func() {
-					lost, got, from := f.reader(stop, i, pauses, resume)
+				delayMillis := rng.IntN(20)
+				resumeEvery := rng.IntN(10) + 1
+				wg.Go(func() {
+					lost, got, from := f.reader(ctx, i, delayMillis, resumeEvery)
 					mu.Lock()
 					defer mu.Unlock()
 					if lost {
@@ -424,7 +424,7 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 					complete++
 					var want []string
 					for _, e := range log {
-						if e.At.Entry >= from && concerns(i, &e) {
+						if e.At.Entry >= from && readerMatches(i, &e) {
 							want = append(want, fmt.Sprint(e.At))
 						}
 					}
@@ -447,7 +447,7 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			cancel()
-			all.Wait()
+			wg.Wait()
 			if complete == 0 {
 				t.Errorf("seed %d: all %d readers were compacted", seed, compacted)
 			}
@@ -455,38 +455,38 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 	}
 }
 
-func concerns(reader int, e *locktable.Event) bool {
+func readerMatches(reader int, e *locktable.Event) bool {
 	if reader%2 == 0 {
 		return e.Session == locktable.SessionID(1+reader%4)
 	}
-	return below(e.Claims[0].Name, fmt.Sprintf("a/%d", reader%5))
+	return hasPathPrefix(e.Claims[0].Name, fmt.Sprintf("a/%d", reader%5))
 }
 
 // reader reads until ctx ends. After every resumeEvery reads, it disconnects for delayMillis and
 // resumes from a cursor.
-func (f *feed) reader(stop context.Context, kind, pauses, resume int) (lost bool, got []string, from uint64) {
-	begin := func(cursor string) (*Subscription, error) {
+func (f *feed) reader(ctx context.Context, kind, delayMillis, resumeEvery int) (lost bool, got []string, from uint64) {
+	subscribe := func(cursor string) (*Subscription, error) {
 		if kind%2 == 0 {
 			return f.Session(locktable.SessionID(1+kind%4), cursor)
 		}
 		return f.Prefix("default", fmt.Sprintf("a/%d", kind%5), cursor)
 	}
-	s, err := begin("")
+	s, err := subscribe("")
 	from = s.seen.index + 1
 	for n := 1; err == nil; n++ {
 		var items []Item
-		items, err = next(stop, s)
+		items, err = next(ctx, s)
 		for _, item := range items {
 			got = append(got, fmt.Sprint(item.Event.At))
 		}
-		if err == nil && n%resume == 0 {
+		if err == nil && n%resumeEvery == 0 {
 			cursor := s.Cursor()
 			if kind%3 == 0 {
 				cursor = items[len(items)-1].Cursor()
 			}
 			s.Close()
-			time.Sleep(time.Duration(pauses) * time.Millisecond)
-			s, err = begin(cursor)
+			time.Sleep(time.Duration(delayMillis) * time.Millisecond)
+			s, err = subscribe(cursor)
 		}
 	}
 	if s != nil {

@@ -23,27 +23,27 @@ type Log struct {
 	observer proposer.Observer
 	latency  time.Duration
 
-	mu      sync.Mutex
-	moved   *sync.Cond
-	table   Table
-	entries []*future // in flight, oldest first
-	past    []proposer.Entry
-	index   uint64
-	term    uint64
-	elected bool
-	leads   bool
-	held    bool
-	closed  bool
-	flight  int // high-water mark of len(entries)
-	done    chan struct{}
+	mu           sync.Mutex
+	changed      *sync.Cond
+	table        Table
+	entries      []*future // in flight, oldest first
+	proposed     []proposer.Entry
+	index        uint64
+	term         uint64
+	elected      bool
+	isLeader     bool
+	held         bool
+	closed       bool
+	peakInFlight int // high-water mark of len(entries)
+	done         chan struct{}
 }
 
 type future struct {
-	entry proposer.Entry
-	due   time.Time
-	err   error
-	done  chan struct{}
-	told  bool
+	entry    proposer.Entry
+	due      time.Time
+	err      error
+	done     chan struct{}
+	resolved bool
 }
 
 // Err implements proposer.Future.
@@ -52,9 +52,9 @@ func (f *future) Err() error {
 	return f.err
 }
 
-func (f *future) tell(err error) {
-	if !f.told {
-		f.told, f.err = true, err
+func (f *future) resolve(err error) {
+	if !f.resolved {
+		f.resolved, f.err = true, err
 		close(f.done)
 	}
 }
@@ -63,7 +63,7 @@ func (f *future) tell(err error) {
 // caller must call Close.
 func New(table Table, observer proposer.Observer, latency time.Duration) *Log {
 	l := &Log{table: table, observer: observer, latency: latency, done: make(chan struct{})}
-	l.moved = sync.NewCond(&l.mu)
+	l.changed = sync.NewCond(&l.mu)
 	go l.run()
 	return l
 }
@@ -73,14 +73,14 @@ func (l *Log) Propose(e proposer.Entry) proposer.Future {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := &future{entry: e, due: time.Now().Add(l.latency), done: make(chan struct{})}
-	if !l.leads || l.closed {
-		f.tell(proposer.ErrLogNotLeader)
+	if !l.isLeader || l.closed {
+		f.resolve(proposer.ErrLogNotLeader)
 		return f
 	}
 	l.entries = append(l.entries, f)
-	l.past = append(l.past, e)
-	l.flight = max(l.flight, len(l.entries))
-	l.moved.Broadcast()
+	l.proposed = append(l.proposed, e)
+	l.peakInFlight = max(l.peakInFlight, len(l.entries))
+	l.changed.Broadcast()
 	return f
 }
 
@@ -95,7 +95,7 @@ func (l *Log) View(f func(proposer.Table)) {
 func (l *Log) Leader() (id, addr string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.leads || l.elected {
+	if l.isLeader || l.elected {
 		return "n1", "127.0.0.1:1"
 	}
 	return "n2", "127.0.0.1:2"
@@ -125,7 +125,7 @@ func (l *Log) head() *future {
 		case len(l.entries) > 0 && !l.held:
 			return l.entries[0]
 		}
-		l.moved.Wait()
+		l.changed.Wait()
 	}
 }
 
@@ -144,7 +144,7 @@ func (l *Log) apply(f *future) {
 	l.mu.Unlock()
 	l.observer.Applied(proposer.Applied{Proposal: e.Proposal, Commands: e.Commands, Effects: effects})
 	l.mu.Lock()
-	f.tell(nil)
+	f.resolve(nil)
 	l.mu.Unlock()
 }
 
@@ -158,10 +158,10 @@ func (l *Log) Elect() {
 // Lead makes the node the leader.
 func (l *Log) Lead() {
 	l.mu.Lock()
-	l.leads, l.held = true, false
+	l.isLeader, l.held = true, false
 	l.term++
 	term := l.term
-	l.moved.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	l.observer.Leading(term)
 }
@@ -170,14 +170,14 @@ func (l *Log) Lead() {
 // still applied if keep is true, and discarded otherwise.
 func (l *Log) Depose(keep bool) {
 	l.mu.Lock()
-	l.leads, l.elected, l.held = false, false, !keep
+	l.isLeader, l.elected, l.held = false, false, !keep
 	for _, f := range l.entries {
-		f.tell(fmt.Errorf("leadership lost"))
+		f.resolve(fmt.Errorf("leadership lost"))
 	}
 	if !keep {
 		l.entries = nil
 	}
-	l.moved.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	l.observer.Following()
 }
@@ -193,7 +193,7 @@ func (l *Log) Hold() {
 func (l *Log) Release() {
 	l.mu.Lock()
 	l.held = false
-	l.moved.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 }
 
@@ -202,7 +202,7 @@ func (l *Log) TimeOut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.entries {
-		f.tell(fmt.Errorf("commit timed out"))
+		f.resolve(fmt.Errorf("commit timed out"))
 	}
 }
 
@@ -211,7 +211,7 @@ func (l *Log) Reject() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.entries {
-		f.tell(proposer.ErrLogNotDone)
+		f.resolve(proposer.ErrLogNotDone)
 	}
 	l.entries = nil
 }
@@ -220,14 +220,14 @@ func (l *Log) Reject() {
 func (l *Log) Proposed() []proposer.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.past)
+	return slices.Clone(l.proposed)
 }
 
 // InFlight returns the current and peak number of in-flight entries.
-func (l *Log) InFlight() (now, most int) {
+func (l *Log) InFlight() (current, peak int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.entries), l.flight
+	return len(l.entries), l.peakInFlight
 }
 
 // Close stops the log and fails in-flight entries with an unknown outcome.
@@ -235,9 +235,9 @@ func (l *Log) Close() {
 	l.mu.Lock()
 	l.closed = true
 	for _, f := range l.entries {
-		f.tell(fmt.Errorf("closed"))
+		f.resolve(fmt.Errorf("closed"))
 	}
-	l.moved.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	<-l.done
 }
