@@ -27,6 +27,7 @@ func acquire(t *testing.T, url, name string) string {
 }
 
 func TestServerKeepsLocksAcrossRestart(t *testing.T) {
+	t.Parallel()
 	var log bytes.Buffer
 	srv := holdfasttest.Start(t, holdfasttest.WithLog(&log, 0))
 	if got := acquire(t, srv.URL(), "a"); !strings.Contains(got, `"outcome":"OUTCOME_GRANTED"`) {
@@ -44,6 +45,7 @@ func TestServerKeepsLocksAcrossRestart(t *testing.T) {
 }
 
 func TestClusterSurvivesLeaderKill(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	if got := acquire(t, cluster.Follower().URL(), "a"); !strings.Contains(got, `"outcome":"OUTCOME_GRANTED"`) {
 		t.Error(got)
@@ -67,6 +69,7 @@ func TestClusterSurvivesLeaderKill(t *testing.T) {
 
 // Readiness requires a quorum, so Restart must start all servers before it waits for any.
 func TestClusterRestartAfterQuorumLoss(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	acquire(t, cluster.Leader().URL(), "a")
 	cluster.Servers()[0].Kill()

@@ -17,7 +17,7 @@ import (
 
 const (
 	minPort, maxPort = 10_000, 32_000
-	maxAttempts = 200
+	maxAttempts      = 200
 )
 
 // Reserve picks a base port and reserves base+offset for each offset until release is called. The

@@ -34,7 +34,7 @@ type call struct {
 	Batch
 	size         int // estimated bytes of the commands that are still queued
 	policy       flushPolicy
-	shedsLoad bool // may exceed the node-wide queue limits; see Proposer.admit
+	shedsLoad    bool // may exceed the node-wide queue limits; see Proposer.admit
 	sessionQueue *sessionQueue
 	next         *call // next call in sessionQueue
 	queued       bool  // the call is linked into sessionQueue

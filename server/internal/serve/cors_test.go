@@ -11,6 +11,7 @@ import (
 )
 
 func TestAllowedOrigins(t *testing.T) {
+	t.Parallel()
 	const ours, other = "https://app.example.com", "https://other.example.com"
 	for _, test := range []struct {
 		allowed []string

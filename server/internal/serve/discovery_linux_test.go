@@ -9,6 +9,7 @@ import (
 // HF-10.9: one name resolves to all nodes, and to an IPv6 address on which none listens. Only Linux
 // routes all of 127.0.0.0/8 to the loopback interface by default.
 func TestDiscoveryWithOneDNSName(t *testing.T) {
+	t.Parallel()
 	nodes := newTestNodes(t, 3)
 	_, port, _ := net.SplitHostPort(nodes[0].PeerAddr)
 	hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}

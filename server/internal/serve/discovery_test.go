@@ -133,6 +133,7 @@ func stoppedCluster(t *testing.T) (nodes []*testNode, firstID string) {
 
 // HF-10.9
 func TestWipedNodeWaitsAndRejoins(t *testing.T) {
+	t.Parallel()
 	nodes, oldID := stoppedCluster(t)
 	wiped := nodes[0]
 	log := &logMatcher{text: "holdfast cluster remove " + oldID, done: make(chan struct{})}
@@ -165,6 +166,7 @@ func (h *logMatcher) seen() bool {
 
 // HF-10.9
 func TestForeignNodeDoesNotStopMembers(t *testing.T) {
+	t.Parallel()
 	nodes, _ := stoppedCluster(t)
 	foreign := startNode(t, Config{Dir: t.TempDir(), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
 	log := &logMatcher{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
@@ -193,6 +195,7 @@ func TestForeignNodeDoesNotStopMembers(t *testing.T) {
 
 // HF-10.9: each case lists some nodes in Join and starts the first three.
 func TestBootstrapRequiresAgreement(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		listed int
 		change func(i int, n *testNode)
@@ -238,6 +241,7 @@ func TestInitialMembersMustSeeSameNodes(t *testing.T) {
 }
 
 func TestUnlistedNodesJoinAfterBootstrap(t *testing.T) {
+	t.Parallel()
 	nodes := newTestNodes(t, 5)
 	for _, n := range nodes {
 		n.BootstrapExpect, n.Join = 3, n.Join[:3]
@@ -249,6 +253,7 @@ func TestUnlistedNodesJoinAfterBootstrap(t *testing.T) {
 // The bootstrapping node crashes after persisting the initial members but before writing its log.
 // It restarts, passes the cluster ID to one other node, and then fails permanently.
 func TestBootstrapSurvivesCrashes(t *testing.T) {
+	t.Parallel()
 	nodes := newTestNodes(t, 3)
 	var initial []datadir.InitialMember
 	for i, n := range slices.Backward(nodes) {

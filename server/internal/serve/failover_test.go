@@ -17,6 +17,7 @@ import (
 // HF-7.5: when the leader is killed or stopped, a follower resumes its forwarded blocking calls on
 // the new leader. Commands sent during the election wait for it to finish (HF-10.2).
 func TestBlockedAcquireSurvivesFailover(t *testing.T) {
+	t.Parallel()
 	for name, stop := range map[string]func(*holdfasttest.Server){
 		"killed": (*holdfasttest.Server).Kill, "stopped": (*holdfasttest.Server).Stop,
 	} {
@@ -71,6 +72,7 @@ func (c *client) waitForWaiters(n uint64) {
 // HF-10.2: without a quorum, a command fails within 2s with NO_QUORUM or OUTCOME_UNKNOWN. Later
 // commands and linearizable reads fail immediately, and stale reads still work.
 func TestNoQuorum(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader := cluster.Leader()
 	var others []*holdfasttest.Server
@@ -126,6 +128,7 @@ func TestNoQuorum(t *testing.T) {
 
 // HF-9.1: a linearizable read on any node sees every acknowledged write.
 func TestLinearizableReadsOnFollowers(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	writer := newClient(t, cluster.Leader().URL())
 	session := writer.openSession()
@@ -157,6 +160,7 @@ func TestLinearizableReadsOnFollowers(t *testing.T) {
 // A graceful shutdown fails blocked calls and streams. Retrying with the same request ID on another
 // node resumes the wait.
 func TestShutdownFailsBlockedCalls(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := cluster.Leader(), cluster.Follower()
 	c, other := newClient(t, leader.URL()), newClient(t, follower.URL())
@@ -205,6 +209,7 @@ func TestShutdownFailsBlockedCalls(t *testing.T) {
 
 // HF-4.12: the request is cancelled even if the leader has changed since it was queued.
 func TestDisconnectCancelsSessionlessAcquire(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	for i, node := range []*holdfasttest.Server{cluster.Leader(), cluster.Follower(), cluster.Leader(), cluster.Follower()} {
 		c := newClient(t, node.URL())

@@ -53,6 +53,7 @@ func waitFor(t *testing.T, what string, cond func() bool) {
 // If the leader fails before it commits a node's addition, the next leader does not know the node.
 // The node must ask to be added again, not just promoted.
 func TestJoinRetriesUncommittedAddition(t *testing.T) {
+	t.Parallel()
 	timeout := 3 * time.Second // keeps the leader in office after it loses quorum
 	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout})
 	old, others := nodes[0], nodes[1:]
@@ -104,6 +105,7 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 
 // The join loop keeps running between a node's removal and its shutdown.
 func TestRemovedNodeDoesNotRejoin(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, removed := nodes[0], nodes[2]
 	waitFor(t, "three voters", func() bool { return (members{removed}).countVoters() == 3 })
@@ -125,6 +127,7 @@ func TestRemovedNodeDoesNotRejoin(t *testing.T) {
 
 // The leader does not contact a removed node, so the node must detect its removal on its own.
 func TestNodeRemovedWhileOfflineStops(t *testing.T) {
+	t.Parallel()
 	newAddress := ports.For(t)
 	for name, address := range map[string]func(*Server) string{
 		"same address": (*Server).PeerAddr,
@@ -159,6 +162,7 @@ func TestNodeRemovedWhileOfflineStops(t *testing.T) {
 // The leader records a different address while the node is offline. After a restart, the node's
 // stale configuration looks correct, so it must check again once it has caught up.
 func TestWrongMemberAddressIsCorrected(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, offline := nodes[0], nodes[2]
 	waitFor(t, "three voters", func() bool { return (members{offline}).countVoters() == 3 })
@@ -174,6 +178,7 @@ func TestWrongMemberAddressIsCorrected(t *testing.T) {
 
 // A removal that a leader starts without a quorum may never commit, so it must not stop the node.
 func TestUncommittedRemovalIsNotReported(t *testing.T) {
+	t.Parallel()
 	timeout := 5 * time.Second // keeps the leader in office after it loses quorum
 	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout})
 	leader, removed := nodes[0], nodes[2]
@@ -213,6 +218,7 @@ func (h *logMatcher) Write(line []byte) (int, error) {
 
 // A replacement node cannot use a dead member's address until that member is removed.
 func TestJoinLogsAddressConflict(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, dead := nodes[0], nodes[2]
 	waitFor(t, "three voters", func() bool { return (members{dead}).countVoters() == 3 })
@@ -240,6 +246,7 @@ func TestJoinLogsAddressConflict(t *testing.T) {
 
 // A node with a wrong --listen or --advertise must log the problem and not become a learner.
 func TestJoinRejectsUnreachableNode(t *testing.T) {
+	t.Parallel()
 	leader := startNodes(t, 1, raftnode.LAN)[0]
 	log := &logMatcher{text: "leader cannot reach", done: make(chan struct{})}
 	unreachable, err := Start(t.Context(), Config{
@@ -262,6 +269,7 @@ func TestJoinRejectsUnreachableNode(t *testing.T) {
 
 // An unresponsive first address in Join must not use up the timeout for the other addresses.
 func TestWrongClusterIsDetectedDespiteFrozenNode(t *testing.T) {
+	t.Parallel()
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 // Usage stays between the watermarks, so the new leader can clear the flag only if it tracked the
 // table's peak size as a follower.
 func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
+	t.Parallel()
 	var percent atomic.Int32
 	timeout := 3 * time.Second // with two voters, one slow sync could otherwise depose the leader
 	config := Config{
@@ -46,6 +47,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 
 // HF-10.6: recovering from memory pressure must not reset the operator's quotas.
 func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
+	t.Parallel()
 	var percent atomic.Int32
 	s := startNode(t, Config{
 		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,

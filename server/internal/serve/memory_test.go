@@ -68,6 +68,7 @@ func (f *memoryFixture) release(session uint64, grant int64) {
 
 // HF-10.6: retries, releases, existing waiters and reentrant acquires keep working.
 func TestMemoryFullRejectsOnlyNewState(t *testing.T) {
+	t.Parallel()
 	f := newMemoryFixture(t)
 	session := f.openSession()
 	first := &v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1, Owner: "holder"}
@@ -93,6 +94,7 @@ func TestMemoryFullRejectsOnlyNewState(t *testing.T) {
 
 // Freed slots still count as used memory, so usage need not fall to the low watermark.
 func TestMemoryFullClearsAfterTableShrinks(t *testing.T) {
+	t.Parallel()
 	f := newMemoryFixture(t)
 	session := f.openSession()
 	held := f.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session}).GetGrant().GetId()
@@ -104,6 +106,7 @@ func TestMemoryFullClearsAfterTableShrinks(t *testing.T) {
 
 // Ended sessions are purged by cluster time, so it must advance even if no session is open.
 func TestClusterTimeAdvancesWhileMemoryFull(t *testing.T) {
+	t.Parallel()
 	f := newMemoryFixture(t)
 	f.fill()
 	f.percent.Store(80)
@@ -115,6 +118,7 @@ func TestClusterTimeAdvancesWhileMemoryFull(t *testing.T) {
 }
 
 func TestLeaderWithoutMemoryInUseClearsFlag(t *testing.T) {
+	t.Parallel()
 	f := newMemoryFixture(t)
 	f.fill()
 	f.node.Kill()

@@ -37,6 +37,7 @@ func TestFollowerReadiness(t *testing.T) {
 
 // Otherwise a client could make a healthy follower fail /readyz by cancelling GetStatus.
 func TestCancelledPollKeepsMembersReachable(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, raftnode.LAN)
 	leader, follower := nodes[0].NodeID(), nodes[1]
 	waitFor(t, "the follower is ready", follower.Ready)
@@ -54,6 +55,7 @@ func TestCancelledPollKeepsMembersReachable(t *testing.T) {
 // HF-10.5: a diverged node that also responds at another member's address could otherwise outvote a
 // correct node.
 func TestFetchHashesRejectsWrongNode(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, raftnode.LAN)
 	for id, wantOK := range map[string]bool{nodes[1].NodeID(): true, "n-elsewhere": false} {
 		_, err := nodes[0].fetchHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].PeerAddr()})

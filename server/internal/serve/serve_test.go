@@ -94,6 +94,7 @@ func errorDetail(t testing.TB, err error) *v1.Error {
 }
 
 func TestAllProtocolsAndEncodings(t *testing.T) {
+	t.Parallel()
 	srv := holdfasttest.Start(t)
 	for name, options := range map[string][]connect.ClientOption{
 		"connect":       nil,
@@ -127,6 +128,7 @@ func TestAllProtocolsAndEncodings(t *testing.T) {
 // HF-2.1: after a cluster is recreated, an old client's session ID must not match a new session,
 // even if each was the first session of its cluster.
 func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
+	t.Parallel()
 	stale := newClient(t, holdfasttest.Start(t).URL()).openSession()
 	c := newClient(t, holdfasttest.Start(t).URL())
 	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: c.openSession(), RequestId: 1})
@@ -141,6 +143,7 @@ func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
 
 // HF-2.1: a session ID that is slightly off does not close another session.
 func TestMistypedSessionIsNotFound(t *testing.T) {
+	t.Parallel()
 	c := newClient(t, holdfasttest.Start(t).URL())
 	_, mine, _ := c.openSession(), c.openSession(), c.openSession()
 	for _, typo := range []uint64{mine - 1, mine + 1} {
@@ -153,6 +156,7 @@ func TestMistypedSessionIsNotFound(t *testing.T) {
 
 // Acquires block on all three nodes, and a release through one node unblocks them in sequence.
 func TestEveryNodeServesBlockingAcquires(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	var clients []*client
 	for _, url := range cluster.URLs() {

@@ -35,6 +35,7 @@ func nextLockEvent(t testing.TB, s *connect.ServerStreamForClient[v1.WatchLocksR
 }
 
 func TestEventsResumeOnAnotherNode(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
 	session := leader.openSession()
@@ -101,6 +102,7 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 }
 
 func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
+	t.Parallel()
 	c := newClient(t, holdfasttest.Start(t).URL())
 	session := c.openSession()
 	if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
@@ -125,6 +127,7 @@ func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
 // HF-9.3: a watch delivers only events under its prefix, resumes from a cursor without gaps, and
 // rejects a cursor from another cluster.
 func TestWatchLocks(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
 	stream, err := follower.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a"})

@@ -73,6 +73,7 @@ func tempDirs(t *testing.T, n int) (dirs []string) {
 }
 
 func TestOneNodeChangesAddress(t *testing.T) {
+	t.Parallel()
 	dirs := tempDirs(t, 3)
 	nodes := startInDirs(t, dirs, nil)
 	waitForVoters(t, nodes...)
@@ -85,6 +86,7 @@ func TestOneNodeChangesAddress(t *testing.T) {
 
 // HF-10.8: containers that restart together can get new addresses, or each other's.
 func TestAllNodesChangeAddress(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		nodes int
 		swap  bool
@@ -132,12 +134,14 @@ func stoppedCluster(t *testing.T) (dirs, addresses []string) {
 
 // HF-10.8: each node reaches itself when it dials the other's old address.
 func TestTwoNodesSwapAddressesWhileThirdIsDown(t *testing.T) {
+	t.Parallel()
 	dirs, addrs := stoppedCluster(t)
 	waitForLeader(t, startAt(t, dirs[0], addrs[1], addrs[1], addrs[2]), startAt(t, dirs[1], addrs[0], addrs[0], addrs[2]))
 }
 
 // HF-10.8: the join address is a load balancer that initially routes the node to itself.
 func TestJoinThroughLoadBalancer(t *testing.T) {
+	t.Parallel()
 	dirs, _ := stoppedCluster(t)
 	balancer, err := net.Listen("tcp", anyAddress)
 	if err != nil {
@@ -169,6 +173,7 @@ func TestJoinThroughLoadBalancer(t *testing.T) {
 
 // HF-10.8: the only node in Join was offline when the other two became members.
 func TestMembersFindEachOtherThroughStaleSeed(t *testing.T) {
+	t.Parallel()
 	dirs := tempDirs(t, 5)
 	nodes := startInDirs(t, dirs[:3], nil)
 	waitForVoters(t, nodes...)
@@ -193,6 +198,7 @@ func TestMembersFindEachOtherThroughStaleSeed(t *testing.T) {
 // Operators often leave --bootstrap set on the first node. If that node loses its disk, it must not
 // create a second cluster and grant locks that are already held.
 func TestWipedMemberDoesNotBootstrapSecondCluster(t *testing.T) {
+	t.Parallel()
 	nodes := startInDirs(t, tempDirs(t, 3), nil)
 	waitForVoters(t, nodes...)
 	nodes[0].Kill()
@@ -234,6 +240,7 @@ func TestWipedMemberDoesNotBootstrapSecondCluster(t *testing.T) {
 
 // A cloned machine must not take over the identity of its running original.
 func TestCloneOfRunningNodeFailsToStart(t *testing.T) {
+	t.Parallel()
 	dirs, addrs := stoppedCluster(t)
 	clone := t.TempDir()
 	if err := os.CopyFS(clone, os.DirFS(dirs[1])); err != nil {

@@ -35,6 +35,7 @@ func startLowMemory(t *testing.T) *serve.Server {
 // HF-10.6: streams and blocking calls share half of the memory limit. Other requests are still
 // served when that budget is exhausted.
 func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
+	t.Parallel()
 	node := startLowMemory(t)
 	c := newClient(t, node.ClientURL())
 	watch := func(ctx context.Context) error {
@@ -76,6 +77,7 @@ func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
 // HF-10.6: a client that leaks connections cannot lock out others, and active connections are never
 // evicted.
 func TestIdleConnectionsAreEvicted(t *testing.T) {
+	t.Parallel()
 	for _, version := range []int{1, 2} {
 		node := startLowMemory(t)
 		watcher, err := newClient(t, node.ClientURL()).WatchLocks(t.Context(), &v1.WatchLocksRequest{})

@@ -26,6 +26,7 @@ func (c *client) queue(session, request uint64, owner, name string) {
 
 // HF-9.1, HF-9.2: GetLock lists holders and waiters, and ExplainWait lists a waiter's blockers.
 func TestGetLockAndExplainWait(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := newClient(t, cluster.Follower().URL())
 	holder, err := c.sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{Metadata: "the holder"})
@@ -52,11 +53,11 @@ func TestGetLockAndExplainWait(t *testing.T) {
 		t.Errorf("waiter: %v", w)
 	}
 	for _, r := range []*v1.ExplainWaitRequest{{SessionId: waiting, RequestId: 7}, {Name: "a/b"}} {
-		reason, err := c.ExplainWait(t.Context(), r)
-		if err != nil || !reason.GetWaiting() || len(reason.GetSteps()) != 1 {
-			t.Fatalf("explain: %v, %v", reason, err)
+		explanation, err := c.ExplainWait(t.Context(), r)
+		if err != nil || !explanation.GetWaiting() || len(explanation.GetSteps()) != 1 {
+			t.Fatalf("explain: %v, %v", explanation, err)
 		}
-		step := reason.GetSteps()[0]
+		step := explanation.GetSteps()[0]
 		if step.GetDistance() != 1 || step.GetSessionMetadata() != "the holder" || step.GetSessionAtRisk() ||
 			step.GetBlocker().GetKind() != v1.BlockerKind_BLOCKER_KIND_HOLDER {
 			t.Errorf("step: %v", step)
@@ -66,12 +67,13 @@ func TestGetLockAndExplainWait(t *testing.T) {
 	if err != nil || cancelled.GetOutcome() != v1.Outcome_OUTCOME_CANCELLED {
 		t.Errorf("cancel: %v, %v", cancelled, err)
 	}
-	if reason, err := c.ExplainWait(t.Context(), &v1.ExplainWaitRequest{SessionId: waiting, RequestId: 7}); err != nil || reason.GetWaiting() {
-		t.Errorf("explain after cancel: %v, %v", reason, err)
+	if explanation, err := c.ExplainWait(t.Context(), &v1.ExplainWaitRequest{SessionId: waiting, RequestId: 7}); err != nil || explanation.GetWaiting() {
+		t.Errorf("explain after cancel: %v, %v", explanation, err)
 	}
 }
 
 func TestPagination(t *testing.T) {
+	t.Parallel()
 	c := newClient(t, holdfasttest.Start(t).URL())
 	want := []string{"p"}
 	session := c.openSession()
@@ -117,6 +119,7 @@ func TestPagination(t *testing.T) {
 
 // HF-8.4: the cycle appears both in the victim's response and in ListDeadlocks.
 func TestDeadlockIsReported(t *testing.T) {
+	t.Parallel()
 	c := newClient(t, holdfasttest.Start(t).URL())
 	one, two := c.openSession(), c.openSession()
 	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: one, RequestId: 1})
@@ -139,6 +142,7 @@ func TestDeadlockIsReported(t *testing.T) {
 
 // Execute applies operations in order, returns one result for each, and deduplicates retries.
 func TestExecute(t *testing.T) {
+	t.Parallel()
 	cluster := holdfasttest.StartCluster(t, 3)
 	c := newClient(t, cluster.Follower().URL())
 	session := c.openSession()

@@ -1,0 +1,90 @@
+package serve_test
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
+)
+
+func TestAdminPort(t *testing.T) {
+	t.Parallel()
+	srv := holdfasttest.Start(t)
+	newClient(t, srv.URL()).mustAcquire(&v1.AcquireRequest{Name: "a"})
+	for path, want := range map[string]string{
+		"/healthz":      "ok",
+		"/readyz":       "ok",
+		"/metrics":      `holdfast_operations_total{kind="acquire",outcome="granted"} 1`,
+		"/debug/pprof/": "goroutine",
+	} {
+		if status, body := get(t, srv.AdminURL()+path); status != http.StatusOK || !strings.Contains(body, want) {
+			t.Errorf("%s: %d %.200s", path, status, body)
+		}
+	}
+}
+
+// A node that is waiting for a cluster must pass liveness probes and fail readiness probes.
+func TestAdminPortDuringDiscovery(t *testing.T) {
+	t.Parallel()
+	admin := ports.For(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		_, err := serve.Start(ctx, serve.Config{
+			Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", AdminAddr: admin,
+			Join: []string{"127.0.0.1:1"}, Logger: slog.New(slog.DiscardHandler),
+		})
+		ended <- err
+	}()
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+		c, err := net.Dial("tcp", admin)
+		if err == nil {
+			c.Close()
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+	for path, want := range map[string]int{
+		"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable, "/metrics": http.StatusServiceUnavailable,
+	} {
+		if status, body := get(t, "http://"+admin+path); status != want {
+			t.Errorf("%s: %d %s", path, status, body)
+		}
+	}
+	cancel()
+	if err := <-ended; err == nil {
+		t.Error("Start succeeded without a cluster to join")
+	}
+}
+
+func get(t *testing.T, url string) (status int, body string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return response.StatusCode, string(text)
+}
