@@ -124,7 +124,7 @@ func (c *Cluster) Other(ctx context.Context) (_ *Node, err error) {
 // portTaken reports whether a node logged that one of its ports is in use.
 func (c *Cluster) portTaken() bool {
 	return slices.ContainsFunc(c.Nodes, func(n *Node) bool {
-		return strings.Contains(n.process.LogTail(), "is taken by another process")
+		return strings.Contains(n.process.LogTail(), "is already in use")
 	})
 }
 
