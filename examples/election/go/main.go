@@ -1,6 +1,8 @@
-// Election runs three candidates that lead in turn, and an observer that reports each leader.
+// Election runs three candidates that lead in sequence, and an observer that reports each leader.
 //
-//	go run ./election/go              against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// It connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+//
+//	go run ./election/go
 package main
 
 import (
@@ -47,15 +49,15 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 		wg.Go(func() { errs <- campaign(ctx, endpoints, name, observed) })
 	}
 
-	led := 0
+	count := 0
 	for leader, err := range c.Election(election).Observe(ctx) {
 		if err != nil {
 			return err
 		}
-		led++
-		fmt.Fprintf(out, "leader %d of %d\n", led, candidates)
+		count++
+		fmt.Fprintf(out, "leader %d of %d\n", count, candidates)
 		close(seen[leader.Value])
-		if led == candidates {
+		if count == candidates {
 			break
 		}
 	}
@@ -64,7 +66,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 			return err
 		}
 	}
-	fmt.Fprintln(out, "every candidate has led")
+	fmt.Fprintln(out, "all candidates have served as leader")
 	return nil
 }
 

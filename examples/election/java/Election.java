@@ -10,7 +10,7 @@ import java.util.concurrent.CompletableFuture;
 /**
  * Elects three candidates in succession while an observer watches.
  *
- * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
+ * <p>Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480).
  */
 public final class Election {
   private static final String[] ENDPOINTS =
@@ -27,31 +27,31 @@ public final class Election {
       seen.put("candidate-" + i, new CompletableFuture<>());
     }
     CompletableFuture<?>[] campaigns = seen.entrySet().stream()
-        .map(e -> candidate(e.getKey(), e.getValue())).toArray(CompletableFuture<?>[]::new);
+        .map(e -> startCandidate(e.getKey(), e.getValue())).toArray(CompletableFuture<?>[]::new);
     try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
         Watch<Leader> leaders = client.election(ELECTION).observe()) {
-      for (int led = 1; led <= CANDIDATES; led++) {
+      for (int count = 1; count <= CANDIDATES; count++) {
         Leader leader = leaders.next();
-        System.out.println("leader " + led + " of " + CANDIDATES);
+        System.out.println("leader " + count + " of " + CANDIDATES);
         seen.get(leader.value()).complete(null);
       }
       CompletableFuture.allOf(campaigns).join();
     }
-    System.out.println("every candidate has led");
+    System.out.println("all candidates have served as leader");
   }
 
   /** Starts a thread that campaigns, leads until {@code done} completes, and resigns. */
-  private static CompletableFuture<Void> candidate(String name, CompletableFuture<Void> done) {
-    CompletableFuture<Void> over = new CompletableFuture<>();
+  private static CompletableFuture<Void> startCandidate(String name, CompletableFuture<Void> done) {
+    CompletableFuture<Void> finished = new CompletableFuture<>();
     new Thread(() -> {
       try {
         campaign(name, done);
-        over.complete(null);
+        finished.complete(null);
       } catch (RuntimeException e) {
-        over.completeExceptionally(e);
+        finished.completeExceptionally(e);
       }
     }).start();
-    return over;
+    return finished;
   }
 
   private static void campaign(String name, CompletableFuture<Void> done) {

@@ -1,6 +1,8 @@
 """Leader election: three candidates lead in sequence while an observer watches.
 
-    python election/python/main.py     against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+
+    python election/python/main.py
 """
 
 import asyncio
@@ -18,26 +20,27 @@ async def main() -> None:
     seen = {f"candidate-{i}": asyncio.Event() for i in range(CANDIDATES)}
     async with holdfast.AsyncClient(*ENDPOINTS) as client:
         campaigns = [asyncio.create_task(campaign(name, event)) for name, event in seen.items()]
-        led = 0
+        count = 0
         async for leader in client.election(ELECTION).observe():
-            led += 1
-            print(f"leader {led} of {CANDIDATES}")
+            count += 1
+            print(f"leader {count} of {CANDIDATES}")
             seen[leader.value].set()
-            if led == CANDIDATES:
+            if count == CANDIDATES:
                 break
         await asyncio.gather(*campaigns)
-    print("every candidate has led")
+    print("all candidates have served as leader")
 
 
 async def campaign(name: str, done: asyncio.Event) -> None:
     """Become the leader, and resign when the work is done."""
     async with holdfast.AsyncClient(*ENDPOINTS) as client:
         election = client.election(ELECTION)
-        async with await election.campaign(name) as lead:
-            ends = [asyncio.create_task(done.wait()), asyncio.create_task(lead.lost.wait())]
-            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)  # Also stop on a loss.
-            for end in ends:
-                end.cancel()
+        async with await election.campaign(name) as handle:
+            # Stop working if leadership is lost.
+            waits = [asyncio.create_task(done.wait()), asyncio.create_task(handle.lost.wait())]
+            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            for wait in waits:
+                wait.cancel()
 
 
 if __name__ == "__main__":

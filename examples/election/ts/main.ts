@@ -19,7 +19,7 @@ for await (const leader of client.election(election).observe()) {
   if (leaders === candidates.length) break;
 }
 await Promise.all(campaigns);
-console.log("every candidate has led");
+console.log("all candidates have served as leader");
 
 /** Waits to become the leader, leads until `done` is aborted, and then resigns. */
 async function campaign(name: string, done: AbortSignal): Promise<void> {

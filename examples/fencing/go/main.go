@@ -1,7 +1,9 @@
 // Fencing shows how a fencing token protects a SQL database. A worker pauses, loses its lock to
 // another worker and then tries to write. The database rejects the write.
 //
-//	go run ./fencing/go               against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// It connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+//
+//	go run ./fencing/go
 package main
 
 import (
@@ -33,31 +35,31 @@ func main() {
 }
 
 func run(ctx context.Context, endpoints []string, out io.Writer) error {
-	db, remove, err := openDatabase(ctx)
+	db, cleanup, err := openDatabase(ctx)
 	if err != nil {
 		return err
 	}
-	defer remove()
+	defer cleanup()
 
-	sleepy, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	workerA, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
-	defer sleepy.Close(ctx)
-	brisk, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	defer workerA.Close(ctx)
+	workerB, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
-	defer brisk.Close(ctx)
+	defer workerB.Close(ctx)
 
 	// The short lease simulates a pause that is longer than the session TTL.
-	paused, err := sleepy.Lock(resource).Acquire(ctx, holdfast.WithLease(300*time.Millisecond))
+	paused, err := workerA.Lock(resource).Acquire(ctx, holdfast.WithLease(300*time.Millisecond))
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "sleepy holds the lock, and pauses")
+	fmt.Fprintln(out, "worker A acquired the lock and paused")
 
-	h, err := brisk.Lock(resource).Acquire(ctx)
+	h, err := workerB.Lock(resource).Acquire(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,15 +67,15 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	if err := deposit(ctx, db, h.Token(), 100); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "brisk got the lock, and deposits 100")
+	fmt.Fprintln(out, "worker B acquired the lock and deposited 100")
 
-	// The first worker resumes in the middle of its write, too late to call Check. Only the token
+	// Worker A resumes in the middle of its write, too late to call Check. Only the token
 	// can stop it now.
 	err = deposit(ctx, db, paused.Token(), 999)
 	if !errors.Is(err, fence.ErrStale) {
 		return fmt.Errorf("the stale write was not rejected: %w", err)
 	}
-	fmt.Fprintln(out, "sleepy wakes up and deposits 999: refused, its token is stale")
+	fmt.Fprintln(out, "worker A's deposit of 999 was rejected: stale token")
 
 	balance := 0
 	if err := db.QueryRowContext(ctx, `SELECT balance FROM accounts WHERE id = 7`).Scan(&balance); err != nil {
@@ -101,7 +103,7 @@ func deposit(ctx context.Context, db *sql.DB, token int64, amount int) error {
 }
 
 // openDatabase creates a SQLite database in a temporary directory.
-func openDatabase(ctx context.Context) (db *sql.DB, remove func(), err error) {
+func openDatabase(ctx context.Context) (db *sql.DB, cleanup func(), err error) {
 	dir, err := os.MkdirTemp("", "holdfast-fencing-")
 	if err != nil {
 		return nil, nil, err
@@ -110,20 +112,20 @@ func openDatabase(ctx context.Context) (db *sql.DB, remove func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	remove = func() {
+	cleanup = func() {
 		db.Close()
 		os.RemoveAll(dir)
 	}
 	if err := (fence.SQL{}).CreateTable(ctx, db); err != nil {
-		remove()
+		cleanup()
 		return nil, nil, err
 	}
 	_, err = db.ExecContext(ctx, `
 		CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL);
 		INSERT INTO accounts VALUES (7, 0);`)
 	if err != nil {
-		remove()
+		cleanup()
 		return nil, nil, err
 	}
-	return db, remove, nil
+	return db, cleanup, nil
 }

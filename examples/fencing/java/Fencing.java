@@ -17,7 +17,7 @@ import java.time.Duration;
  * Protects SQL writes with fencing tokens. A worker pauses until its lock has passed to another worker, and the
  * database rejects its late write.
  *
- * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS. Requires the SQLite JDBC driver.
+ * <p>Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Requires the SQLite JDBC driver.
  */
 public final class Fencing {
   private static final String[] ENDPOINTS =
@@ -29,23 +29,23 @@ public final class Fencing {
 
   public static void main(String[] args) throws SQLException {
     try (Connection db = openDatabase();
-        HoldfastClient sleepy = Holdfast.connect(ENDPOINTS);
-        HoldfastClient brisk = Holdfast.connect(ENDPOINTS)) {
+        HoldfastClient workerA = Holdfast.connect(ENDPOINTS);
+        HoldfastClient workerB = Holdfast.connect(ENDPOINTS)) {
       // A short lease simulates a pause that outlasts the session.
-      Handle paused = sleepy.lock(RESOURCE)
+      Handle paused = workerA.lock(RESOURCE)
           .acquire(AcquireOptions.defaults().lease(Duration.ofMillis(300)));
-      System.out.println("sleepy holds the lock, and pauses");
+      System.out.println("worker A acquired the lock and paused");
 
-      try (Handle handle = brisk.lock(RESOURCE).acquire()) {
+      try (Handle handle = workerB.lock(RESOURCE).acquire()) {
         deposit(db, handle.token(), 100);
-        System.out.println("brisk got the lock, and deposits 100");
+        System.out.println("worker B acquired the lock and deposited 100");
 
-        // The first worker resumes in the middle of a write, too late to call check(). Only the token check can
+        // Worker A resumes in the middle of a write, too late to call check(). Only the token check can
         // stop it.
         try {
           deposit(db, paused.token(), 999);
         } catch (StaleTokenException e) {
-          System.out.println("sleepy wakes up and deposits 999: refused, its token is stale");
+          System.out.println("worker A's deposit of 999 was rejected: stale token");
         }
       }
       System.out.println("balance: " + balance(db));

@@ -1,6 +1,8 @@
 """Fencing tokens: a database rejects the write of a worker whose lock expired while it was paused.
 
-    python fencing/python/main.py      against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+
+    python fencing/python/main.py
 """
 
 import os
@@ -21,23 +23,23 @@ def main() -> None:
     with (
         tempfile.TemporaryDirectory(prefix="holdfast-fencing-") as directory,
         closing(open_database(Path(directory) / "bank.db")) as db,
-        holdfast.Client(*ENDPOINTS) as sleepy,
-        holdfast.Client(*ENDPOINTS) as brisk,
+        holdfast.Client(*ENDPOINTS) as worker_a,
+        holdfast.Client(*ENDPOINTS) as worker_b,
     ):
         # The short lease simulates a pause that outlasts the session.
-        paused = sleepy.lock(RESOURCE).acquire(lease=0.3)
-        print("sleepy holds the lock, and pauses")
+        paused = worker_a.lock(RESOURCE).acquire(lease=0.3)
+        print("worker A acquired the lock and paused")
 
-        with brisk.lock(RESOURCE).hold() as handle:
+        with worker_b.lock(RESOURCE).hold() as handle:
             deposit(db, handle.token, 100)
-            print("brisk got the lock, and deposits 100")
+            print("worker B acquired the lock and deposited 100")
 
-            # The first worker resumes in the middle of a write, too late to call paused.check().
+            # Worker A resumes in the middle of a write, too late to call paused.check().
             # Only the database's token check can stop it.
             try:
                 deposit(db, paused.token, 999)
             except fence.StaleError:
-                print("sleepy wakes up and deposits 999: refused, its token is stale")
+                print("worker A's deposit of 999 was rejected: stale token")
 
         (balance,) = db.execute("SELECT balance FROM accounts WHERE id = 7").fetchone()
         print(f"balance: {balance}")

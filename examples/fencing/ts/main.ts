@@ -11,24 +11,24 @@ const resource = "accounts/7";
 const guard = new Sql();
 
 const db = await openDatabase();
-await using sleepy = createClient({ endpoints });
-await using brisk = createClient({ endpoints });
+await using workerA = createClient({ endpoints });
+await using workerB = createClient({ endpoints });
 
 // A short lease simulates a pause that lasts longer than the session TTL.
-const paused = await sleepy.lock(resource).acquire({ leaseMs: 300 });
-console.log("sleepy holds the lock, and pauses");
+const paused = await workerA.lock(resource).acquire({ leaseMs: 300 });
+console.log("worker A acquired the lock and paused");
 
-await using handle = await brisk.lock(resource).acquire();
+await using handle = await workerB.lock(resource).acquire();
 deposit(db, handle.token, 100);
-console.log("brisk got the lock, and deposits 100");
+console.log("worker B acquired the lock and deposited 100");
 
-// The first worker resumes in the middle of its write, too late for paused.check() to help. Only
+// Worker A resumes in the middle of its write, too late for paused.check() to help. Only
 // the token check in the database can stop it.
 try {
   deposit(db, paused.token, 999);
 } catch (e) {
   if (!(e instanceof StaleError)) throw e;
-  console.log("sleepy wakes up and deposits 999: refused, its token is stale");
+  console.log("worker A's deposit of 999 was rejected: stale token");
 }
 
 const [row] = db.exec("SELECT balance FROM accounts WHERE id = 7");

@@ -1,6 +1,8 @@
 // Hierarchy locks parts of a tree: a lock on a name covers everything below it.
 //
-//	go run ./hierarchy/go             against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// It connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+//
+//	go run ./hierarchy/go
 package main
 
 import (
@@ -35,19 +37,19 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "two files of project 7 are locked")
+	fmt.Fprintln(out, "locked two files in projects/7")
 
 	if err := expectHeld(c.Lock("projects/7").TryAcquire(ctx)); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "project 7 as a whole has to wait for them")
+	fmt.Fprintln(out, "the file locks block a lock on projects/7")
 
 	other, err := c.Lock("projects/70").Acquire(ctx)
 	if err != nil {
 		return err
 	}
 	defer other.Release(ctx)
-	fmt.Fprintln(out, "project 70 is another name altogether")
+	fmt.Fprintln(out, "the file locks do not block projects/70")
 
 	if err := files.Release(ctx); err != nil {
 		return err
@@ -65,7 +67,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	if err := expectHeld(c.Lock("projects/7/a.txt").TryAcquire(ctx)); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "while project 7 is shared, its files can be read and not written")
+	fmt.Fprintln(out, "a shared lock on projects/7 allows readers and blocks writers")
 	return nil
 }
 

@@ -6,7 +6,7 @@ import dev.holdfast.HoldfastLock;
 /**
  * Locks parts of a name hierarchy. A lock on a name also covers its descendants.
  *
- * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
+ * <p>Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480).
  */
 public final class Hierarchy {
   private static final String[] ENDPOINTS =
@@ -19,20 +19,20 @@ public final class Hierarchy {
         HoldfastClient other = Holdfast.connect(ENDPOINTS)) {
       // Acquire both files atomically.
       Handle files = client.lockAll("projects/7/a.txt", "projects/7/b.txt").acquire();
-      System.out.println("two files of project 7 are locked");
+      System.out.println("locked two files in projects/7");
 
       expectHeld(other.lock("projects/7"));
-      System.out.println("project 7 as a whole has to wait for them");
+      System.out.println("the file locks block a lock on projects/7");
 
-      Handle neighbour = other.lock("projects/70").acquire();
-      System.out.println("project 70 is another name altogether");
-      neighbour.release();
+      Handle sibling = other.lock("projects/70").acquire();
+      System.out.println("the file locks do not block projects/70");
+      sibling.release();
       files.release();
 
       Handle project = client.lock("projects/7").shared().acquire();
       Handle reader = other.lock("projects/7/a.txt").shared().acquire();
       expectHeld(other.lock("projects/7/a.txt"));
-      System.out.println("while project 7 is shared, its files can be read and not written");
+      System.out.println("a shared lock on projects/7 allows readers and blocks writers");
       reader.release();
       project.release();
     }

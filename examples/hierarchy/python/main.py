@@ -1,6 +1,8 @@
 """Hierarchical locks: a lock on a name covers everything below it.
 
-    python hierarchy/python/main.py    against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+
+    python hierarchy/python/main.py
 """
 
 import os
@@ -14,20 +16,20 @@ def main() -> None:
     with holdfast.Client(*ENDPOINTS) as client, holdfast.Client(*ENDPOINTS) as other:
         # Lock two files atomically.
         with client.lock_all("projects/7/a.txt", "projects/7/b.txt").hold():
-            print("two files of project 7 are locked")
+            print("locked two files in projects/7")
 
             expect_held(other.lock("projects/7"))
-            print("project 7 as a whole has to wait for them")
+            print("the file locks block a lock on projects/7")
 
             with other.lock("projects/70").hold():
-                print("project 70 is another name altogether")
+                print("the file locks do not block projects/70")
 
         with (
             client.lock("projects/7").shared().hold(),
             other.lock("projects/7/a.txt").shared().hold(),
         ):
             expect_held(other.lock("projects/7/a.txt"))
-            print("while project 7 is shared, its files can be read and not written")
+            print("a shared lock on projects/7 allows readers and blocks writers")
 
 
 def expect_held(lock: holdfast.Lock) -> None:

@@ -11,21 +11,21 @@ await using client = createClient({ endpoints });
   // Sibling names do not conflict. lockAll acquires both atomically.
   await using files = await client.lockAll(["projects/7/a.txt", "projects/7/b.txt"]).acquire();
   files.check();
-  console.log("two files of project 7 are locked");
+  console.log("locked two files in projects/7");
 
   await expectHeld(client.lock("projects/7"));
-  console.log("project 7 as a whole has to wait for them");
+  console.log("the file locks block a lock on projects/7");
 
-  await using seventy = await client.lock("projects/70").acquire();
-  seventy.check();
-  console.log("project 70 is another name altogether");
+  await using sibling = await client.lock("projects/70").acquire();
+  sibling.check();
+  console.log("the file locks do not block projects/70");
 }
 
 await using project = await client.lock("projects/7").shared().acquire();
 await using file = await client.lock("projects/7/a.txt").shared().acquire();
 await expectHeld(client.lock("projects/7/a.txt"));
 if (project.held && file.held) {
-  console.log("while project 7 is shared, its files can be read and not written");
+  console.log("a shared lock on projects/7 allows readers and blocks writers");
 }
 
 async function expectHeld(lock: Lock): Promise<void> {

@@ -1,6 +1,8 @@
 // Quickstart acquires a lock, does some work and releases the lock.
 //
-//	go run ./quickstart/go            against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// It connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+//
+//	go run ./quickstart/go
 package main
 
 import (
@@ -45,6 +47,6 @@ func work(ctx context.Context, token int64, out io.Writer) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	fmt.Fprintf(out, "working with a token: %t\n", token > 0)
+	fmt.Fprintf(out, "has a fencing token: %t\n", token > 0)
 	return nil
 }

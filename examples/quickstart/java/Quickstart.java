@@ -5,7 +5,7 @@ import dev.holdfast.HoldfastClient;
 /**
  * Acquires a lock, does some work and releases the lock.
  *
- * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
+ * <p>Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480).
  */
 public final class Quickstart {
   private static final String[] ENDPOINTS =
@@ -24,6 +24,6 @@ public final class Quickstart {
   /** Check the handle before each step, and send the token with every write (see the fencing example). */
   private static void work(Handle handle) {
     handle.check();
-    System.out.println("working with a token: " + (handle.token() > 0));
+    System.out.println("has a fencing token: " + (handle.token() > 0));
   }
 }

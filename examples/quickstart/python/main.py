@@ -1,6 +1,8 @@
 """Quickstart: acquire a lock, do some work and release it.
 
-    python quickstart/python/main.py   against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+
+    python quickstart/python/main.py
 """
 
 import os
@@ -19,7 +21,7 @@ def main() -> None:
 def work(handle: holdfast.Handle) -> None:
     """Check the lock before each step. The fencing example shows how to use the token."""
     handle.check()
-    print(f"working with a token: {str(handle.token > 0).lower()}")
+    print(f"has a fencing token: {str(handle.token > 0).lower()}")
 
 
 if __name__ == "__main__":

@@ -12,5 +12,5 @@ await client.lock("orders/42").using(work);
 function work(handle: Handle): void {
   handle.check();
   console.log(`holding ${handle.name}`);
-  console.log(`working with a token: ${handle.token > 0n}`);
+  console.log(`has a fencing token: ${handle.token > 0n}`);
 }

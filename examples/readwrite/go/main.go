@@ -1,6 +1,8 @@
 // Readwrite shows shared and exclusive locks, and conversions between them.
 //
-//	go run ./readwrite/go             against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+// It connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+//
+//	go run ./readwrite/go
 package main
 
 import (
@@ -38,12 +40,12 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "two readers hold it together")
+	fmt.Fprintln(out, "two readers share the lock")
 
 	if _, ok, err := catalog.TryAcquire(ctx); err != nil || ok {
 		return fmt.Errorf("expected the readers to block the writer: acquired = %t, err = %w", ok, err)
 	}
-	fmt.Fprintln(out, "a writer has to wait")
+	fmt.Fprintln(out, "the readers block a writer")
 
 	if err := second.Release(ctx); err != nil {
 		return err
@@ -51,7 +53,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	if err := first.Upgrade(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "the last reader upgrades, and writes")
+	fmt.Fprintln(out, "the remaining reader upgraded to an exclusive lock")
 
 	if err := first.Downgrade(ctx); err != nil {
 		return err
@@ -60,7 +62,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "it downgrades, and another reader comes in")
+	fmt.Fprintln(out, "after a downgrade, another reader acquired the lock")
 
 	if err := third.Release(ctx); err != nil {
 		return err

@@ -5,7 +5,7 @@ import dev.holdfast.HoldfastClient;
 /**
  * Shows shared and exclusive modes, upgrades and downgrades.
  *
- * <p>Runs against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS.
+ * <p>Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480).
  */
 public final class Readwrite {
   private static final String[] ENDPOINTS =
@@ -15,24 +15,24 @@ public final class Readwrite {
 
   public static void main(String[] args) {
     // A thread re-enters its own locks, so each participant uses a separate client.
-    try (HoldfastClient one = Holdfast.connect(ENDPOINTS);
-        HoldfastClient two = Holdfast.connect(ENDPOINTS);
-        HoldfastClient three = Holdfast.connect(ENDPOINTS)) {
-      Handle first = one.lock("catalog").shared().acquire();
-      Handle second = two.lock("catalog").shared().acquire();
-      System.out.println("two readers hold it together");
+    try (HoldfastClient clientA = Holdfast.connect(ENDPOINTS);
+        HoldfastClient clientB = Holdfast.connect(ENDPOINTS);
+        HoldfastClient clientC = Holdfast.connect(ENDPOINTS)) {
+      Handle first = clientA.lock("catalog").shared().acquire();
+      Handle second = clientB.lock("catalog").shared().acquire();
+      System.out.println("two readers share the lock");
 
-      if (three.lock("catalog").tryAcquire().isEmpty()) {
-        System.out.println("a writer has to wait");
+      if (clientC.lock("catalog").tryAcquire().isEmpty()) {
+        System.out.println("the readers block a writer");
       }
 
       second.release();
       first.upgrade();
-      System.out.println("the last reader upgrades, and writes");
+      System.out.println("the remaining reader upgraded to an exclusive lock");
 
       first.downgrade();
-      Handle third = three.lock("catalog").shared().acquire();
-      System.out.println("it downgrades, and another reader comes in");
+      Handle third = clientC.lock("catalog").shared().acquire();
+      System.out.println("after a downgrade, another reader acquired the lock");
       third.release();
       first.release();
     }

@@ -1,6 +1,8 @@
 """Read-write locks: readers share a lock, and a writer holds it exclusively.
 
-    python readwrite/python/main.py    against http://127.0.0.1:7480, or $HOLDFAST_ENDPOINTS
+Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
+
+    python readwrite/python/main.py
 """
 
 import os
@@ -13,24 +15,24 @@ ENDPOINTS = os.environ.get("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(
 def main() -> None:
     # Within one client a thread re-enters its own locks, so each participant has its own client.
     with (
-        holdfast.Client(*ENDPOINTS) as one,
-        holdfast.Client(*ENDPOINTS) as two,
-        holdfast.Client(*ENDPOINTS) as three,
+        holdfast.Client(*ENDPOINTS) as client_a,
+        holdfast.Client(*ENDPOINTS) as client_b,
+        holdfast.Client(*ENDPOINTS) as client_c,
     ):
-        first = one.lock("catalog").shared().acquire()
-        second = two.lock("catalog").shared().acquire()
-        print("two readers hold it together")
+        first = client_a.lock("catalog").shared().acquire()
+        second = client_b.lock("catalog").shared().acquire()
+        print("two readers share the lock")
 
-        if three.lock("catalog").try_acquire() is None:
-            print("a writer has to wait")
+        if client_c.lock("catalog").try_acquire() is None:
+            print("the readers block a writer")
 
         second.release()
         first.upgrade()
-        print("the last reader upgrades, and writes")
+        print("the remaining reader upgraded to an exclusive lock")
 
         first.downgrade()
-        with three.lock("catalog").shared().hold():
-            print("it downgrades, and another reader comes in")
+        with client_c.lock("catalog").shared().hold():
+            print("after a downgrade, another reader acquired the lock")
         first.release()
 
 

@@ -10,16 +10,16 @@ const catalog = client.lock("catalog");
 
 const first = await catalog.shared().acquire();
 const second = await catalog.shared().acquire();
-console.log("two readers hold it together");
+console.log("two readers share the lock");
 
-if ((await catalog.tryAcquire()) === undefined) console.log("a writer has to wait");
+if ((await catalog.tryAcquire()) === undefined) console.log("the readers block a writer");
 
 await second.release();
 await first.upgrade();
-console.log("the last reader upgrades, and writes");
+console.log("the remaining reader upgraded to an exclusive lock");
 
 await first.downgrade();
 await catalog.shared().using(() => {
-  console.log("it downgrades, and another reader comes in");
+  console.log("after a downgrade, another reader acquired the lock");
 });
 await first.release();
