@@ -94,8 +94,7 @@ func (c Config) withDefaults() Config {
 // Proposer writes commands to the Raft log. It must be the log's first Observer. It is safe for
 // concurrent use.
 //
-// Lock order: the table's lock (Log.View) comes before mu, because the apply goroutine may hold it
-// when it calls Applied. Batch.OnApplied runs without mu.
+// Lock order: mu is never held while calling Log.View, Log.Propose or Batch.OnApplied.
 type Proposer struct {
 	cfg  Config
 	log  Log           // set by Start
