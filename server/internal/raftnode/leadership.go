@@ -93,7 +93,7 @@ func (n *Node) ensureBootstrapped() bool {
 		return true
 	}
 	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey()}
-	err := n.Propose(logcodec.Entry{Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{first}}).Err()
+	err := n.Propose(logcodec.Entry{Version: first.MinVersion(), Commands: []locktable.Command{first}}).Err()
 	if err != nil {
 		n.log.Warn("failed to commit the bootstrap command", "error", err)
 	}

@@ -199,9 +199,9 @@ func TestStartErrors(t *testing.T) {
 		}, datadir.Removed, "was removed from its cluster"},
 		{"newer directory", func(t *testing.T) *testNode {
 			m := stoppedNode(t)
-			m.writeFile(datadir.NodeFile, `{"format":3,"node_id":"n-1","cluster_id":"c-1"}`)
+			m.writeFile(datadir.NodeFile, `{"format":4,"node_id":"n-1","cluster_id":"c-1"}`)
 			return m
-		}, datadir.UnsupportedFormat, "has format 3"},
+		}, datadir.UnsupportedFormat, "has format 4"},
 		{"not a directory", func(t *testing.T) *testNode {
 			m := newTestNode(t)
 			if err := os.WriteFile(m.path, nil, 0o600); err != nil {

@@ -27,7 +27,7 @@ const (
 	TempSuffix       = ".tmp"      // marks unfinished files and snapshots
 )
 
-const nodeFormat = 2
+const nodeFormat = 3
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -156,9 +156,9 @@ func (d *Dir) load(name string) error {
 	if err := json.Unmarshal(b, &d.id); err != nil {
 		return &StartError{Failure: Corrupt, Dir: d.path, Problem: "has a " + NodeFile + " that cannot be read", Err: err}
 	}
-	if d.id.Format > nodeFormat {
+	if d.id.Format != 0 && d.id.Format != nodeFormat {
 		return &StartError{Failure: UnsupportedFormat, Dir: d.path,
-			Problem: fmt.Sprintf("has format %d, but this version supports up to %d", d.id.Format, nodeFormat)}
+			Problem: fmt.Sprintf("has format %d, but this version supports only format %d", d.id.Format, nodeFormat)}
 	}
 	if d.id.Checksum != d.id.checksum() {
 		return &StartError{Failure: Corrupt, Dir: d.path, Problem: "has a " + NodeFile + " with a checksum mismatch"}

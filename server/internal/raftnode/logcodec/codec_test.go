@@ -85,6 +85,9 @@ func fill(v reflect.Value, next *int64) {
 }
 
 func filled(c locktable.Command, seed int64) locktable.Command {
+	if _, ok := c.(*locktable.SetSemantics); ok { // Decode rejects higher versions
+		return &locktable.SetSemantics{Version: locktable.MaxSemanticsVersion}
+	}
 	v := reflect.New(reflect.TypeOf(c).Elem())
 	fill(v.Elem(), &seed)
 	return v.Interface().(locktable.Command)
@@ -180,7 +183,13 @@ func TestDecodeReportsNewerVersionAsUnsupported(t *testing.T) {
 		t.Fatal(err)
 	}
 	frame[0]++
-	for name, f := range map[string][]byte{"semantics": later, "frame": frame} {
+	upgrade, err := Encode(Entry{Version: 1, Commands: []locktable.Command{
+		&locktable.SetSemantics{Version: locktable.MaxSemanticsVersion + 1},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, f := range map[string][]byte{"upgrade": upgrade, "semantics": later, "frame": frame} {
 		_, err := Decode(f)
 		var n datadir.UnsupportedVersionError
 		if !errors.As(err, &n) || datadir.IsCorruption(err) {

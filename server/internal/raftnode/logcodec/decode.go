@@ -156,6 +156,11 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 			},
 		}
 	case *logv1.Command_SetSemantics:
+		// Applying this would reject a command that newer nodes accept, and the replicas would diverge.
+		if version := c.SetSemantics.Version; version > locktable.MaxSemanticsVersion {
+			d.err = datadir.UnsupportedVersionf("entry activates semantics version %d, but this version supports up to %d",
+				version, locktable.MaxSemanticsVersion)
+		}
 		return &locktable.SetSemantics{Version: c.SetSemantics.Version}
 	case *logv1.Command_RaiseEpoch:
 		return &locktable.RaiseEpoch{Epoch: c.RaiseEpoch.Epoch}
