@@ -19,6 +19,9 @@ type usage struct{ goroutines, files int }
 const leakTolerance = 40
 
 func (u usage) leakSince(before usage) string {
+	if u.goroutines == 0 || before.goroutines == 0 {
+		return "no readable go_goroutines metric"
+	}
 	if u.goroutines > before.goroutines+leakTolerance {
 		return fmt.Sprintf("%d goroutines (initially %d)", u.goroutines, before.goroutines)
 	}
