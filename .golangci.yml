@@ -62,7 +62,9 @@ linters:
         - (*database/sql.Tx).Rollback # no-op after Commit
     exhaustive:
       # Most switches intentionally handle only some values.
-      explicit-exhaustive: true
+      check: [switch, map]
+      explicit-exhaustive-switch: true
+      explicit-exhaustive-map: true
     gochecksumtype:
       default-signifies-exhaustive: false
     govet:

@@ -13,7 +13,7 @@ import (
 // and gets the highest rank (HF-4.6). For example, with a limit of 2, W at priority 0, and P1 to P3
 // at priority 1:
 //
-//	P1 arrives   P1 W         W has been overtaken once
+//	P1 arrives   P1 W         the first overtake
 //	P2 arrives   W P1 P2      the second overtake promotes W
 //	P3 arrives   W P1 P2 P3
 //

@@ -62,7 +62,7 @@ type Config struct {
 	// Interceptors wrap every RPC on the client port, including health checks and reflection. The
 	// first is outermost. They do not apply to the peer port.
 	//
-	// A request that could not be decoded reaches them as an empty message and is rejected
+	// An undecodable Holdfast request reaches them as an empty message and is rejected
 	// afterwards, so an authentication error takes precedence over a decoding error.
 	Interceptors []connect.Interceptor
 	// Cluster returns the cluster ID and epoch of the local lock table.
@@ -102,7 +102,7 @@ func New(config Config) *Services {
 		decodeLimiter: admission.NewLimiter(config.Budget, "large requests"),
 		watchLimiter:  admission.NewLimiter(config.Budget, "watch events"),
 	}
-	s.streams.ctx, s.streams.cancel = context.WithCancelCause(s.router.Stopping())
+	s.streams.ctx, s.streams.cancel = context.WithCancelCause(s.router.Stopping()) //nolint:fatcontext // runs once
 	return s
 }
 

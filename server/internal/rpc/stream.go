@@ -149,5 +149,5 @@ func (g *streamGroup) cancelAll(parent context.Context, cause error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cancel(cause)
-	g.ctx, g.cancel = context.WithCancelCause(parent) //nolint:fatcontext // derived from parent, not from g.ctx
+	g.ctx, g.cancel = context.WithCancelCause(parent)
 }

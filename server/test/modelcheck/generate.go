@@ -392,7 +392,7 @@ func (g *generator) observe(b locktable.Batch, fx locktable.Effects) {
 		if r.Session == 0 || r.Outcome == locktable.Rejected && r.SessionDeadline == 0 {
 			continue
 		}
-		switch c := b.Commands[i].(type) {
+		switch c := b.Commands[i].(type) { //nolint:gochecksumtype // only these commands open sessions
 		case *locktable.OpenSession:
 			g.addClient(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace})
 		case *locktable.Acquire:

@@ -19,7 +19,7 @@ func (g *generator) retry(c *client) locktable.Command {
 	if !g.chance(30) {
 		return command
 	}
-	switch sent := command.(type) {
+	switch sent := command.(type) { //nolint:gochecksumtype // only these commands are deduplicated
 	case *locktable.Acquire:
 		if sent.Session != 0 && g.chance(15) {
 			return &locktable.Renew{Caller: sent.Caller, Grant: 1}

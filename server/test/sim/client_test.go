@@ -384,7 +384,7 @@ func (c *client) read() {
 
 // callerOf returns a command's Caller, or nil if it has none.
 func callerOf(command locktable.Command) *locktable.Caller {
-	switch c := command.(type) {
+	switch c := command.(type) { //nolint:gochecksumtype // lock operations only
 	case *locktable.Acquire:
 		return &c.Caller
 	case *locktable.Release:
@@ -403,7 +403,7 @@ func sessionOf(command locktable.Command) locktable.SessionID {
 	if caller := callerOf(command); caller != nil {
 		return caller.Session
 	}
-	switch c := command.(type) {
+	switch c := command.(type) { //nolint:gochecksumtype // session commands only
 	case *locktable.RenewSession:
 		return c.Session
 	case *locktable.CloseSession:

@@ -35,7 +35,7 @@ var (
 	makeCall = regexp.MustCompile("(?:^|`)make ([a-z][a-z0-9-]*)")
 	target   = regexp.MustCompile(`^([a-z][a-z0-9-]*):`)
 	testDecl = regexp.MustCompile(`^func ((?:Test|Fuzz|Benchmark)\w+)`)
-	testName = regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z]\w+`)
+	testName = regexp.MustCompile(`(?:^|[^\w.])((?:Test|Fuzz|Benchmark)[A-Z]\w+)`)
 	mention  = regexp.MustCompile(`\bHF-(\d+(?:\.\d+[a-z]?)?)\b`)
 	clause   = regexp.MustCompile(`^(?:- |## )\*{0,2}(\d+(?:\.\d+[a-z]?)?)\*{0,2}[ .]`)
 )
@@ -126,7 +126,8 @@ func (c *checker) collect(set map[string]bool, name string, pattern *regexp.Rege
 func (c *checker) checkTestNames(name string, lines []string) {
 	tests := slices.Collect(maps.Keys(c.tests))
 	for i, line := range lines {
-		for _, prefix := range testName.FindAllString(line, -1) {
+		for _, m := range testName.FindAllStringSubmatch(line, -1) {
+			prefix := m[1]
 			if !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, prefix) }) {
 				c.report(name, i, "unknown Go test %s", prefix)
 			}

@@ -18,7 +18,7 @@ func TestReadThrottleYieldsToOtherGoroutines(t *testing.T) {
 	throttle := &readThrottle{tokens: readsPerRound}
 	var admitted atomic.Int64
 	longestRun := int64(0)
-	start := make(chan struct{}) // releases readers readers together
+	start := make(chan struct{}) // releases the readers together
 	var wg sync.WaitGroup
 	for range readers {
 		wg.Go(func() {

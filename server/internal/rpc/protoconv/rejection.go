@@ -31,7 +31,7 @@ func revokeHint(a Applied) string {
 	if a.Rejection != locktable.NotHolder && a.Rejection != locktable.SessionExpired && a.Rejection != locktable.SessionNotFound {
 		return ""
 	}
-	switch a.Command.(type) {
+	switch a.Command.(type) { //nolint:gochecksumtype // only revocations have this hint
 	case *locktable.RevokeGrant:
 		return "nothing was revoked; check the ID and the namespace: `holdfast get NAME` lists the current grants"
 	case *locktable.RevokeSession:
@@ -41,6 +41,7 @@ func revokeHint(a Applied) string {
 }
 
 func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
+	//exhaustive:enforce
 	switch a.Rejection {
 	case locktable.SessionExpired:
 		detail := apierror.New(apierror.SessionExpired, subject.Session, describeEnd(a.Ended, a.Detail))

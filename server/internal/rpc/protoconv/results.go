@@ -139,7 +139,7 @@ func (b *resultBuilder) build(a Applied) *v1.OperationResult {
 	if a.Outcome == locktable.Rejected {
 		return ErrorResult(rejectionError(a))
 	}
-	switch c := a.Command.(type) {
+	switch c := a.Command.(type) { //nolint:gochecksumtype // other commands are not operations
 	case *locktable.Acquire:
 		return b.acquire(a, c.Session == 0)
 	case *locktable.Release:

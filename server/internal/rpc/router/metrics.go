@@ -9,7 +9,8 @@ import (
 
 // Values of the "outcome" metric label. A rejected command is labeled with the reason.
 var (
-	outcomeLabels = [...]string{
+	//exhaustive:enforce
+	outcomeLabels = map[locktable.Outcome]string{
 		locktable.OutcomeNone:      "none",
 		locktable.Done:             "done",
 		locktable.Rejected:         "rejected",
@@ -22,7 +23,8 @@ var (
 		locktable.SessionEnded:     "session_ended",
 		locktable.Revoked:          "revoked",
 	}
-	rejectionLabels = [...]string{
+	//exhaustive:enforce
+	rejectionLabels = map[locktable.Rejection]string{
 		locktable.NoRejection:       "rejected",
 		locktable.SessionExpired:    "session_expired",
 		locktable.SessionNotFound:   "session_not_found",
