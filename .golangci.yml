@@ -63,8 +63,7 @@ linters:
     exhaustive:
       # Most switches intentionally handle only some values.
       check: [switch, map]
-      explicit-exhaustive-switch: true
-      explicit-exhaustive-map: true
+      explicit-exhaustive: true
     gochecksumtype:
       default-signifies-exhaustive: false
     govet:

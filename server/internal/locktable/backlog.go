@@ -84,7 +84,6 @@ func (t *Table) drainBacklog() {
 		if t.budget <= 0 {
 			return
 		}
-		t.prefetchBacklog(item)
 		ns := t.processItem(item)
 		if t.grantWaiters(ns) {
 			t.deferGrants(ns, true)

@@ -21,9 +21,8 @@ import (
 // Most locks are short-lived. New locks go into an unordered array of recent locks and move to a
 // bucket only when that array is full.
 type nameIndex struct {
-	locks        *slab.Slab[lockRef, lock]
-	size         int
-	prefetchSink uint32 // see prefetcher.sink
+	locks *slab.Slab[lockRef, lock]
+	size  int
 
 	recent    []lockRef // 0 marks a free slot
 	freeSlots []nameSlot
@@ -127,7 +126,6 @@ func (x *nameIndex) addToBuckets(locks []lockRef) {
 	if len(x.ranges) == 0 {
 		x.newBucket(0, "")
 	}
-	x.prefetchSink += prefetchNames(x.locks, locks)
 	for _, n := range locks {
 		at := x.rangeOf(x.locks.At(n).name)
 		bucketID := x.ranges[at].bucket

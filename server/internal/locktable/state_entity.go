@@ -50,8 +50,6 @@ type entityStore struct {
 	snapshotGen uint32
 	snapshot    *Snapshot
 	scratch     []byte
-
-	prefetch func(next []entityRef) // called before entities are encoded
 }
 
 // at resolves an entity reference.

@@ -19,9 +19,6 @@ func (st *entityStore) markDirty(n *entityHeader) {
 // flushDirty rehashes dirty entities, oldest first, until at most keep remain.
 func (st *entityStore) flushDirty(keep int) {
 	for st.dirty.len() > keep || st.dirty.hasTooManyHoles() {
-		if st.dirty.headSeq()%prefetchWindow == 0 {
-			st.prefetch(st.dirty.peek(prefetchWindow))
-		}
 		if r := st.dirty.pop(); r != 0 {
 			st.rehash(r)
 		}
@@ -65,9 +62,6 @@ func (q *dirtyQueue) len() int { return len(q.refs) - q.head - q.holes }
 // headSeq and endSeq return the sequence numbers of the next pop and the next push.
 func (q *dirtyQueue) headSeq() uint32 { return q.baseSeq + uint32(q.head) }
 func (q *dirtyQueue) endSeq() uint32  { return q.baseSeq + uint32(len(q.refs)) }
-
-// peek returns up to n elements from the front, including holes.
-func (q *dirtyQueue) peek(n int) []entityRef { return q.refs[q.head:min(len(q.refs), q.head+n)] }
 
 // hasTooManyHoles reports whether the queue must be drained to bound its memory.
 func (q *dirtyQueue) hasTooManyHoles() bool { return q.holes > 4*maxDirty }

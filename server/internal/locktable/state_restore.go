@@ -21,9 +21,6 @@ var ErrCorrupt = errors.New("corrupt lock table snapshot")
 // maxRecordSize keeps a corrupt length prefix from exhausting memory.
 const maxRecordSize = 64 << 20
 
-// restoreChunk is the number of grants that are decoded and linked together.
-const restoreChunk = 32
-
 // Restore builds a table from the output of a Snapshot. Its errors wrap ErrCorrupt or
 // ErrUnsupportedVersion. It checks only the structure, so the caller should also compare the
 // table's Hash with that of the snapshot.
@@ -155,9 +152,9 @@ func (l *loader) load(record string) error {
 	return d.end(record)
 }
 
-// grantsByID yields chunks of grant records in ID order. It frees the records as it goes, so that a
+// grantsByID yields the grant records in ID order. It frees the records as it goes, so that a
 // table that nearly fills memory can still be restored.
-func (l *loader) grantsByID() iter.Seq[[]string] {
+func (l *loader) grantsByID() iter.Seq[string] {
 	byID := make([]keyed[uint32], l.grants.Len())
 	for i := range byID {
 		n := uint32(i + 1)
@@ -165,16 +162,11 @@ func (l *loader) grantsByID() iter.Seq[[]string] {
 		byID[i] = keyed[uint32]{uint64(d.int()), n}
 	}
 	sortByKey(byID)
-	return func(yield func([]string) bool) {
-		var records [restoreChunk]string
-		for chunk := range slices.Chunk(byID, len(records)) {
-			for i, k := range chunk {
-				records[i] = *l.grants.At(k.value)
-			}
-			for _, k := range chunk {
-				l.grants.Free(k.value)
-			}
-			if !yield(records[:len(chunk)]) {
+	return func(yield func(string) bool) {
+		for _, k := range byID {
+			record := *l.grants.At(k.value)
+			l.grants.Free(k.value)
+			if !yield(record) {
 				return
 			}
 		}
@@ -264,18 +256,12 @@ func (l *loader) buildGrants() (endedGrants map[GrantID]*grant, err error) {
 	endedGrants = map[GrantID]*grant{}
 	t.grantIndex.Reserve(l.grants.Len())
 	t.lockIndex.Reserve(l.grants.Len()) // roughly one lock per grant
-	var buf [restoreChunk]loadedGrant
-	for records := range l.grantsByID() {
-		chunk := buf[:len(records)]
-		for i, record := range records {
-			if err := l.decodeGrant(&chunk[i], record); err != nil {
-				return nil, err
-			}
+	var g loadedGrant
+	for record := range l.grantsByID() {
+		if err := l.decodeGrant(&g, record); err != nil {
+			return nil, err
 		}
-		t.prefetchRestore(chunk)
-		for i := range chunk {
-			l.linkGrant(&chunk[i], endedGrants)
-		}
+		l.linkGrant(&g, endedGrants)
 	}
 	return endedGrants, nil
 }

@@ -18,7 +18,6 @@ var ErrSnapshotClosed = errors.New("snapshot was closed or superseded by a newer
 type Snapshot struct {
 	store     *entityStore
 	cursor    entityCursor // next slot to read
-	chunk     []entityRef  // scratch buffer for Next
 	preimages []byte       // records saved by copyOnWrite and not yet returned
 	hash      uint64       // final once the dirty queue is drained up to dirtyEnd
 	dirtyEnd  uint32       // end of the dirty queue when the snapshot began
@@ -69,7 +68,7 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 	} else {
 		dst, s.preimages = append(dst, s.preimages...), s.preimages[:0]
 	}
-	s.chunk, more = s.chunk[:0], true
+	more = true
 	for i := 0; i < snapshotChunk && more; i++ {
 		var e entity
 		if e, more = s.store.next(&s.cursor); e == nil {
@@ -77,12 +76,8 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 		}
 		if n := e.header(); n.snapshotGen != s.store.snapshotGen {
 			n.snapshotGen = s.store.snapshotGen
-			s.chunk = append(s.chunk, n.ref())
+			dst = appendRecord(dst, e)
 		}
-	}
-	s.store.prefetch(s.chunk)
-	for _, r := range s.chunk {
-		dst = appendRecord(dst, s.store.at(r))
 	}
 	if !more {
 		s.Close()

@@ -76,7 +76,6 @@ type Table struct {
 	cachedSession *session
 	graph         waitForGraph
 	search        waitgraph.Search[*owner]
-	prefetch      prefetcher
 }
 
 // New returns an empty table.
@@ -105,7 +104,6 @@ func newTable(tuning Tuning) *Table {
 	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }
 	t.dedupIndex.HashOf = t.hashOfDedupEntry
 	t.search.Graph = &t.graph
-	t.store.prefetch = t.prefetchRecords
 	t.holdIndex.HashOf = t.hashOfHold
 	return t
 }
@@ -123,7 +121,6 @@ func (t *Table) Apply(b Batch) Effects {
 	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
 	t.events, t.skipBlockers = t.events[:0], b.SkipBlockers
-	t.prefetchRenewals(b.Commands)
 	t.store.touch(t.globals.header())
 	t.globals.index = b.Index
 	t.advanceTime(b.Stamp, b.Commands)
@@ -131,7 +128,6 @@ func (t *Table) Apply(b Batch) Effects {
 	t.resolveRemainingDeadlocks()
 	results := t.resultBuffer(len(b.Commands))
 	for i, c := range b.Commands {
-		t.prefetchCommands(b.Commands, i)
 		t.at.Offset = uint32(i)
 		results[i] = Result{}
 		t.result = &results[i]

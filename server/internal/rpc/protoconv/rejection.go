@@ -93,6 +93,7 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 		return apierror.Invalid("epoch", "must be greater than the current epoch", "from 1 to 32767")
 	case locktable.InvalidVersion:
 		return apierror.Invalid("version", "unsupported semantics version", "")
+	case locktable.NoRejection:
 	}
 	return apierror.Unsupported("rejection", a.Rejection)
 }
