@@ -104,7 +104,7 @@ func (w *watchdog) run(signals <-chan os.Signal) syscall.WaitStatus {
 		select {
 		case <-w.tree.Changed:
 		case sig := <-signals:
-			if sig == syscall.SIGKILL {
+			if sig == syscall.SIGKILL { // not a real signal: reports that the parent holdfast process died
 				w.wrapperDied = true
 				w.tree.Kill()
 			} else {

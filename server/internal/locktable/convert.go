@@ -41,8 +41,8 @@ func (t *Table) convert(c *Convert) {
 	t.requestUpgrade(s, c, g, Claim{claim.Name, c.Mode}, digest)
 }
 
-// claimToConvert returns the named claim on name. An empty name selects the grant's only named
-// claim.
+// claimToConvert returns the grant's explicit claim on name. The name may be empty if the grant has
+// only one explicit claim.
 func (g *grant) claimToConvert(name string) (Claim, Rejection) {
 	named := g.namedClaims(nil)
 	if name == "" && len(named) == 1 {

@@ -34,7 +34,8 @@ func (g *grant) eachHold() iter.Seq[*hold] {
 	}
 }
 
-// namedClaims appends the grant's named claims, in name order.
+// namedClaims appends the claims that were requested explicitly, in name order. It omits the
+// intention locks that they imply on ancestors.
 func (g *grant) namedClaims(to []Claim) []Claim {
 	t := g.table()
 	for n := g.holds; n != 0; {

@@ -4,7 +4,7 @@ package locktable
 type timer struct {
 	at   Millis
 	kind timerKind
-	id   Index // a request's arrival, or a session or grant ID in Entry
+	id   Index // a waiter's log position; for other kinds, id.Entry is the session or grant ID
 	pos  int
 
 	request *request // set for waitTimer
