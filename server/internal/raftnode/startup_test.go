@@ -102,7 +102,7 @@ func TestStartErrors(t *testing.T) {
 				t.Fatal(err)
 			}
 			return m
-		}, datadir.Corrupt, "is missing its log (journal)"},
+		}, datadir.Corrupt, "is missing its log (raft.wal)"},
 		{"identity lost", func(t *testing.T) *testNode {
 			m := stoppedNode(t)
 			if err := os.Remove(filepath.Join(m.path, datadir.NodeFile)); err != nil {

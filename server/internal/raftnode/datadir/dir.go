@@ -22,7 +22,7 @@ const (
 	LockFile         = "LOCK"      // held with flock; contains the PID
 	CorruptionMarker = "DAMAGED"   // prevents a restart; contains the reason
 	DatabaseFile     = "raft.db"   // bbolt: log, term and vote
-	WALFile          = "journal"   // write-ahead log: the newest entries
+	WALFile          = "raft.wal"  // write-ahead log: the newest entries
 	SnapshotDir      = "snapshots" // name chosen by hashicorp/raft
 	TempSuffix       = ".tmp"      // marks unfinished files and snapshots
 )
