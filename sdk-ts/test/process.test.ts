@@ -123,7 +123,7 @@ test("a test server exits and deletes its data when its parent is killed", async
 test("a test server that cannot start reports the cause and leaves no data", async () => {
   const dir = mkdtempSync(path.join(tmpdir(), "holdfast-none-"));
   process.env["TMPDIR"] = dir;
-  await assert.rejects(Server.start(2), /has 1, 3 or 5/);
+  await assert.rejects(Server.start(2), /must be 1, 3 or 5/);
   await assert.rejects(Server.start(1, { binary: "/nowhere/holdfast" }), /set HOLDFAST_BIN/);
   delete process.env["TMPDIR"];
   rmdirSync(dir); // fails unless the directory is empty

@@ -25,8 +25,8 @@ func TestRestoreFreesConsumedRecords(t *testing.T) {
 	}
 	runtime.GC()
 	before, used := heapBytes(), 0
-	for chunk := range l.grantsByID() {
-		if used += len(chunk); used >= grants/2 {
+	for range l.grantsByID() {
+		if used++; used >= grants/2 {
 			break
 		}
 	}

@@ -85,11 +85,17 @@ func fill(v reflect.Value, next *int64) {
 }
 
 func filled(c locktable.Command, seed int64) locktable.Command {
-	if _, ok := c.(*locktable.SetSemantics); ok { // Decode rejects higher versions
-		return &locktable.SetSemantics{Version: locktable.MaxSemanticsVersion}
-	}
 	v := reflect.New(reflect.TypeOf(c).Elem())
 	fill(v.Elem(), &seed)
+	return decodable(v)
+}
+
+// decodable returns the command that v points to, with any semantics version lowered to one that
+// Decode accepts.
+func decodable(v reflect.Value) locktable.Command {
+	if c, ok := v.Interface().(*locktable.SetSemantics); ok {
+		c.Version = min(c.Version, locktable.MaxSemanticsVersion)
+	}
 	return v.Interface().(locktable.Command)
 }
 
@@ -129,7 +135,7 @@ func TestRoundTripSingleField(t *testing.T) {
 			v := reflect.New(reflect.TypeOf(c).Elem())
 			seed := int64(40)
 			fill(v.Elem().FieldByIndex(path), &seed)
-			want := Entry{Version: 1, Commands: []locktable.Command{v.Interface().(locktable.Command)}}
+			want := Entry{Version: 1, Commands: []locktable.Command{decodable(v)}}
 			if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v, want %+v", got.Commands[0], want.Commands[0])
 			}
