@@ -222,7 +222,6 @@ var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
 	},
 	"http": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().IntVar(&c.HTTP, "http", 0, "HTTP version: 1 or 2 (default: 2 for gRPC, otherwise 1)")
-		cmd.Flags().Lookup("http").DefValue = ""
 	},
 	"idle": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().BoolVar(&c.Idle, "idle", false, "only keep the sessions alive")

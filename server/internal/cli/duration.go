@@ -14,7 +14,7 @@ type durationValue struct{ pflag.Value }
 func (v durationValue) Set(s string) error {
 	d, err := str2duration.ParseDuration(s)
 	if err != nil {
-		return errors.New("must be a duration such as 500ms, 30s, 5m, 1h30m or 30d, below 292 years")
+		return errors.New("must be a duration such as 500ms, 30s, 5m, 1h30m or 30d")
 	}
 	return v.Value.Set(d.String())
 }

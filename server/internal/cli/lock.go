@@ -49,8 +49,8 @@ It runs in its own process group, which gets the terminal when it needs it. HUP,
 INT, QUIT, TERM, USR1, USR2, ALRM, WINCH, TSTP and CONT are forwarded to the group.
 A suspended command keeps its lock. If holdfast is killed, so are the workers.
 
-If the lock cannot be renewed, the command and its workers get TERM --kill-after
-before it expires, and KILL just before it expires. If it is revoked, they get TERM
+If the lock cannot be renewed, the command and its workers get TERM when the time
+left falls to --kill-after, and KILL just before expiry. If it is revoked, they get TERM
 immediately and KILL after --kill-after; set --lock-delay to block the next holder
 until then. In both cases the exit code is 76.
 

@@ -38,7 +38,7 @@ func setMemoryLimit(log *slog.Logger, available memlimit.Provider) {
 	if err != nil {
 		log.Debug("cannot determine available memory", "error", err)
 	} else if limit < math.MaxInt64 {
-		log.Info("memory limit set", "go_mib", limit>>20)
+		log.Info("memory limit set", "gomemlimit_mib", limit>>20)
 	}
 }
 

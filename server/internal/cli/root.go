@@ -74,8 +74,8 @@ func newRootCommand(a *app) *cobra.Command {
 		Use:   "holdfast",
 		Short: "A distributed lock service with fencing tokens and leases",
 		Long: `Holdfast is a distributed lock service. Clients acquire locks by name and receive a
-fencing token and a lease. If a client fails, its lease expires and the lock passes
-to the next waiter.`,
+fencing token. If a client fails, its session expires and the lock passes to
+the next waiter.`,
 		Example: `  holdfast dev                                      # start a local server
   holdfast lock nightly-report -- ./report.sh       # run a command under a lock
   holdfast ls                                       # list locks and their holders

@@ -138,6 +138,10 @@ request ID to get the definitive result. An error with a ` + "`stamp`" + ` was d
 state machine, so retrying with the same request ID does not execute the command again. Other
 rejections are not recorded, and the request ID can be reused (HF-7.1).
 
+The SDKs also report reasons that do not come from the server: UNAVAILABLE (no node could be reached),
+CIRCUIT_OPEN (circuit breakers are rejecting calls), FORKED (a response came from another cluster or
+an older epoch), LOST and RELEASED (the handle no longer holds its lock), and CLOSED (the client is closed).
+
 References such as HF-7.1 are clauses of the [semantics](semantics.md).
 
 | Reason | Code | HTTP | Did the command take effect? |

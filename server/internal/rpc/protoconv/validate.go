@@ -79,7 +79,7 @@ func (p fieldPath) checkString(field, value string, maxBytes int) *v1.Error {
 
 func (p fieldPath) checkPriority(priority int32) *v1.Error {
 	if priority < -maxPriority || priority > maxPriority {
-		return p.invalid("priority", strconv.Itoa(int(priority)), PriorityLimit)
+		return p.invalid("priority", strconv.Itoa(int(priority))+" is out of range", PriorityLimit)
 	}
 	return nil
 }
