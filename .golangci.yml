@@ -62,7 +62,7 @@ linters:
         - (*database/sql.Tx).Rollback # no-op after Commit
     exhaustive:
       # Most switches intentionally handle only some values.
-      check: [switch, map]
+      check: [switch, mapliteral]
       explicit-exhaustive: true
     gochecksumtype:
       default-signifies-exhaustive: false

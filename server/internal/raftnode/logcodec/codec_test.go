@@ -303,7 +303,7 @@ func randomEntry(random *rand.Rand) Entry {
 	for range random.IntN(100) {
 		c := reflect.New(reflect.TypeOf(allCommands[random.IntN(len(allCommands))]).Elem())
 		randomFields(random, c.Elem())
-		e.Commands = append(e.Commands, c.Interface().(locktable.Command))
+		e.Commands = append(e.Commands, decodable(c))
 	}
 	return e
 }
