@@ -12,7 +12,8 @@ func (t *Table) heldGrant(s *Session, id int64) *Grant {
 	return find(t.Grants, func(g *Grant) bool { return g.ID == id && g.Session == s && g.Ending == "" })
 }
 
-// pendingRequest returns the request of s whose outcome has not been emitted yet, or nil.
+// pendingRequest returns the request of s with the given ID if its outcome has not been emitted
+// yet, or else nil.
 func (t *Table) pendingRequest(s *Session, request uint64) *Request {
 	return find(slices.Concat(t.Queue, t.Decided), func(r *Request) bool {
 		return r.Session == s && r.ID == request && request != 0

@@ -179,7 +179,8 @@ func (t *Table) recordDeadlock(namespace string, steps []Step, victim Index) {
 
 // tryReorder moves the waiter of soft edge e ahead of its blocker. It returns false and changes
 // nothing if the owner would still wait for the same owner, a new cycle would form, or the move
-// would pass a waiter at the pass limit that is not part of the deadlock.
+// would pass a waiter at the pass limit that conflicts with the moved waiter and does not already
+// wait for its owner, directly or indirectly.
 func (t *Table) tryReorder(e edge, edges []edge) bool {
 	old := t.Queue
 	for _, w := range old[e.to.index:e.index] {

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// validParents returns the parents that an acquire keeps on arrival (HF-5.4).
+// validParents returns the grants in c.Parents that are live, belong to another owner, and have the
+// same principal and namespace as s. The others are ignored (HF-5.4).
 func (t *Table) validParents(s *Session, c Command) (ids []int64) {
 	for _, g := range t.Grants {
 		listed := slices.ContainsFunc(c.Parents, func(p GrantRef) bool {

@@ -9,7 +9,8 @@ import (
 
 type (
 	// Session is a live session or the retained record of an ended one. A Session with ID 0 records
-	// a nonce that was cancelled before its acquire arrived (HF-4.9).
+	// a nonce that was cancelled before its acquire arrived (HF-4.9); its Floor is the Raft index of
+	// that Cancel.
 	Session struct {
 		ID                                                           uint64
 		Namespace, Principal, Nonce, Metadata, Ended, Detail, digest string
@@ -67,8 +68,9 @@ type (
 		Cycle     []Step
 		Victim    Index
 	}
-	// workItem is a deadline or a backlog entry. At most one pointer is set, to the object to end.
-	// If none is set, the item stands for a namespace that still has grantable waiters.
+	// workItem is a deadline or a backlog entry. kind breaks ties between equal deadlines (HF-2.8). At
+	// most one pointer is set, to the object to end. If none is set, the item stands for a namespace
+	// that still has grantable waiters.
 	workItem struct {
 		at        Millis
 		kind      int

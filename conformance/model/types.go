@@ -14,6 +14,7 @@ import (
 )
 
 // Inputs and outputs of the model. Kinds, outcomes, rejections and end reasons are plain strings.
+// Most fields mirror those documented in command.go and result.go of server/internal/locktable.
 type (
 	Millis = int64 // cluster time
 	Index  struct {

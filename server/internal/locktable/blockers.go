@@ -70,8 +70,9 @@ func (r *request) blockerUpperBound() int {
 }
 
 // eachBlockingHold yields the holds that block the entry, in grant ID order. remaining must be
-// qe.blockingHolds(). It scans from both ends, because a few recent writers often follow thousands
-// of readers.
+// qe.blockingHolds(). The blocking holds are often a few recent writers that follow thousands of
+// compatible readers. A second cursor therefore scans backward, and once it has seen all the
+// remaining blockers, the forward cursor jumps to the earliest of them.
 func (qe *queueEntry) eachBlockingHold(remaining int32) iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
 		l, t := qe.lock, qe.lock.ns.t

@@ -36,7 +36,9 @@ func (t *Table) cancelRequest(s *session, id uint64) {
 	}
 }
 
-// cancelByNonce cancels a sessionless acquire (HF-4.12).
+// cancelByNonce cancels a sessionless acquire (HF-4.12). If the acquire has not arrived yet, the
+// nonce is recorded as cancelled. Its digest field then stores the Cancel's offset in the batch,
+// which Restore needs to rebuild the eviction order.
 func (t *Table) cancelByNonce(c *Cancel) {
 	key := c.nonceKey()
 	n := t.nonces[key]

@@ -206,7 +206,7 @@ type DeadlockAction uint8
 // Deadlock actions.
 const (
 	AbortWait    DeadlockAction = iota // abort only this request
-	ReleaseOwner                       // also end all other waits and grants of its owner
+	ReleaseOwner                       // also end its owner's other waits and grants, and its parents in the same session
 )
 
 // Limits are the quotas that Apply enforces. They are part of the replicated state.

@@ -10,7 +10,8 @@ import (
 // Deadlock detection and resolution (HF-8).
 //
 // The nodes of the wait-for graph are owners. A queued request gives its owner a hard edge to each
-// conflicting holder and a soft edge to each conflicting waiter ahead of it (HF-8.1).
+// conflicting holder and a soft edge to each conflicting waiter ahead of it (HF-8.1). A "suspect"
+// is an owner whose edges have changed, and from which a search for cycles must therefore start.
 //
 // Invariants:
 //   - The graph has no cycle between batches (HF-8.2).
@@ -57,9 +58,9 @@ func (t *Table) resolveDeadlock(ns *namespace) bool {
 }
 
 // cycleFamily caches shortest cycles that differ in a single owner. Such a family arises when one
-// owner requests a table whose rows are held by thousands of owners that wait for it. Breaking one
-// cycle cannot create a shorter one without a call to markSuspect, which clears the cache, so one
-// search serves the whole family.
+// owner requests a lock such as "orders" while thousands of owners hold locks below it and are
+// waiting for that owner. Breaking one cycle cannot create a shorter one without a call to
+// markSuspect, which clears the cache, so one search serves the whole family.
 type cycleFamily waitgraph.CycleFamily[*owner]
 
 // next returns the first cached cycle that still exists, starting at its smallest owner, or nil.

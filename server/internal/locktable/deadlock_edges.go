@@ -4,7 +4,8 @@ import "slices"
 
 // waitForGraph implements [waitgraph.Graph] by reading edges from the lock queues (HF-8.1). It
 // keeps a cursor for each lock and mode, so one search visits a queue entry at most once and never
-// visits entries in compatible modes (HF-8.6).
+// visits entries in compatible modes (HF-8.6). The "targets" are the owners that the search is
+// trying to reach.
 type waitForGraph struct {
 	scans     []lockScan
 	targets   []*owner
@@ -190,8 +191,8 @@ func (qe *queueEntry) isContested() bool {
 func (l *lock) isContested(m Mode) bool { return l.waiting.conflicting(m)+l.owners.conflicting(m) > 0 }
 
 // visitWaitingHolders visits the holders other than o that conflict with mode and are waiting
-// themselves. No other holder can be on a cycle. It scans the holders or the namespace's branching
-// owners, whichever are fewer.
+// themselves. No other holder can be on a cycle. It scans the holders or namespace.branching, which
+// includes every owner that both holds and waits, whichever is shorter.
 func (l *lock) visitWaitingHolders(mode Mode, o *owner, visit func(*owner)) {
 	if l.owners.conflicting(mode) == 0 {
 		return

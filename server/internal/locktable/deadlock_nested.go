@@ -139,15 +139,17 @@ func (scan *lockScan) visitNested(qe *queueEntry, visit func(*owner)) {
 }
 
 // pendingHolders are the holders of a lock that conflict with one mode and that a search has not
-// followed yet, because the waiters it has seen so far are nested in them.
+// followed yet, because they block none of the waiters seen so far. A waiter is not blocked by its
+// own parents.
 type pendingHolders struct {
 	owners  []*owner
 	parents []*grant
 }
 
 // duplicatesSibling reports whether a new waiter has the same edges as the sibling just ahead of it,
-// apart from the edge to that sibling. Any cycle through it would imply an older cycle through the
-// sibling, so thousands of tasks can queue for one lock without a search for each.
+// apart from the edge to that sibling. Siblings are requests with the same parents. Any cycle
+// through the new waiter would imply an older cycle through the sibling, so thousands of tasks can
+// queue for one lock without a search for each.
 func (r *request) duplicatesSibling() bool {
 	prev := r.entries[len(r.entries)-1].prev
 	if len(r.parents) == 0 || prev == nil || len(r.ns.suspects) > 0 {

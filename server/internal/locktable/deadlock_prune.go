@@ -21,9 +21,9 @@ import (
 //
 // Each W is a simple waiter: an owner with one request for one name. It waits only for H and for
 // other Ws. Any cycle N -> W -> H -> ... -> N is therefore longer than N -> H -> ... -> N, and the
-// search goes from N directly to H (canSkipQueue). Likewise, a waiter for a whole table can skip
-// the waiters for its rows (dominatesSubtree). Neither shortcut is used if a target of the search
-// is among the waiters ahead.
+// search goes from N directly to H (canSkipQueue). Likewise, an exclusive waiter for "orders" can
+// skip the waiters for the names below it (dominatesSubtree). Neither shortcut is used if a target
+// of the search is among the waiters ahead.
 
 // simpleWaitLock returns the lock that the owner waits for if it is a simple waiter, or else nil.
 func (o *owner) simpleWaitLock() *lock {
@@ -104,9 +104,9 @@ func (qe *queueEntry) canSkipQueue() bool {
 	return true
 }
 
-// mayBeWaitedFor returns false only if no edge leads to the owner (HF-8.6). It looks for the
-// owner's grants among the newest of its session, and gives up when that would cost more than the
-// search it might save.
+// mayBeWaitedFor returns false only if no edge leads to the owner (HF-8.6). To find the owner's
+// grants, it scans the session's grants from newest to oldest. It stops and returns true once that
+// scan would cost more than the deadlock search that it might avoid.
 func (o *owner) mayBeWaitedFor() bool {
 	budget := 64
 	for _, r := range o.requests {
@@ -141,10 +141,11 @@ func (o *owner) mayBeWaitedFor() bool {
 	return false
 }
 
-// isBehindAllBranching reports whether o is not a branching owner and is queued behind every
-// request of one. Such an owner cannot be on a cycle: it holds nothing, so only waiters behind it
-// wait for it, and the same is true of each of them. The check gives up when it would cost more
-// than scanning o's queues.
+// isBehindAllBranching reports whether o has one request and no grants, and is queued behind all
+// requests of the branching owners (see updateBranching). If so, o cannot be on a cycle. Since it
+// holds nothing, only the waiters behind it can wait for it. They also have one request and no
+// grants, so every path to o starts further back in the wait order, and none starts at o. The check
+// gives up when it would cost more than scanning o's queues.
 func (o *owner) isBehindAllBranching() bool {
 	if o.branchingPos != 0 || o.session.ns.hasNesting() {
 		return false
@@ -163,8 +164,9 @@ func (o *owner) isBehindAllBranching() bool {
 	return true
 }
 
-// addsEdges returns false only if a new request adds no edge that could close a cycle. This saves
-// an owner with many waits from a search through all of them for each new one.
+// addsEdges returns false only if a new request adds no edge that could close a cycle. Without this
+// check, each new request of an owner would trigger a search through all of that owner's queued
+// requests.
 func (r *request) addsEdges() (adds bool) {
 	adds = r.ns.hasNesting()
 	for i := 0; i < len(r.entries) && !adds; i++ {

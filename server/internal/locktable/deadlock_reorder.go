@@ -126,7 +126,8 @@ func (e softEdge) overtaken(include func(*request) bool) (waits []*request) {
 }
 
 // tryReorder moves the waiter directly in front of e.ahead. It undoes the move and returns false if
-// that violates the invariant above.
+// that violates the invariant at the top of this file. It also returns false if the move would
+// overtake a starved waiter that does not already wait for the moved waiter's owner.
 func (t *Table) tryReorder(e softEdge, cycle []*owner) bool {
 	w := e.waiter
 	for _, u := range e.overtaken(func(u *request) bool { return u.starved }) {
@@ -163,7 +164,8 @@ func (t *Table) closesCycle(e softEdge, newWaiters []*request) bool {
 }
 
 // mayReach is a cheap filter for the search in closesCycle. It returns false only if that search
-// would find nothing, and avoids visiting the thousands of owners that may hold rows of a table.
+// would find nothing, and avoids visiting the thousands of owners that may hold locks below a
+// common ancestor.
 //
 // It excludes the direct successors of e.ahead on each lock where all targets reach them too. A
 // path from an excluded owner to a target would complete a cycle that existed before the move, and

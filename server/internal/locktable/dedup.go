@@ -219,8 +219,8 @@ const maxPurgesPerBatch = 4096
 func (t *Table) purgeEndedSessions() {
 	for remaining := maxPurgesPerBatch; remaining > 0 && t.purgeQueue.len() > 0; {
 		s := t.purgeQueue.all()[0]
-		// This step must not use the budget: a restored table does not have the session in its
-		// queue, and must purge at the same rate.
+		// Removing a session without entries must not count toward the limit. A replica restored from a
+		// snapshot does not queue such sessions, so it would purge more entries and diverge.
 		if s.dedup.Len == 0 {
 			t.purgeQueue.pop()
 			continue

@@ -221,8 +221,8 @@ func (g *grant) info(named []Claim) GrantInfo {
 // grant.info instead.
 func (t *Table) grantInfo(g *grant) GrantInfo { return g.info(t.allocClaims(g.namedClaims)) }
 
-// allocClaims lets claims append to a shared arena and returns what was appended. Arena memory is
-// never reused, so consumers may retain the slice.
+// allocClaims calls the given function to append claims to a shared buffer, the arena, and returns
+// the appended claims. Arena memory is never reused, so consumers may retain the slice.
 func (t *Table) allocClaims(claims func(buf []Claim) []Claim) []Claim {
 	if cap(t.claimArena)-len(t.claimArena) < claimArenaSize/4 {
 		t.claimArena = make([]Claim, 0, claimArenaSize)

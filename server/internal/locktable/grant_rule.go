@@ -21,8 +21,8 @@ package locktable
 //	t/2                 C X
 //	t/3    D S
 //
-// B waits for A by (a). C waits for B by (b), although t/2 is free; otherwise a stream of row
-// writers could starve B. D is granted immediately, because IS is compatible with both IX and S.
+// B waits for A by (a). C waits for B by (b), although t/2 is free; otherwise a stream of writers
+// below t could starve B. D is granted immediately, because IS is compatible with both IX and S.
 //
 // The specification grants the first grantable request in the wait order and starts over. To get
 // the same result without scanning all waiters, the table maintains two invariants:
@@ -213,8 +213,8 @@ func (l *contention) firstGrantable() *request {
 		if l.waiting[m] == 0 {
 			continue
 		}
-		// One conflicting holder may be the waiter's own owner. Two block every waiter that is not
-		// nested.
+		// Skip a mode if all its waiters are certainly blocked. One conflicting owner does not prove
+		// that, because it may be the waiter's own. Two do, unless a waiter has parents.
 		l.woken[m] = l.woken[m] && (l.owners.conflicting(m) <= 1 || l.nested > 0) && l.delayed.conflicting(m) == 0
 		if l.woken[m] {
 			remaining[m] = l.waiting[m]
@@ -251,7 +251,8 @@ func (l *contention) firstGrantable() *request {
 	return nil
 }
 
-// exclusiveOwner returns the only holder of a lock that is held in X and is not overlapped.
+// exclusiveOwner returns the only holder of a lock that is held in X and has no conflicting nested
+// grants (see contention.overlapped).
 func (l *lock) exclusiveOwner() *owner {
 	t := l.ns.t
 	return t.ownerOf(t.holds.At(l.holds.First))

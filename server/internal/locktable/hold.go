@@ -29,8 +29,8 @@ type ownerHolds struct {
 	holds         int32
 }
 
-// effectiveMode is the combined mode of an owner's holds on a lock. The fields differ only while a
-// grant is ending.
+// effectiveMode is the combined mode of an owner's holds on a lock. The fields differ only while
+// one of those holds is marked as ending.
 type effectiveMode struct {
 	cover   Mode // join of the live holds; satisfies the owner's own claims
 	exclude Mode // join of all holds; blocks other owners

@@ -47,8 +47,9 @@ func (o *owner) compare(other *owner) int {
 	return strings.Compare(o.key, other.key)
 }
 
-// isIndexed reports whether the owner's holds are listed in Table.holdIndex. Those of a sole grant
-// are found by scanning that grant, which saves the typical acquire an index update per ancestor.
+// isIndexed reports whether the owner's holds are listed in Table.holdIndex. If soleGrant is set,
+// they are not indexed and are found by scanning that grant. A typical acquire thus avoids one
+// index update per ancestor.
 func (o *owner) isIndexed() bool { return o.soleGrant == 0 }
 
 func (s *session) ownerHash(key string) uint32 { return hashindex.HashString(key, uint64(s.id)) }

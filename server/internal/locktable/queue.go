@@ -84,7 +84,9 @@ func (qe *queueEntry) remove() {
 	}
 }
 
-// relinkMode points qe's predecessor in the per-mode list at behind, and its successor at ahead.
+// relinkMode updates qe's neighbors in the per-mode list: the predecessor's next pointer becomes
+// behind, and the successor's previous pointer becomes ahead. Passing qe for both links it into the
+// list, and passing its neighbors unlinks it.
 func (qe *queueEntry) relinkMode(behind, ahead *queueEntry) {
 	if qe.prevInMode == nil {
 		qe.lock.firstOf[qe.mode] = behind

@@ -6,7 +6,8 @@ import (
 
 // The wait order (HF-4.4) is one list of all waiters in a namespace. Each lock's queue is the
 // subsequence of waiters that claim it, so two requests cannot be in opposite orders on two locks.
-// Labels increase along the list, which makes comparing two positions a constant-time operation.
+// Each waiter has an integer label that increases along the list, which makes comparing two
+// positions a constant-time operation.
 //
 // A new request is inserted after the last waiter of equal or higher rank. To prevent starvation, a
 // waiter that has been overtaken by Tuning.PassLimit conflicting requests is marked as starved
@@ -160,9 +161,10 @@ func (ns *namespace) assignLabel(r *request) uint64 {
 	return r.label
 }
 
-// countOvertakes records that r has overtaken other waiters (HF-4.6). On each lock, only the
-// earliest conflicting arrival behind r is charged. If r has moved, until is its former successor;
-// waiters from there on were already behind it.
+// countOvertakes records that r has overtaken other waiters (HF-4.6). On each lock, the overtake is
+// counted for one waiter only: the oldest of those that arrived before r, conflict with it and are
+// now behind it. If r has moved, until is its former successor; waiters from there on were already
+// behind it.
 func (t *Table) countOvertakes(r *request, until *request) {
 	for i := range r.entries {
 		qe := &r.entries[i]

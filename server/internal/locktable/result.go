@@ -6,7 +6,7 @@ type Outcome uint8
 // Outcomes. Those from Granted onward apply to Acquire, Convert and Cancel (HF-4.2).
 const (
 	OutcomeNone      Outcome = iota
-	Done                     // any other command succeeded
+	Done                     // a command other than Acquire, Convert or Cancel succeeded
 	Rejected                 // see Result.Rejection
 	Granted                  // all claims are held
 	Queued                   // the request waits; an EventOutcome will follow
@@ -50,7 +50,7 @@ const (
 	LeaseExpired
 	MaxHoldExpired
 	RevokedByOperator
-	VictimReleased // its owner was a deadlock victim with ReleaseOwner
+	VictimReleased // a deadlock victim with ReleaseOwner had the same owner or was nested in the grant
 	Restored       // the epoch was raised
 )
 

@@ -195,7 +195,7 @@ type request struct {
 	pureConversion bool // fixed on arrival (HF-4.4)
 	onDeadlock     DeadlockAction
 	noReentry      bool
-	parents        []GrantID // as in grantExtras
+	parents        []GrantID // as in grantExtras; an upgrade may also list children (see conversionParents)
 	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
 	starved        bool      // promoted after reaching the pass limit (HF-4.6)
 	overtakers     []Index   // arrivals of the distinct requests that overtook it

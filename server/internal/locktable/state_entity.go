@@ -20,7 +20,7 @@ type entity interface {
 type entityHeader struct {
 	hash        uint64 // the entity's contribution to entityStore.hash
 	slot        uint32 // reference within its slab
-	snapshotGen uint32 // if this is current, the open snapshot does not need the entity
+	snapshotGen uint32 // equals entityStore.snapshotGen if the snapshot has copied or must skip the entity
 	dirtySeq    uint32 // sequence number in the dirty queue; 0 if hash is up to date
 	slab        slabKind
 	hashed      bool // hash is included in entityStore.hash

@@ -218,7 +218,7 @@ func (t *Table) emit(e Event) {
 	t.events = append(t.events, e)
 }
 
-// ClusterID returns the ID of the cluster incarnation, or "" before Bootstrap.
+// ClusterID returns the cluster's ID, or "" before Bootstrap.
 func (t *Table) ClusterID() string { return t.globals.clusterID }
 
 // Epoch returns the epoch of newly issued fencing tokens.

@@ -12,7 +12,7 @@ import (
 const (
 	// maxViewEntries limits each list in a LockView.
 	maxViewEntries = 1000
-	// maxPageEntries ends a page of locks early. See LockView.entries.
+	// maxPageEntries ends a page of locks once it contains this many claims and tombstones.
 	maxPageEntries = 5_000
 )
 
