@@ -18,7 +18,7 @@ import (
 
 func main() {
 	out := &writer{}
-	threads := map[string]chan func(){} // one command queue per logical thread
+	threads := map[string]chan func(){} // one queue per logical thread, which Command.line names
 	var wg sync.WaitGroup
 	err := readCommands(bufio.NewReader(os.Stdin), func(c *pb.Command) {
 		task := func() {
@@ -58,6 +58,7 @@ func main() {
 func execute(c *pb.Command) *pb.Result {
 	switch c.GetAction().(type) {
 	case *pb.Command_Hello:
+		// Flavors lists the API styles that the SDK offers, such as sync and async.
 		return &pb.Result{Driver: &pb.Driver{Sdk: "skeleton", Version: "0", Flavors: []string{"sync"}}}
 	case *pb.Command_Open: // create a client with the options that are set
 	case *pb.Command_Close: // close the client

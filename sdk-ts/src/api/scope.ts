@@ -17,7 +17,10 @@ export interface Scope {
   ended: boolean;
 }
 
-/** How a lock is taken: `block` by `using`, which releases it, and `plain` by every other call. */
+/**
+ * How a lock is acquired. `block` means block-scoped: `using` releases the lock when its callback
+ * ends. `plain` returns a handle that the caller must release.
+ */
 export type AcquireForm = "plain" | "block";
 
 /** Returns the innermost scope that has not ended. */

@@ -107,10 +107,10 @@ func (x *nameIndex) remove(l *lock) {
 		x.freeSlots = append(x.freeSlots, l.slot)
 		return
 	}
-	bucketID := x.buckets[l.slot.bucket()]
-	remaining := len(bucketID) - 1
-	bucketID[l.slot.offset()], x.locks.At(bucketID[remaining]).slot = bucketID[remaining], l.slot
-	x.buckets[l.slot.bucket()] = bucketID[:remaining]
+	bucket := x.buckets[l.slot.bucket()]
+	remaining := len(bucket) - 1
+	bucket[l.slot.offset()], x.locks.At(bucket[remaining]).slot = bucket[remaining], l.slot
+	x.buckets[l.slot.bucket()] = bucket[:remaining]
 	if remaining < minBucketSize && len(x.ranges) > 1 {
 		x.merge(x.rangeOf(l.name))
 	}

@@ -30,7 +30,7 @@ class Run:
         self.caller = current_caller()
         self.outer = current_run(core)
         self.handles: dict[HandleState, Caller] = {}  # unreleased, in the order of their grants
-        self.victim = False  # it lost a grant to resolve a deadlock
+        self.victim = False  # true if the server ended one of its grants to break a deadlock
         self.finished = False
 
     def add(self, state: HandleState) -> None:
@@ -47,7 +47,10 @@ class Run:
                 run.victim, run = True, run.outer
 
     def finish(self) -> list[HandleState]:
-        """Return the handles to release. Threads and running tasks may still rely on theirs."""
+        """End the attempt and return the handles to release.
+
+        Handles acquired by other threads or by running tasks are excluded: they may still be in use.
+        """
         self.finished = True
         handles = self.handles.copy()
         for state in handles:

@@ -10,7 +10,10 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Indexes one owner's holds by name, so that re-entry stays fast with 100,000 holds. Guarded by the session lock. */
+/**
+ * Indexes one owner's holds (the client's records of its grants) by lock name, so that re-entry stays fast with 100,000
+ * of them. Guarded by the session lock.
+ */
 final class HoldIndex {
   /** Each hold's original claims. A grant can drop names but never gain them (HF-5.2). */
   private final Map<Hold, List<Claim>> claims = new HashMap<>(2);
@@ -32,7 +35,7 @@ final class HoldIndex {
     claims.remove(hold);
   }
 
-  /** Returns a superset of the holds that cover the claims: the holds on the wanted name that has the fewest. */
+  /** Returns the holds that might cover all claims. Any claimed name would do, so it picks the shortest list. */
   List<Hold> candidates(List<Claim> wanted) {
     return List.copyOf(wanted.stream().map(c -> byName.getOrDefault(c.name(), Set.of()))
         .min(Comparator.comparingInt(Set::size)).orElse(Set.of()));
