@@ -13,10 +13,9 @@ conformance-build: build
 .PHONY: conformance-drivers
 conformance-drivers: conformance-build python-setup java-driver ts-driver
 
-# Run the runner's unit tests, and then the core and TLS cases with each SDK on one node.
+# Run the core and TLS cases with each SDK on one node.
 .PHONY: conformance-test
 conformance-test: conformance-drivers
-	$(GO_TEST) ./conformance/...
 	$(CONFORMANCE) --level core --pairs=false --out .cache/conformance
 	$(CONFORMANCE) --only '^tls/' --pairs=false --out .cache/conformance/tls
 

@@ -16,7 +16,7 @@ server-e2e:
 
 .PHONY: go-test
 go-test:
-	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/...
+	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/... ./conformance/...
 
 # The macOS build compiles the files that Linux excludes.
 # The last command verifies that each module lists its dependencies without relying on go.work.

@@ -15,4 +15,7 @@ step-server-test step-server-e2e step-go-test step-chaos-quick step-openapi-test
 step-python-test step-python-e2e: build python-setup
 step-java-test step-java-e2e: build java-driver
 step-ts-test step-ts-e2e: build ts-setup
-step-conformance-test: conformance-drivers
+
+# The conformance cases have real-time deadlines and use all CPUs, so they run after the other suites.
+.SECONDEXPANSION:
+step-conformance-test: conformance-drivers | $$(addprefix step-,$$(addsuffix -test,$$(filter-out conformance,$$(SUITE))))
