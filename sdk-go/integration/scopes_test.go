@@ -188,7 +188,6 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 
 // HF-11.5
 func TestNestingBeyondTheLimitIsRejected(t *testing.T) {
-	t.Parallel()
 	lock := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL())).Lock("a", holdfast.WithWaitLimit(0))
 	var recurse func(context.Context, *holdfast.Handle) error
 	recurse = func(ctx context.Context, _ *holdfast.Handle) error { return lock.Do(ctx, recurse) }

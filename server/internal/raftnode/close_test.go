@@ -22,7 +22,6 @@ import (
 // HF-10.1: a corrupt last WAL block looks like a torn write and is dropped. Without a checkpoint on
 // Close, a single node would lose its last entry and reissue fencing tokens.
 func TestCloseCheckpointsWAL(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -46,7 +45,6 @@ func TestCloseCheckpointsWAL(t *testing.T) {
 
 // HF-10.4 also applies to the checkpoint during Close.
 func TestCloseReportsCheckpointError(t *testing.T) {
-	t.Parallel()
 	for _, c := range []struct {
 		err    error
 		marked bool
@@ -69,7 +67,6 @@ func TestCloseReportsCheckpointError(t *testing.T) {
 }
 
 func TestCloseAfterFailureDoesNotWrite(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	faults := injectFaults(m)
 	m.mustStart(true)
@@ -85,7 +82,6 @@ func TestCloseAfterFailureDoesNotWrite(t *testing.T) {
 }
 
 func TestCloseTimesOutOnStuckDisk(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.startTiming.DiskSlow, m.startTiming.DiskStuck = time.Hour, time.Hour
 	faults := injectFaults(m)
@@ -112,7 +108,6 @@ func TestCloseTimesOutOnStuckDisk(t *testing.T) {
 }
 
 func TestCloseResolvesAllProposals(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -139,7 +134,6 @@ func TestCloseResolvesAllProposals(t *testing.T) {
 
 // At shutdown, Raft drops the futures of entries that are committed but not applied.
 func TestCloseWaitsForCommittedProposals(t *testing.T) {
-	t.Parallel()
 	path := filepath.Join(t.TempDir(), "data")
 	synctest.Test(t, func(t *testing.T) {
 		seen := &blockingObserver{apply: make(chan struct{})}
@@ -166,13 +160,11 @@ func TestCloseWaitsForCommittedProposals(t *testing.T) {
 // If the FSM is blocked until Raft has shut down, the barrier never resolves. The test cannot use
 // synctest, because the barrier's goroutine leaks.
 func TestCloseDoesNotWaitForDroppedBarrier(t *testing.T) {
-	t.Parallel()
 	closeDuringReplay(t, func(n *Node) bool { return n.State() == Stopped })
 }
 
 // If the FSM keeps running, Close lets the barrier resolve. synctest fails on a leaked goroutine.
 func TestCloseDrainsPendingBarrier(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		closeDuringReplay(t, func(n *Node) bool { return n.fsm.halted.Load() })
 	})

@@ -6,7 +6,6 @@ import (
 )
 
 func TestSoleVoterCampaignsImmediately(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.startTiming = Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour}
 	m.mustStart(true)
@@ -14,7 +13,6 @@ func TestSoleVoterCampaignsImmediately(t *testing.T) {
 }
 
 func TestInitialElectionDelaysAreShortAndDistinct(t *testing.T) {
-	t.Parallel()
 	delays := map[time.Duration]bool{}
 	for _, m := range startCluster(t, nil) {
 		eventually(t, "all voters are known", func() bool { return m.voterCount() == 3 })
@@ -30,7 +28,6 @@ func TestInitialElectionDelaysAreShortAndDistinct(t *testing.T) {
 }
 
 func TestForcedTimeoutCheckKeepsHealthyLeader(t *testing.T) {
-	t.Parallel()
 	members, _ := startSlowCluster(t)
 	limit := slowTiming.Heartbeat + slowTiming.Heartbeat/4
 	for i, m := range members {

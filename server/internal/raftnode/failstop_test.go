@@ -47,7 +47,6 @@ func (m *testNode) expectCorruptionStop(reason string) {
 
 // HF-10.4: a leader whose disk fails stops, and the other nodes continue without data loss.
 func TestLeaderStopsOnStorageError(t *testing.T) {
-	t.Parallel()
 	var faults [3]*storetest.FaultStore
 	members := newTestNodes(t)
 	for i, m := range members {
@@ -76,7 +75,6 @@ func TestLeaderStopsOnStorageError(t *testing.T) {
 }
 
 func TestFollowerStopsOnStorageError(t *testing.T) {
-	t.Parallel()
 	members := newTestNodes(t)
 	members[0].mustStart(true)
 	members[0].waitLeading()
@@ -91,7 +89,6 @@ func TestFollowerStopsOnStorageError(t *testing.T) {
 }
 
 func TestNodeStopsIfItsVoteCannotBeSaved(t *testing.T) {
-	t.Parallel()
 	members := newTestNodes(t)
 	members[0].mustStart(true)
 	members[0].waitLeading()
@@ -105,7 +102,6 @@ func TestNodeStopsIfItsVoteCannotBeSaved(t *testing.T) {
 
 // A full disk corrupts nothing, so the node can restart once there is space.
 func TestFullDiskStopsNodeWithoutCorruptionMarker(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	faults := injectFaults(m)
 	m.mustStart(true)
@@ -135,7 +131,6 @@ func TestFullDiskStopsNodeWithoutCorruptionMarker(t *testing.T) {
 
 // After ENOSPC from a sync, the page cache may hold data that never reached the disk.
 func TestFullDiskDuringSyncIsCorruption(t *testing.T) {
-	t.Parallel()
 	for name, failed := range map[string]error{
 		"WAL":      os.NewSyscallError("fdatasync", syscall.ENOSPC),
 		"database": syscall.EDQUOT, // as bbolt returns it
@@ -157,7 +152,6 @@ func TestFullDiskDuringSyncIsCorruption(t *testing.T) {
 
 // Adding a learner makes the leader read its old entries.
 func TestCorruptEntryReadAtRuntimeStopsNode(t *testing.T) {
-	t.Parallel()
 	leader, added := newTestNode(t), newTestNode(t)
 	faults := injectFaults(leader)
 	leader.mustStart(true)
@@ -180,7 +174,6 @@ func TestCorruptEntryReadAtRuntimeStopsNode(t *testing.T) {
 }
 
 func TestPanicInApplyStopsTheNode(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -199,7 +192,6 @@ func TestPanicInApplyStopsTheNode(t *testing.T) {
 }
 
 func TestUndecodableCommittedEntryStopsNode(t *testing.T) {
-	t.Parallel()
 	frameVersion := mustEncode(t, logcodec.Entry{})[0]
 	for name, c := range map[string]struct {
 		frame   []byte

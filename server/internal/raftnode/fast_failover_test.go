@@ -97,7 +97,6 @@ func (m *testNode) exitProcess() {
 
 // HF-10.3: when the leader's process exits, followers do not wait for the heartbeat timeout.
 func TestFastFailoverAfterLeaderExits(t *testing.T) {
-	t.Parallel()
 	members, _ := startSlowCluster(t)
 	start := time.Now()
 	members[0].exitProcess()
@@ -134,7 +133,6 @@ func loseLeaderWithOneBehind(t *testing.T, size int) (behind *testNode, others [
 
 // HF-10.3: a candidate that cannot win asks a voter that rejected it to campaign.
 func TestLaggingCandidateYields(t *testing.T) {
-	t.Parallel()
 	for _, size := range []int{3, 5} {
 		behind, others := loseLeaderWithOneBehind(t, size)
 		start, term := time.Now(), others[0].Term()
@@ -152,7 +150,6 @@ func TestLaggingCandidateYields(t *testing.T) {
 // HF-10.3: the first follower to time out is rejected by the second, which still knows the leader
 // and is too far behind to win later. The first must retry within the same election.
 func TestCandidateRetriesPreVoteUntilPeerTimesOut(t *testing.T) {
-	t.Parallel()
 	members, filters := startFaultyCluster(t,
 		Timing{Heartbeat: time.Second, Election: time.Hour, Lease: time.Second},
 		Timing{Heartbeat: 2 * time.Second, Election: time.Hour, Lease: time.Second})
@@ -171,7 +168,6 @@ func TestCandidateRetriesPreVoteUntilPeerTimesOut(t *testing.T) {
 }
 
 func TestSecondVoterCampaignsIfFirstDoesNot(t *testing.T) {
-	t.Parallel()
 	members, filters := startSlowCluster(t)
 	first, second := members[1], members[2]
 	if first.ID() > second.ID() {
@@ -184,7 +180,6 @@ func TestSecondVoterCampaignsIfFirstDoesNot(t *testing.T) {
 
 // To one follower, a rejecting firewall looks like a process exit. The other follower disagrees.
 func TestFastFailoverRequiresMajority(t *testing.T) {
-	t.Parallel()
 	members, filters := startSlowCluster(t)
 	term := members[0].Term()
 	isolated := members[1]
@@ -204,7 +199,6 @@ func TestFastFailoverRequiresMajority(t *testing.T) {
 }
 
 func TestFastFailoverIgnoresLeaderThatStillListens(t *testing.T) {
-	t.Parallel()
 	members, _ := startSlowCluster(t)
 	term := members[0].Term()
 	for range 3 {
@@ -222,7 +216,6 @@ func TestFastFailoverIgnoresLeaderThatStillListens(t *testing.T) {
 }
 
 func TestElectionRank(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	ids := []string{members[0].ID(), members[1].ID(), members[2].ID()}
 	slices.Sort(ids)

@@ -11,7 +11,6 @@ import (
 
 // A superseded snapshot must not be written out as a truncated file with a valid trailer.
 func TestWritingSupersededSnapshotFails(t *testing.T) {
-	t.Parallel()
 	table := locktable.New()
 	first := &fsmSnapshot{table: table.Snapshot(), lock: new(sync.RWMutex), pause: new(maxDuration)}
 	table.Snapshot()

@@ -34,7 +34,6 @@ func (o applyHook) Applied(a Applied) { o.applied(a) }
 // HF-10.5: during shutdown, hashicorp/raft drops each committed batch with probability 1/2 and may
 // deliver the next one. Without fsm.halted, about one round in three applies entries after a gap.
 func TestShutdownDoesNotApplyEntriesAfterAGap(t *testing.T) {
-	t.Parallel()
 	const entries, rounds = 6 * maxAppendEntries, 20
 	m := newTestNode(t)
 	m.mustStart(true)

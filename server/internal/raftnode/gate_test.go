@@ -3,7 +3,6 @@ package raftnode
 import "testing"
 
 func TestGateBlocksWhileClosed(t *testing.T) {
-	t.Parallel()
 	var g gate
 	stopped := make(chan struct{})
 	g.enter(stopped)

@@ -12,7 +12,6 @@ import (
 )
 
 func TestCompareHashes(t *testing.T) {
-	t.Parallel()
 	at := func(h ...uint64) []Checkpoint {
 		var points []Checkpoint
 		for i, hash := range h {
@@ -51,7 +50,6 @@ func TestCompareHashes(t *testing.T) {
 }
 
 func TestHashRingKeepsLatestCheckpoints(t *testing.T) {
-	t.Parallel()
 	var r hashRing
 	for i := range uint64(maxCheckpoints + 10) {
 		r.add(i, i)
@@ -64,7 +62,6 @@ func TestHashRingKeepsLatestCheckpoints(t *testing.T) {
 
 // HF-10.5: a replica that diverges from the majority stops and marks its directory.
 func TestDivergentReplicaStops(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	leader := members[0]
 	nodes := map[string]*Node{}

@@ -14,7 +14,6 @@ import (
 )
 
 func TestRaftLogIsFilteredAndRateLimited(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
 		log := newHCLog(slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{

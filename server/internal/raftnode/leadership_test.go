@@ -14,7 +14,6 @@ import (
 
 // With Timing.Commit set to an hour, only Announce can tell followers about the last entry.
 func TestAnnounceSendsCommitIndexImmediately(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	for _, m := range members {
 		m.kill()

@@ -18,7 +18,6 @@ func (m *testNode) timeoutContext(d time.Duration) (context.Context, context.Can
 }
 
 func TestAllNodesReportMembersAndLeader(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	for _, m := range members {
 		eventually(t, "members known", func() bool {
@@ -41,7 +40,6 @@ func TestAllNodesReportMembersAndLeader(t *testing.T) {
 }
 
 func TestLearnerIsNotPromotedBeforeItHasCaughtUp(t *testing.T) {
-	t.Parallel()
 	leader := newTestNode(t)
 	leader.mustStart(true)
 	leader.waitLeading()
@@ -95,7 +93,6 @@ func (m *testNode) expectRemoved() {
 }
 
 func TestRemoveLeader(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	ctx, cancel := members[0].timeoutContext(testTimeout)
 	defer cancel()
@@ -115,7 +112,6 @@ func TestRemoveLeader(t *testing.T) {
 }
 
 func TestRemoveFollower(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	ctx, cancel := members[0].timeoutContext(testTimeout)
 	defer cancel()
@@ -129,7 +125,6 @@ func TestRemoveFollower(t *testing.T) {
 }
 
 func TestOnlyTheLeaderChangesMembers(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	ctx, cancel := members[1].timeoutContext(testTimeout)
 	defer cancel()
@@ -145,7 +140,6 @@ func TestOnlyTheLeaderChangesMembers(t *testing.T) {
 }
 
 func TestMemberRestartsAtNewAddress(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	moved := members[2]
 	moved.kill()
@@ -168,7 +162,6 @@ func TestMemberRestartsAtNewAddress(t *testing.T) {
 }
 
 func TestConcurrentMoveDoesNotUndoRemove(t *testing.T) {
-	t.Parallel()
 	leader := waitForLeader(t, startCluster(t, nil))
 	for range 20 {
 		if err := leader.AddLearner(t.Context(), "n-offline", "127.0.0.1:1"); err != nil {
@@ -193,7 +186,6 @@ func TestConcurrentMoveDoesNotUndoRemove(t *testing.T) {
 }
 
 func TestSingleNodeRestartsAtNewAddress(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -206,7 +198,6 @@ func TestSingleNodeRestartsAtNewAddress(t *testing.T) {
 
 // A node that forgot its membership would ask to be added again after being removed.
 func TestAddedSurvivesRestart(t *testing.T) {
-	t.Parallel()
 	leader, m := newTestNode(t), newTestNode(t)
 	leader.mustStart(true)
 	leader.waitLeading()
@@ -242,7 +233,6 @@ func TestAddedSurvivesRestart(t *testing.T) {
 // A new node can see a snapshot that includes it before it applies older configurations that do
 // not.
 func TestOlderConfigurationIsNotRemoval(t *testing.T) {
-	t.Parallel()
 	with := raft.Configuration{Servers: []raft.Server{{ID: "n-1"}, {ID: "n-2"}}}
 	without := raft.Configuration{Servers: with.Servers[:1]}
 	m := membership{self: "n-2"}

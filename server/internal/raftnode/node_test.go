@@ -8,7 +8,6 @@ import (
 )
 
 func TestSingleNodeKeepsAcknowledgedEntriesAcrossRestart(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -36,7 +35,6 @@ func TestSingleNodeKeepsAcknowledgedEntriesAcrossRestart(t *testing.T) {
 }
 
 func TestFollowerRejectsProposals(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	err := members[1].propose(7)
 	if !errors.Is(err, ErrNotLeader) || !errors.Is(err, ErrNotDone) {
@@ -45,7 +43,6 @@ func TestFollowerRejectsProposals(t *testing.T) {
 }
 
 func TestFailoverAndRestart(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	next := uint64(1)
 	write := func(n int) {
@@ -69,7 +66,6 @@ func TestFailoverAndRestart(t *testing.T) {
 
 // Raft reports the same shutdown for a closed leader and a removed one.
 func TestCloseDoesNotMarkNodeRemoved(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	for range 5 {
@@ -80,7 +76,6 @@ func TestCloseDoesNotMarkNodeRemoved(t *testing.T) {
 }
 
 func TestRemovalAfterStopIsIgnored(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()

@@ -17,7 +17,6 @@ import (
 
 // HF-7.3: a proposal that may still commit is never reported as not done.
 func TestClassifyProposalErrors(t *testing.T) {
-	t.Parallel()
 	if err := classify(nil); err != nil {
 		t.Errorf("nil: %v", err)
 	}
@@ -99,7 +98,6 @@ func TestEnqueueTimeoutIsNotDone(t *testing.T) {
 }
 
 func TestEntriesApplyInProposalOrder(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	const entries = 300
 	var last *Future
@@ -136,7 +134,6 @@ func TestEntriesApplyInProposalOrder(t *testing.T) {
 }
 
 func TestProposalAfterCloseIsNotDone(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -161,7 +158,6 @@ func TestProposalAfterCloseIsNotDone(t *testing.T) {
 }
 
 func TestUnencodableCommandIsNotDone(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -173,7 +169,6 @@ func TestUnencodableCommandIsNotDone(t *testing.T) {
 
 // HF-4.2: only the node that responds to the client needs a waiter's blockers.
 func TestOnlyProposerComputesBlockers(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	if err := members[0].propose(1); err != nil {
 		t.Fatal(err)
@@ -202,7 +197,6 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 }
 
 func TestOwnProposalsHandlesWraparound(t *testing.T) {
-	t.Parallel()
 	var own ownProposals
 	if own.contains(0) {
 		t.Error("empty set contains 0")

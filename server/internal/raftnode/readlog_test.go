@@ -63,7 +63,6 @@ func readTestLog(t *testing.T, dir string) []LogRecord {
 }
 
 func TestReadLogShowsEveryKindOfEntry(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	writeTestLog(t, dir)
 	records := readTestLog(t, dir)
@@ -87,7 +86,6 @@ func TestReadLogShowsEveryKindOfEntry(t *testing.T) {
 }
 
 func TestReadLogContinuesAfterCorruptEntry(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	writeTestLog(t, dir)
 	store, err := openStore(dir)
@@ -113,7 +111,6 @@ func TestReadLogContinuesAfterCorruptEntry(t *testing.T) {
 
 // A follower that installed a snapshot can have a gap between its old entries and the snapshot.
 func TestReadLogSkipsGapCoveredBySnapshot(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	writeTestLog(t, dir)
 	store, err := openStore(dir)
@@ -150,7 +147,6 @@ func TestReadLogSkipsGapCoveredBySnapshot(t *testing.T) {
 }
 
 func TestReadLogShowsDatabaseDespiteCorruptWAL(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	writeTestLog(t, dir)
 	store, err := openStore(dir)
@@ -182,7 +178,6 @@ func TestReadLogShowsDatabaseDespiteCorruptWAL(t *testing.T) {
 }
 
 func TestReadLogRejectsLockedOrEmptyDirectory(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	writeTestLog(t, dir)
 	db, err := bbolt.Open(filepath.Join(dir, datadir.DatabaseFile), 0o600, nil)

@@ -17,7 +17,6 @@ import (
 // HF-10.1: the snapshot is followed only by configuration entries, so the FSM cannot tell that it
 // is stale.
 func TestDelayedSnapshotDoesNotRevertMembership(t *testing.T) {
-	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.mustAppend(h.appendRequest(5, 0, 20, map[uint64]int{1: 3, 15: 4, 16: 5}))
 	h.mustInstall(5, 10, h.configWithVoters(3))
@@ -41,7 +40,6 @@ func TestDelayedSnapshotDoesNotRevertMembership(t *testing.T) {
 
 // HF-10.1: Raft treats entries beyond its log as new, even if a snapshot covers them.
 func TestDelayedAppendDoesNotRevertMembership(t *testing.T) {
-	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.mustInstall(5, 100, h.configWithVoters(4))
 	h.mustAppend(h.appendRequest(5, 0, 10, map[uint64]int{1: 3}))
@@ -66,7 +64,6 @@ func TestDelayedAppendDoesNotRevertMembership(t *testing.T) {
 // HF-10.1: uncommitted entries on both sides of the snapshot's index must be deleted. Those below
 // it would otherwise pass for committed.
 func TestInstallDropsConflictingLogThatExtendsPastSnapshot(t *testing.T) {
-	t.Parallel()
 	const oldTerm, newTerm, end = 5, 6, 10
 	h := newScriptedNode(t, noElection)
 	h.mustAppend(h.appendRequest(oldTerm, 0, 2*end, nil))
@@ -89,7 +86,6 @@ func TestInstallDropsConflictingLogThatExtendsPastSnapshot(t *testing.T) {
 
 // The chaos tests read the committed history from nodes configured to keep their whole log.
 func TestInstallKeepsAppliedEntriesWithinTrailing(t *testing.T) {
-	t.Parallel()
 	const applied, last, end = 10, 20, defaultTrailing
 	h := newScriptedNode(t, noElection)
 	request := h.appendRequest(5, 0, last, map[uint64]int{applied: 3})
@@ -109,7 +105,6 @@ func TestInstallKeepsAppliedEntriesWithinTrailing(t *testing.T) {
 // Raft uses the snapshot that finishes last. If that is an older local one, the node as leader
 // resends it forever and commits nothing.
 func TestInstallWaitsForLocalSnapshot(t *testing.T) {
-	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.mustInstall(5, 50, h.configWithVoters(3))
 	var sending sync.WaitGroup
@@ -131,7 +126,6 @@ func TestInstallWaitsForLocalSnapshot(t *testing.T) {
 // After compaction the log holds only conflicting entries, so Raft cannot look up the append's
 // previous entry.
 func TestAppendContinuesFromLocalSnapshot(t *testing.T) {
-	t.Parallel()
 	const oldTerm, newTerm, end = 5, 6, 100
 	h := newScriptedNode(t, noElection)
 	request := h.appendRequest(oldTerm, 0, end+defaultTrailing, map[uint64]int{end: 3})

@@ -45,7 +45,6 @@ func (m *testNode) lastIndex(t *testing.T) uint64 {
 
 // Followers write in parallel with the leader, but the commit still waits for the leader's write.
 func TestParallelAppendCommitsAfterLeaderWrite(t *testing.T) {
-	t.Parallel()
 	members, faults := startClusterWithLeaderFaults(t)
 	gate, writing := make(chan struct{}), make(chan struct{}, 1)
 	faults.Configure(func(f *storetest.FaultStore) {
@@ -75,7 +74,6 @@ func TestParallelAppendCommitsAfterLeaderWrite(t *testing.T) {
 
 // Raft's own append of an entry that was sent early must not store it a second time.
 func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
-	t.Parallel()
 	members := newTestNodes(t)
 	members[0].mustStart(true)
 	members[0].waitLeading()
@@ -115,7 +113,6 @@ func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
 // HF-7.3, HF-10.4: followers may already have an entry whose write fails on the leader, and can
 // still commit it.
 func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
-	t.Parallel()
 	members, faults := startClusterWithLeaderFaults(t)
 	rest := members[1:]
 	before := members[0].lastIndex(t)
@@ -141,7 +138,6 @@ func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
 }
 
 func TestRestartedLeaderRecoversUnwrittenEntryFromFollowers(t *testing.T) {
-	t.Parallel()
 	members, faults := startClusterWithLeaderFaults(t)
 	before := members[0].lastIndex(t)
 	full := &os.PathError{Op: "write", Path: datadir.DatabaseFile, Err: syscall.ENOSPC}
@@ -172,7 +168,6 @@ func TestRestartedLeaderRecoversUnwrittenEntryFromFollowers(t *testing.T) {
 
 // A restarted follower is missing its commit index, and must get it again even in an idle cluster.
 func TestRestartedFollowerLearnsCommitIndex(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	for range 3 {
 		members[2].kill()
@@ -184,7 +179,6 @@ func TestRestartedFollowerLearnsCommitIndex(t *testing.T) {
 // A follower restored from an old disk image has fewer entries than it acknowledged. The leader
 // must stop trusting those acknowledgements.
 func TestFollowerRestoredFromOldImageCatchesUp(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	old := members[2]
 	waitForConvergence(t, members)
@@ -211,7 +205,6 @@ func TestFollowerRestoredFromOldImageCatchesUp(t *testing.T) {
 // A deposed leader could send its successor's entries under its own term. The follower would then
 // have entries above its saved term, and report corruption at its next start.
 func TestRequestsFromStaleTermAreNotSent(t *testing.T) {
-	t.Parallel()
 	m := leaderWithSnapshot(t)
 	var reached atomic.Bool
 	h := &scriptedNode{testNode: m, cluster: m.ClusterID()}
@@ -229,7 +222,6 @@ func TestRequestsFromStaleTermAreNotSent(t *testing.T) {
 
 // Heartbeats go through the main loop, so a follower cannot respond to one during a write.
 func TestHeartbeatWaitsForFollowerWrite(t *testing.T) {
-	t.Parallel()
 	members := newTestNodes(t)
 	members[0].mustStart(true)
 	members[0].waitLeading()

@@ -11,7 +11,6 @@ import (
 // If the log after a snapshot were compacted during its transfer, a follower on a slow link would
 // never catch up.
 func TestCompactionRetainsLogForSnapshotInTransit(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, func(c *Config) { c.Trailing = 1 })
 	leader, lagging := members[0], members[2]
 	next := uint64(0)

@@ -55,7 +55,6 @@ func flipByte(t *testing.T, path string, at int) {
 
 // Falling back to an older snapshot would miss the entries in between.
 func TestCorruptSnapshotPreventsStart(t *testing.T) {
-	t.Parallel()
 	for name, corrupt := range map[string]func(t *testing.T, path string) error{
 		"content": func(t *testing.T, path string) error {
 			flipByte(t, filepath.Join(path, snapshot.StateFile), 40)
@@ -105,7 +104,6 @@ func TestCorruptSnapshotPreventsStart(t *testing.T) {
 
 // If the snapshot is corrupt, an operator may still need the stale log.
 func TestStaleLogIsDroppedOnlyAfterSnapshotRestores(t *testing.T) {
-	t.Parallel()
 	m, path := stoppedNodeWithSnapshot(t)
 	store, err := openStore(m.path)
 	if err != nil {
@@ -130,7 +128,6 @@ func TestStaleLogIsDroppedOnlyAfterSnapshotRestores(t *testing.T) {
 }
 
 func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
-	t.Parallel()
 	m, path := stoppedNodeWithSnapshot(t)
 	dir := filepath.Dir(path)
 	noChecksum, tmp := filepath.Join(dir, "9-99-1700000000000"), filepath.Join(dir, "9-98-1700000000000.tmp")
@@ -155,7 +152,6 @@ func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
 
 // A large snapshot on a slow disk would outlast the timeout of Close.
 func TestCloseAbortsSnapshot(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -177,7 +173,6 @@ func TestCloseAbortsSnapshot(t *testing.T) {
 }
 
 func TestRestartFromSnapshotAndLog(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.configure = func(c *Config) { c.Trailing = 1 }
 	m.mustStart(true)
@@ -214,7 +209,6 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestLogSizeTriggersSnapshotAndCompaction(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.configure = func(c *Config) { c.SnapshotBytes, c.Trailing = 4<<10, 10 }
 	m.mustStart(true)
@@ -231,7 +225,6 @@ func TestLogSizeTriggersSnapshotAndCompaction(t *testing.T) {
 }
 
 func TestLaggingFollowerIsSentASnapshot(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, func(c *Config) { c.Trailing = 1 })
 	leader, lagging := members[0], members[2]
 	lagging.kill()
@@ -266,7 +259,6 @@ func TestLaggingFollowerIsSentASnapshot(t *testing.T) {
 // A follower with uncommitted entries installs a later snapshot and then becomes leader. It must
 // not replicate those entries to a new member.
 func TestInstallDropsUncommittedEntries(t *testing.T) {
-	t.Parallel()
 	const uncommitted = 1 << 30 // first proposal ID of the uncommitted entries
 	members := startCluster(t, func(c *Config) { c.Trailing = 1 })
 	old, lagging := members[0], members[2]
@@ -371,7 +363,6 @@ func (m *testNode) restoreNewest() error {
 
 // An InstallSnapshot request that timed out can still arrive much later.
 func TestRestoreRejectsStaleSnapshot(t *testing.T) {
-	t.Parallel()
 	m := leaderWithSnapshot(t)
 	if err := m.propose(2); err != nil {
 		t.Fatal(err)
@@ -386,7 +377,6 @@ func TestRestoreRejectsStaleSnapshot(t *testing.T) {
 }
 
 func TestSnapshotThresholdIsHalfSnapshotSize(t *testing.T) {
-	t.Parallel()
 	const minBytes = 1 << 20
 	for snap, log := range map[int64]int{0: minBytes, 6 * minBytes: 3 * minBytes, 100 * minBytes: maxThresholdFactor * minBytes} {
 		trigger := snapshotTrigger{minBytes: minBytes, due: make(chan struct{}, 1)}
@@ -401,7 +391,6 @@ func TestSnapshotThresholdIsHalfSnapshotSize(t *testing.T) {
 }
 
 func TestSnapshotThresholdHasJitter(t *testing.T) {
-	t.Parallel()
 	const minBytes, nodes = 1 << 20, 200
 	early := 0
 	for range nodes {

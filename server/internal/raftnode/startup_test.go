@@ -41,7 +41,6 @@ func (m *testNode) writeFile(name, content string) {
 
 // Every start failure must name the problem and the directory, and have a hint.
 func TestStartErrors(t *testing.T) {
-	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		prepare func(t *testing.T) *testNode
@@ -234,7 +233,6 @@ func TestStartErrors(t *testing.T) {
 }
 
 func TestStartFailsWhenPortIsInUse(t *testing.T) {
-	t.Parallel()
 	m := stoppedNode(t)
 	other, err := peerport.Listen(peerport.Config{Listen: m.addr, NodeID: "n-x", Logger: discardLogger()})
 	if err != nil {
@@ -249,7 +247,6 @@ func TestStartFailsWhenPortIsInUse(t *testing.T) {
 }
 
 func TestFailedStartReleasesDirectoryAndPort(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	for range 2 {
 		var start *datadir.StartError
@@ -261,7 +258,6 @@ func TestFailedStartReleasesDirectoryAndPort(t *testing.T) {
 }
 
 func TestWipedDirectoryIsANewNode(t *testing.T) {
-	t.Parallel()
 	m := stoppedNode(t)
 	id := func() string {
 		d, err := datadir.Open(m.path)
@@ -284,7 +280,6 @@ func TestWipedDirectoryIsANewNode(t *testing.T) {
 }
 
 func TestBootstrapIsIdempotent(t *testing.T) {
-	t.Parallel()
 	m := stoppedNode(t)
 	m.mustStart(true)
 	m.waitLeading()
@@ -295,7 +290,6 @@ func TestBootstrapIsIdempotent(t *testing.T) {
 
 // A failure during the first start must not leave a node that looks bootstrapped but has no voters.
 func TestInterruptedBootstrapIsRetried(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	faults := injectFaults(m)
 	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
@@ -310,7 +304,6 @@ func TestInterruptedBootstrapIsRetried(t *testing.T) {
 // HF-6.1: a joining node restarted with Bootstrap must not create a second cluster with the same
 // ID.
 func TestJoiningNodeIgnoresBootstrap(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	dir, err := datadir.Open(m.path)
 	if err == nil {
@@ -331,7 +324,6 @@ func TestJoiningNodeIgnoresBootstrap(t *testing.T) {
 // HF-10.1: a process killed between a write and its sync leaves an entry only in the page cache.
 // The next process would acknowledge that entry, so it must make it durable first.
 func TestStartupMakesRecoveredEntriesDurable(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()

@@ -9,7 +9,6 @@ import (
 )
 
 func TestTransferLeadership(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	ctx, cancel := members[0].timeoutContext(testTimeout)
 	defer cancel()
@@ -30,7 +29,6 @@ func TestTransferLeadership(t *testing.T) {
 }
 
 func TestSendCommitIndexLetsTargetApply(t *testing.T) {
-	t.Parallel()
 	members := newTestNodes(t)
 	for i, m := range members {
 		m.startTiming.Commit = time.Hour // Raft then sends the commit index only with the next entry
@@ -62,7 +60,6 @@ func TestSendCommitIndexLetsTargetApply(t *testing.T) {
 }
 
 func TestWaitForNewLeaderFailsIfStillLeader(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	if err := members[0].waitForNewLeader(); !errors.Is(err, ErrUnknown) {
 		t.Errorf("on the leader: got %v, want ErrUnknown", err)
@@ -71,7 +68,6 @@ func TestWaitForNewLeaderFailsIfStillLeader(t *testing.T) {
 }
 
 func TestLeaderChangedFiresOnNewLeader(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	watched := members[1]
 	changed := watched.LeaderChanged()

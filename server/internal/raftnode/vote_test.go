@@ -20,7 +20,6 @@ import (
 // HF-10.1: Raft records a vote by address, so two nodes that use one address in succession could
 // both win the same term.
 func TestVoteIsBoundToNodeID(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.startEmpty("c-1")
 	candidates, _ := newPeerTransport(t, "a", "c-1")
@@ -40,7 +39,6 @@ func TestVoteIsBoundToNodeID(t *testing.T) {
 // HF-10.3: a voter that missed a candidate's joining and promotion must still be able to vote for
 // it.
 func TestVoteForUnknownCandidateDependsOnLog(t *testing.T) {
-	t.Parallel()
 	members := startCluster(t, nil)
 	voter := members[2]
 	members[0].kill()
@@ -62,7 +60,6 @@ func TestVoteForUnknownCandidateDependsOnLog(t *testing.T) {
 
 // HF-10.1: Raft fixes the quorum size before the pre-vote, but reads the voters again afterwards.
 func TestCandidateDoesNotWinWithStaleQuorumSize(t *testing.T) {
-	t.Parallel()
 	for name, c := range map[string]struct {
 		interleave func(h *scriptedNode) // grows the configuration to five voters
 		last       uint64
@@ -105,7 +102,6 @@ func TestCandidateDoesNotWinWithStaleQuorumSize(t *testing.T) {
 
 // A candidate that a snapshot demotes stays in the candidate state, and the voters would elect it.
 func TestLearnerDoesNotRequestPreVotes(t *testing.T) {
-	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	h.addPeer(func(any) any { return &raft.RequestPreVoteResponse{Granted: true} })
 	members := raft.DecodeConfiguration(h.configWithVoters(2))
@@ -123,7 +119,6 @@ func TestLearnerDoesNotRequestPreVotes(t *testing.T) {
 // TimeoutNow must be checked against the state after the preceding request, which here ends the
 // learner's candidacy.
 func TestLearnerRejectsTimeoutNowAfterCandidacyEnds(t *testing.T) {
-	t.Parallel()
 	h := newScriptedNode(t, noElection)
 	members := raft.DecodeConfiguration(h.configWithVoters(3))
 	members.Servers[0].Suffrage = raft.Nonvoter
@@ -143,7 +138,6 @@ func TestLearnerRejectsTimeoutNowAfterCandidacyEnds(t *testing.T) {
 
 // HF-10.3: a leader that freezes while sending a snapshot must not block the follower's main loop.
 func TestFollowerVotesAfterSnapshotStalls(t *testing.T) {
-	t.Parallel()
 	m := newTestNode(t)
 	m.startTiming.Stall = 50 * time.Millisecond
 	m.startEmpty("c-1")

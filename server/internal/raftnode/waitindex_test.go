@@ -7,7 +7,6 @@ import (
 )
 
 func TestWaitIndexWakesReachedWaiters(t *testing.T) {
-	t.Parallel()
 	var w waitIndex
 	w.advance(3)
 	if err := w.wait(t.Context(), 3, nil); err != nil {
