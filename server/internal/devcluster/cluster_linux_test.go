@@ -133,7 +133,6 @@ func startTestCluster(t *testing.T, config Config) *Cluster {
 }
 
 func TestFirstNodeBootstrapsAndOthersJoin(t *testing.T) {
-	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 3))
 	for i, n := range c.Nodes {
 		log := n.LogTail()
@@ -148,7 +147,6 @@ func TestFirstNodeBootstrapsAndOthersJoin(t *testing.T) {
 }
 
 func TestWipedFirstNodeRejoins(t *testing.T) {
-	t.Parallel()
 	config := testConfig(t, 3)
 	if err := os.MkdirAll(filepath.Join(config.Dir, "n2", "data"), 0o700); err != nil {
 		t.Fatal(err)
@@ -163,7 +161,6 @@ func TestWipedFirstNodeRejoins(t *testing.T) {
 }
 
 func TestSuperviseRestartsKilledNode(t *testing.T) {
-	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 1))
 	ctx, cancel := context.WithCancel(t.Context())
 	messages := make(chan string, 10)
@@ -191,7 +188,6 @@ func TestSuperviseRestartsKilledNode(t *testing.T) {
 }
 
 func TestSuperviseStopsRestartingCrashLoopingNode(t *testing.T) {
-	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 3))
 	c.restartDelay = time.Millisecond
 	ctx, cancel := context.WithCancel(t.Context())
@@ -222,7 +218,6 @@ func TestSuperviseStopsRestartingCrashLoopingNode(t *testing.T) {
 }
 
 func TestStartErrorIncludesLogTail(t *testing.T) {
-	t.Parallel()
 	config := testConfig(t, 1)
 	config.ServerArgs = []string{"--fail"}
 	c, err := New(config)
@@ -236,7 +231,6 @@ func TestStartErrorIncludesLogTail(t *testing.T) {
 }
 
 func TestStopIsGraceful(t *testing.T) {
-	t.Parallel()
 	c := startTestCluster(t, testConfig(t, 3))
 	c.Stop(t.Context())
 	for _, n := range c.Nodes {
@@ -247,7 +241,6 @@ func TestStopIsGraceful(t *testing.T) {
 }
 
 func TestNewRejectsInvalidConfig(t *testing.T) {
-	t.Parallel()
 	used := t.TempDir()
 	for _, n := range []string{"n1", "n2", "n3"} {
 		if err := os.MkdirAll(filepath.Join(used, n, "data"), 0o700); err != nil {
@@ -269,7 +262,6 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 }
 
 func TestStartReportsPortInUse(t *testing.T) {
-	t.Parallel()
 	config := testConfig(t, 1)
 	l, err := net.Listen("tcp", address(config.ClientPort+1))
 	if err != nil {
@@ -286,7 +278,6 @@ func TestStartReportsPortInUse(t *testing.T) {
 }
 
 func TestNodesDoNotOutliveTheirParent(t *testing.T) {
-	t.Parallel()
 	config := testConfig(t, 1)
 	parent := exec.Command(os.Args[0], config.Dir, strconv.Itoa(config.ClientPort))
 	parent.Env = append(os.Environ(), "HOLDFAST_DEV_TEST_ROLE=parent")

@@ -8,7 +8,6 @@ import (
 
 // A reserved port must not be returned again, even though nothing listens on it yet.
 func TestFreePortsAreUnique(t *testing.T) {
-	t.Parallel()
 	seen := map[int]bool{}
 	for range 200 {
 		port, err := FreePorts(3)
@@ -25,7 +24,6 @@ func TestFreePortsAreUnique(t *testing.T) {
 // Between fork and exec, a child holds copies of all open descriptors. That must not make a port
 // appear to be in use just because it was being checked at the time.
 func TestPortsStayFreeWhileProcessesStart(t *testing.T) {
-	t.Parallel()
 	port, err := FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
