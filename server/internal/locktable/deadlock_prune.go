@@ -3,6 +3,8 @@ package locktable
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 )
 
 // Pruning keeps the deadlock search from walking long queues (HF-8.6). It never changes which cycle
@@ -53,7 +55,7 @@ func (o *owner) updatePruneCounts(n int) {
 
 // isWithin reports whether all of r's named claims are in the subtree of l. r must be queued on l.
 func (r *request) isWithin(l *lock) bool {
-	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c Claim) bool { return !inSubtree(c.Name, l.name) })
+	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c Claim) bool { return !lockname.InSubtree(c.Name, l.name) })
 }
 
 // dominatesSubtree reports whether qe requests X on a lock whose waiters wait only within its

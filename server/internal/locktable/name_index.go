@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 )
 
@@ -238,7 +239,7 @@ func (x *nameIndex) ascend(name, prefix string) iter.Seq[*lock] {
 			if n == 0 {
 				continue
 			}
-			if l := x.locks.At(n); l.name >= name && inSubtree(l.name, prefix) {
+			if l := x.locks.At(n); l.name >= name && lockname.InSubtree(l.name, prefix) {
 				recent = append(recent, keyed[lockRef]{value: l.self})
 			}
 		}

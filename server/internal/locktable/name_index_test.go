@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 )
 
 // HF-9.1: listings are complete and sorted while locks overflow from the recent array into buckets.
@@ -128,5 +130,5 @@ func expectedNames(held map[string]GrantID, prefix string) (names []string) {
 		names = append(names, name, parent)
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !inSubtree(name, prefix) })
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !lockname.InSubtree(name, prefix) })
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 )
 
 // Views are read-only queries (HF-9.1, HF-9.2). They may run concurrently with each other. Apply is
@@ -158,7 +160,7 @@ func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockV
 	}
 	for l := range ns.names.ascend(max(below, after), prefix) {
 		switch {
-		case !inSubtree(l.name, prefix):
+		case !lockname.InSubtree(l.name, prefix):
 			return locks, false
 		case l.name <= after:
 		case len(locks) == limit || entries >= maxPageEntries:

@@ -31,6 +31,8 @@ var layers = [][]string{
 	{"internal/raftnode"},
 	{"internal/peerport"},
 	{"internal/locktable"},
+	{"internal/policy"},
+	{"internal/lockname"},
 	{"internal/failpoint", "internal/ports", "internal/supervise"},
 }
 
@@ -44,8 +46,10 @@ var impureImports = []string{
 	"crypto/rand", "context", "io/fs", "os/signal", "runtime", "unsafe",
 }
 
-// purePackage is the package that must be deterministic, together with its subpackages.
-const purePackage = "internal/locktable"
+// isPure reports whether a package runs inside Apply and must therefore be deterministic.
+func isPure(pkg string) bool {
+	return within(pkg, "internal/locktable") || pkg == "internal/policy" || pkg == "internal/lockname"
+}
 
 // pureLibraries are the third-party packages that the lock table may import. The parts that it uses
 // are deterministic and perform no I/O or locking.
@@ -134,7 +138,7 @@ func TestPackagesImportDownwardsOnly(t *testing.T) {
 
 func TestLockTableIsPure(t *testing.T) {
 	for pkg, names := range imports(t) {
-		if !within(pkg, purePackage) {
+		if !isPure(pkg) {
 			continue
 		}
 		for _, name := range names {
@@ -143,8 +147,8 @@ func TestLockTableIsPure(t *testing.T) {
 				t.Errorf("%s imports %s: it must be a function of state, time and command alone", pkg, name)
 			case strings.Contains(name, "protobuf"), strings.Contains(name, "/proto/"):
 				t.Errorf("%s imports %s: wire formats belong in raftnode/logcodec and rpc", pkg, name)
-			case strings.HasPrefix(name, repoPrefix) && !within(name, module+"/"+purePackage):
-				t.Errorf("%s imports %s: the lock table may import only its own subpackages", pkg, name)
+			case strings.HasPrefix(name, repoPrefix) && !isPure(strings.TrimPrefix(name, module+"/")):
+				t.Errorf("%s imports %s: the lock table may import only pure packages", pkg, name)
 			case strings.Contains(strings.SplitN(name, "/", 2)[0], ".") && !strings.HasPrefix(name, repoPrefix) &&
 				!slices.Contains(pureLibraries, name):
 				t.Errorf("%s imports %s: add it to pureLibraries if it is deterministic", pkg, name)

@@ -1,0 +1,70 @@
+// Package policyproto converts policy documents to and from their API messages. It does not validate
+// them; see policy.Compile. Results share their lists of strings with the arguments.
+package policyproto
+
+import (
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// FromProto returns the document in a message. A nil message is the empty document.
+func FromProto(m *v1.Policy) policy.Document {
+	return policy.Document{
+		Roles:  convert(m.GetRoles(), roleFromProto),
+		Quotas: convert(m.GetQuotas(), quotaFromProto),
+		Audit: convert(m.GetAudit(), func(r *v1.AuditRule) policy.AuditRule {
+			return policy.AuditRule{Namespace: r.GetNamespace(), Prefix: r.GetPrefix()}
+		}),
+	}
+}
+
+// ToProto returns the message for a document.
+func ToProto(d policy.Document) *v1.Policy {
+	return &v1.Policy{
+		Roles:  RolesToProto(d.Roles),
+		Quotas: convert(d.Quotas, quotaToProto),
+		Audit: convert(d.Audit, func(r policy.AuditRule) *v1.AuditRule {
+			return &v1.AuditRule{Namespace: r.Namespace, Prefix: r.Prefix}
+		}),
+	}
+}
+
+// RolesToProto returns the messages for a list of roles.
+func RolesToProto(roles []policy.Role) []*v1.Role { return convert(roles, roleToProto) }
+
+func roleFromProto(m *v1.Role) policy.Role {
+	rules := convert(m.GetRules(), func(r *v1.Rule) policy.Rule {
+		return policy.Rule{Actions: r.GetActions(), Namespace: r.GetNamespace(), Prefix: r.GetPrefix()}
+	})
+	return policy.Role{Name: m.GetName(), Subjects: m.GetSubjects(), Rules: rules}
+}
+
+func roleToProto(role policy.Role) *v1.Role {
+	rules := convert(role.Rules, func(r policy.Rule) *v1.Rule {
+		return &v1.Rule{Actions: r.Actions, Namespace: r.Namespace, Prefix: r.Prefix}
+	})
+	return &v1.Role{Name: role.Name, Subjects: role.Subjects, Rules: rules}
+}
+
+func quotaFromProto(m *v1.Quota) policy.Quota {
+	return policy.Quota{
+		Namespace: m.GetNamespace(), Principal: m.GetPrincipal(),
+		MaxSessions: m.GetMaxSessions(), MaxGrants: m.GetMaxGrants(), MaxWaiters: m.GetMaxWaiters(),
+		MaxWatches: m.GetMaxWatches(), MaxBytes: m.GetMaxBytes(), Rate: m.GetRate(), Burst: m.GetBurst(),
+	}
+}
+
+func quotaToProto(q policy.Quota) *v1.Quota {
+	return &v1.Quota{
+		Namespace: q.Namespace, Principal: q.Principal,
+		MaxSessions: q.MaxSessions, MaxGrants: q.MaxGrants, MaxWaiters: q.MaxWaiters,
+		MaxWatches: q.MaxWatches, MaxBytes: q.MaxBytes, Rate: q.Rate, Burst: q.Burst,
+	}
+}
+
+func convert[From, To any](list []From, f func(From) To) (out []To) {
+	for _, element := range list {
+		out = append(out, f(element))
+	}
+	return out
+}
