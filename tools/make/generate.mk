@@ -9,9 +9,9 @@ docs-generate: $(BUF) plugins
 	$(BUF) generate --template buf.gen.openapi.yaml
 	$(PROJECT_TOOL) ./openapi $(ROOT)/docs/reference/openapi/holdfast.v1.yaml $(ROOT)/proto/openapi.patch.yaml
 	$(BUF) build --as-file-descriptor-set -o -#format=json | $(PROJECT_TOOL) ./errorsdoc > docs/reference/errors.md
-	go test -vet=off ./server/internal/cli -run TestReferenceIsUpToDate -update
+	go test -vet=off ./server/internal/cli ./server/internal/config -run TestReferenceIsUpToDate -update
 
-GENERATED := proto/gen docs/reference/openapi docs/reference/errors.md docs/reference/cli.md \
+GENERATED := proto/gen docs/reference/openapi docs/reference/errors.md docs/reference/cli.md docs/reference/configuration.md \
 	sdk-python/src/holdfast/_gen sdk-ts/src/gen conformance/drivers/python/gen conformance/drivers/ts/gen
 
 # Regenerate, and fail if a generated file changed or is untracked.

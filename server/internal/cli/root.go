@@ -115,6 +115,7 @@ the next waiter.`,
 		newSessionsCommand(a))
 	add("admin", newServerCommand(a), newDevCommand(a), newClusterCommand(a), newRevokeCommand(a),
 		newBenchCommand(a), newDebugCommand(a))
+	add("admin", newConfigCommand(a))
 	root.AddCommand(newVersionCommand(a), &cobra.Command{
 		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exitCodesHelp,
 	})

@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os/exec"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
 // HF-10.6: clients must not exhaust a node's file descriptors, or its next snapshot would fail.
@@ -36,7 +36,7 @@ func TestServerReservesFileDescriptors(t *testing.T) {
 	// get returns the HTTP status, or 0 if the connection was closed.
 	get := func(c net.Conn, path string) int {
 		timeout := time.AfterFunc(testTimeout, func() { _ = c.Close() })
-		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: a\r\n\r\n", path)
+		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
 		response, err := http.ReadResponse(bufio.NewReader(c), nil)
 		if !timeout.Stop() {
 			t.Fatalf("connection %d got no response and was not closed", len(conns))
@@ -85,13 +85,22 @@ func TestServerReservesFileDescriptors(t *testing.T) {
 	eventually("connections are accepted again", func() bool { return dialAndGet(port, "/") != 0 })
 }
 
+// nodeConfig returns the configuration of a node that is started with the given flags.
+func nodeConfig(args ...string) (serve.Config, error) {
+	flags := newServerCommand(&app{}).Flags()
+	if err := flags.Parse(append(args, "--dir", "data")); err != nil {
+		return serve.Config{}, err
+	}
+	_, node, err := loadSettings(flags)
+	return node, err
+}
+
 func TestBootstrapWaitSkippedOnLoopback(t *testing.T) {
 	for hosts, waits := range map[[2]string]bool{
 		{"127.0.0.1", ""}: false, {"::", "[::1]"}: false, {"0.0.0.0", "localhost"}: false,
 		{"10.0.0.1", ""}: true, {"0.0.0.0", "n1.example"}: true,
 	} {
-		f := serverFlags{listen: hosts[0], advertise: hosts[1], clientPort: 7480, timing: "lan", logFormat: "text"}
-		if config, err := f.config(io.Discard); err != nil || config.BootstrapWait > 0 != waits {
+		if config, err := nodeConfig("--insecure", "--listen", hosts[0], "--advertise", hosts[1]); err != nil || config.BootstrapWait > 0 != waits {
 			t.Errorf("%v: %v, %v", hosts, config.BootstrapWait, err)
 		}
 	}
@@ -99,7 +108,7 @@ func TestBootstrapWaitSkippedOnLoopback(t *testing.T) {
 
 func TestListenAcceptsIPv6WithOrWithoutBrackets(t *testing.T) {
 	for _, host := range []string{"::1", "[::1]"} {
-		config, err := serverFlags{listen: host, clientPort: 7480, timing: "lan", logFormat: "text"}.config(t.Output())
+		config, err := nodeConfig("--listen", host)
 		if err != nil || config.ClientAddr != "[::1]:7480" {
 			t.Errorf("--listen %s: got %q, %v", host, config.ClientAddr, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
@@ -48,6 +49,18 @@ type Config struct {
 	// AllowOrigins lists the CORS origins allowed on the client port, such as
 	// https://app.example.com, or "*" for all (default: none).
 	AllowOrigins []string
+	// AllowHosts lists further host names that a node without authentication accepts in the Host
+	// header, or "*" for all (HF-13.3).
+	AllowHosts []string
+
+	// TLS secures all three ports (default: no TLS).
+	TLS config.TLS
+	// Authenticate requires clients to authenticate. All nodes of a cluster must agree on it.
+	Authenticate bool
+	// Insecure allows non-loopback listeners without TLS and authentication (HF-13.2).
+	Insecure bool
+	// Pprof serves profiles on the admin port.
+	Pprof bool
 
 	// Timing holds the Raft timeouts (default: raftnode.LAN).
 	Timing raftnode.Timing

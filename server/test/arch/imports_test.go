@@ -26,6 +26,7 @@ var layers = [][]string{
 	{"internal/cli"},
 	{"internal/devcluster", "holdfasttest", "internal/loadgen"},
 	{"internal/serve"},
+	{"internal/config"},
 	{"internal/rpc"},
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
 	{"internal/raftnode"},

@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
+)
+
+func newConfigCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{Use: "config", Short: "Work with a node's configuration"}
+	helpOnly(cmd)
+	cmd.AddCommand(newConfigCheckCommand(a))
+	return cmd
+}
+
+func newConfigCheckCommand(a *app) *cobra.Command {
+	var skipFiles, show bool
+	cmd := &cobra.Command{
+		Use:   "check [FILE]",
+		Short: "Validate a node's configuration without starting it",
+		Long: `Validate the settings that 'holdfast server' would use, and the certificates, keys and
+other files that they refer to. The command reads the same environment variables and
+accepts the same flags as the server. FILE is short for --config FILE.
+
+It opens no port and writes no file, so it is safe to run beside a running node.`,
+		Example: `  holdfast config check /etc/holdfast/holdfast.yaml
+  holdfast config check holdfast.yaml --name n1 --skip-files --print`,
+		Args: cobra.MaximumNArgs(1), PreRunE: rejectTLSFlags,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				if cmd.Flags().Changed("config") {
+					return usageError("a node reads one configuration file", "FILE cannot be combined with --config")
+				}
+				_ = cmd.Flags().Set("config", args[0]) // a string flag accepts any value
+			}
+			settings, _, err := loadSettings(cmd.Flags())
+			if err == nil && !skipFiles {
+				err = settings.CheckFiles()
+			}
+			if err != nil {
+				return err
+			}
+			return a.printCheckedSettings(settings, show)
+		},
+	}
+	config.AddFlags(cmd.Flags())
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // listed under `server`
+	cmd.Flags().BoolVar(&skipFiles, "skip-files", false, "do not read the files that the settings refer to")
+	cmd.Flags().BoolVar(&show, "print", false, "print the effective settings, without secrets")
+	return cmd
+}
+
+// loadSettings reads and validates the settings of `server`.
+func loadSettings(flags *pflag.FlagSet) (*config.Config, serve.Config, error) {
+	settings, err := config.Load(flags, os.Getenv)
+	if err != nil {
+		return nil, serve.Config{}, usageError(asExitError(err).hint, "%v", err)
+	}
+	node, err := serve.NewConfig(settings)
+	return settings, node, err
+}
+
+func (a *app) printCheckedSettings(settings *config.Config, show bool) error {
+	switch {
+	case show && a.format == outputJSON:
+		return json.NewEncoder(a.stdout).Encode(settings.Redacted())
+	case show:
+		encoder := yaml.NewEncoder(a.stdout)
+		encoder.SetIndent(2)
+		return encoder.Encode(settings.Redacted())
+	case a.format == outputJSON:
+		fmt.Fprintln(a.stdout, `{"valid":true}`)
+	default:
+		fmt.Fprintln(a.stdout, "configuration is valid")
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package config
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "rewrite docs/reference/configuration.md")
+
+const (
+	referencePath   = "../../../docs/reference/configuration.md"
+	referenceHeader = `<!-- Generated from server/internal/config by "make generate". DO NOT EDIT. -->
+
+# Configuration reference
+
+A flag overrides an environment variable, which overrides a key in the file. Each dot in a key stands
+for one level of nesting. [Configuring a node](../guides/configuration.md) describes the syntax.
+
+## Node
+`
+	tableHeader = "\n| Key | Flag and variable | Type | Description |\n|---|---|---|---|\n"
+)
+
+func TestReferenceIsUpToDate(t *testing.T) {
+	want := renderReference()
+	if *update {
+		if err := os.WriteFile(referencePath, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := os.ReadFile(referencePath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if string(got) != want {
+		t.Error("docs/reference/configuration.md is out of date: run 'make generate', or this test with -update")
+	}
+}
+
+func renderReference() string {
+	var top, sections strings.Builder
+	for _, f := range allFieldsOf(reflect.TypeFor[Config]()) {
+		switch nested := strings.Contains(f.key, "."); {
+		case f.hidden(), isSection(f.Type) && nested:
+		case isSection(f.Type):
+			fmt.Fprintf(&sections, "\n## %s\n\n%s.\n%s", f.key, describe(f), tableHeader)
+		case nested:
+			renderSetting(&sections, f)
+		default:
+			renderSetting(&top, f)
+		}
+	}
+	return referenceHeader + tableHeader + top.String() + sections.String()
+}
+
+func renderSetting(b *strings.Builder, f field) {
+	names := "`" + f.env() + "`"
+	if f.hasFlag() {
+		names = "`--" + f.flag() + "`<br>" + names
+	}
+	fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", f.key, names, typeName(f.Type), describe(f))
+	if f.Type.Kind() == reflect.Slice && isSection(f.Type.Elem()) {
+		for _, item := range settingsOf(f.Type.Elem()) {
+			fmt.Fprintf(b, "| `%s[].%s` | | %s | %s |\n", f.key, item.key, typeName(item.Type), describe(item))
+		}
+	}
+}
+
+// codePattern matches the parts of a help text that are set as code.
+var codePattern = regexp.MustCompile(`--[a-z-]+|host:port|\w+://[^\s,;)]*|\*`)
+
+func describe(f field) string {
+	text := codePattern.ReplaceAllString(f.Tag.Get("help"), "`$0`")
+	if value := f.Tag.Get("default"); value != "" {
+		text += " (default: `" + value + "`)"
+	}
+	return strings.ToUpper(text[:1]) + strings.ReplaceAll(text[1:], "|", `\|`)
+}

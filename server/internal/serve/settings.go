@@ -1,0 +1,55 @@
+package serve
+
+import (
+	"cmp"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+)
+
+// bootstrapWait delays --bootstrap so that an existing cluster can contact a member that lost its
+// data. It exceeds the interval at which members redial an unreachable peer. Nodes on a loopback
+// address are assumed to be for development and skip the delay.
+const bootstrapWait = 2 * time.Second
+
+// NewConfig converts the operator's settings to a node configuration and validates it. It performs
+// no I/O.
+func NewConfig(settings *config.Config) (Config, error) {
+	c := Config{
+		Dir:             settings.Dir,
+		Name:            settings.Name,
+		ClientAddr:      settings.Client.Listen,
+		PeerAddr:        settings.Peer.Listen,
+		AdminAddr:       settings.Admin.Listen,
+		AdvertiseClient: settings.Client.Advertise,
+		AdvertisePeer:   settings.Peer.Advertise,
+		Bootstrap:       settings.Bootstrap,
+		BootstrapExpect: settings.BootstrapExpect,
+		Join:            settings.Join,
+		AllowOrigins:    settings.Client.AllowOrigins,
+		AllowHosts:      settings.AllowHosts,
+		TLS:             settings.TLS,
+		Authenticate:    settings.AuthEnabled(),
+		Insecure:        settings.Insecure,
+		Pprof:           settings.Admin.Pprof,
+		Timing:          raftnode.LAN,
+		SnapshotBytes:   settings.SnapshotBytes,
+		Trailing:        settings.Trailing,
+	}
+	if settings.Timing == "wan" {
+		c.Timing = raftnode.WAN
+	}
+	if !isLoopback(cmp.Or(c.AdvertisePeer, c.PeerAddr)) {
+		c.BootstrapWait = bootstrapWait
+	}
+	return c, c.validate()
+}
+
+// isLoopback reports whether the host of a host:port is localhost or a loopback IP address.
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // host is empty on error
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
