@@ -62,10 +62,13 @@ func callSessionless[T any](ctx context.Context, c *Client, opts transport.CallO
 // gone, an earlier attempt probably removed it, so the call succeeds with an empty response.
 func callRemoval[T any](ctx context.Context, c *Client, opts transport.CallOptions, label string,
 	rpc transport.RPC[T]) (T, error) {
-	attempts := 0
+	attempts := 0 // that may have been executed
 	resp, err := callSessionless(ctx, c, opts, label, func(ctx context.Context, svc *transport.Services) (T, error) {
-		attempts++
-		return rpc(ctx, svc)
+		resp, err := rpc(ctx, svc)
+		if code := connect.CodeOf(err); code != connect.CodeUnauthenticated && code != connect.CodeResourceExhausted {
+			attempts++
+		}
+		return resp, err
 	})
 	if attempts > 1 && (reasonOf(err) == ReasonNotHolder || reasonOf(err) == ReasonSessionExpired) {
 		err = nil

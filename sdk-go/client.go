@@ -80,18 +80,18 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 			Limit:   "at least 0 and less than half the TTL",
 			Message: fmt.Sprintf("safety margin: %v is out of range for a TTL of %v", cfg.safetyMargin, cfg.ttl)}
 	}
-	t, err := transport.New(transport.Config{Endpoints: cfg.endpoints, FollowLeader: cfg.followLeader,
-		TLS: cfg.tls, NewRoundTripper: cfg.newTransport, Clock: cfg.clock, Logger: cfg.logger})
+	ctx, cancel := context.WithCancel(context.Background())
+	t, err := cfg.openTransport(ctx)
 	if err != nil {
-		return nil, publicError(err)
+		cancel()
+		return nil, err
 	}
 	if cfg.ttl < minFailoverTTL {
 		cfg.logger.Warn("session TTL may be too short to survive a leader failover",
 			"ttl", cfg.ttl, "recommended", minFailoverTTL)
 	}
-	c := &Client{cfg: cfg, transport: t, log: cfg.logger, done: make(chan struct{})}
+	c := &Client{cfg: cfg, transport: t, log: cfg.logger, ctx: ctx, cancel: cancel, done: make(chan struct{})}
 	c.telemetry = newTelemetry(&cfg)
-	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }
 

@@ -24,6 +24,7 @@ type config struct {
 	safetyMargin time.Duration
 	followLeader bool
 	tls          *tls.Config
+	auth         authConfig
 	newTransport func() http.RoundTripper
 	logger       *slog.Logger
 	tracer       trace.TracerProvider
@@ -65,7 +66,7 @@ func WithSafetyMargin(d time.Duration) Option { return func(c *config) { c.safet
 // replaces a working one (HF-11.7). Disable it if all traffic must pass through a proxy.
 func WithLeaderFollowing(follow bool) Option { return func(c *config) { c.followLeader = follow } }
 
-// WithTLS sets the TLS configuration (default: system roots, no client certificate). Unless conf is nil, every endpoint
+// WithTLS sets the TLS configuration (default: see [WithTLSFiles]). Unless conf is nil, every endpoint
 // must start with "https://", or New returns ErrInvalidArgument (HF-11.11).
 func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } }
 

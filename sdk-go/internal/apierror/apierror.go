@@ -58,7 +58,7 @@ type Error struct {
 
 	Cause     error // nil if the server sent an error detail
 	Permanent bool  // with Internal: a retry cannot succeed
-	NotSent   bool  // the request could not be encoded, so it never left this process
+	NotSent   bool  // the request could not be encoded or authenticated, so it never left this process
 }
 
 func (e *Error) Error() string {
@@ -77,14 +77,15 @@ func (e *Error) Retryable() bool {
 }
 
 // EndpointSpecific reports whether another endpoint may respond differently. Besides retryable
-// errors, this covers rejections that a misconfigured proxy in front of one node could send.
+// errors, this covers rejections that a misconfigured proxy in front of one node could send. A denial
+// from Holdfast itself follows the replicated policy, so it is the same everywhere.
 func (e *Error) EndpointSpecific() bool {
-	return e.Retryable() || e.Reason == Internal || e.Reason == PermissionDenied || e.Reason == Unauthenticated
+	return e.Retryable() || e.Reason == Internal || e.Reason == PermissionDenied && e.Cause != nil || e.Reason == Unauthenticated
 }
 
 // Unreachable reports whether the error comes from the network or a timeout, not from the node.
 func (e *Error) Unreachable() bool {
-	if e.Cause == nil {
+	if e.Cause == nil || e.NotSent {
 		return false
 	}
 	ce, ok := errors.AsType[*connect.Error](e.Cause)

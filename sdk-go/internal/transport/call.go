@@ -48,16 +48,25 @@ type Timing struct{ Sent, RTT time.Duration }
 // clusterResponse is a response that identifies the cluster, its term and its leader.
 type clusterResponse interface{ GetCluster() *v1.ClusterRef }
 
-// Once sends rpc to the preferred endpoint and follows NOT_LEADER redirects. It does not retry other
-// errors, but routes the next call to another endpoint if that may help.
-func Once[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
+// Once sends rpc to the preferred endpoint and follows NOT_LEADER redirects. It retries after a
+// rejected credential has changed. It does not retry other errors, but routes the next call to another
+// endpoint if that may help.
+func Once[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]) (resp T, timing Timing, err error) {
+	err = t.authenticated(ctx, opts, func(ctx context.Context) (err error) {
+		resp, timing, err = route(ctx, t, opts, rpc)
+		return err
+	})
+	return resp, timing, err
+}
+
+func route[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
 	for redirects := 0; ; redirects++ {
 		ep, report, err := t.pick(opts.BypassBreaker)
 		if err != nil {
 			var zero T
 			return zero, Timing{}, err
 		}
-		resp, timing, err := Attempt(ctx, t, ep, opts, rpc)
+		resp, timing, err := attempt(ctx, t, ep, opts, rpc)
 		report(Classify(err, ctx.Err() != nil))
 		if err == nil {
 			return resp, timing, nil
@@ -79,7 +88,16 @@ func Once[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]
 
 // Attempt sends rpc to ep, regardless of its breaker, and records what the result reveals about the
 // endpoint and the cluster.
-func Attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
+func Attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOptions, rpc RPC[T]) (resp T, timing Timing, err error) {
+	err = t.authenticated(ctx, opts, func(ctx context.Context) (err error) {
+		resp, timing, err = attempt(ctx, t, ep, opts, rpc)
+		return err
+	})
+	return resp, timing, err
+}
+
+// attempt is Attempt for a context that already carries the credential.
+func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
 	level := t.Timeouts.Level.Load()
 	timeout := opts.timeoutAt(level)
 	attemptCtx, cancel := withOptionalTimeout(ctx, timeout)

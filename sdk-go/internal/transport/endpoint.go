@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"net/url"
@@ -40,6 +41,7 @@ type Endpoint struct {
 	// URL is the normalized base URL.
 	URL string
 
+	tlsConfig func() *tls.Config
 	breaker   *breaker
 	monitor   *failover.Monitor
 	reachable atomic.Bool // it was configured or has responded, and has not failed since
@@ -63,6 +65,11 @@ type connPool struct {
 	resetInterval time.Duration // the endpoint's interval as of resetAt; 0 if never reset
 }
 
+func (p *connPool) reset() {
+	p.services.closeIdle()
+	p.services = p.newServices()
+}
+
 // parseEndpoint normalizes host:port or an HTTP(S) URL to a base URL without a trailing slash.
 func parseEndpoint(address string) (string, error) {
 	raw := strings.TrimSpace(address)
@@ -83,7 +90,7 @@ func parseEndpoint(address string) (string, error) {
 func usesTLS(baseURL string) bool { return strings.HasPrefix(baseURL, "https://") }
 
 func (t *Transport) newEndpoint(baseURL string) *Endpoint {
-	ep := &Endpoint{URL: baseURL}
+	ep := &Endpoint{URL: baseURL, tlsConfig: t.tlsConfig}
 	for kind := range numPools {
 		if kind == BatchPool && t.cfg.NewRoundTripper != nil {
 			ep.pools[kind] = ep.pools[DataPool]
@@ -102,10 +109,16 @@ func (t *Transport) newEndpoint(baseURL string) *Endpoint {
 	return ep
 }
 
+// services returns the clients of a pool. It first resets the pool if the TLS files have changed,
+// because a connection keeps the certificate of its handshake (HF-11.15).
 func (ep *Endpoint) services(kind PoolKind) *Services {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
-	return ep.pools[kind].services
+	pool := ep.pools[kind]
+	if pool.services.tls != ep.tlsConfig() {
+		pool.reset()
+	}
+	return pool.services
 }
 
 // recordFailure handles a network error or timeout. It resets the affected pool, so that the next RPC
@@ -125,8 +138,7 @@ func (ep *Endpoint) recordFailure(now time.Duration, kind PoolKind) {
 	}
 	ep.resetInterval = min(max(2*ep.resetInterval, minResetInterval), maxResetInterval)
 	pool.resetAt, pool.resetInterval = now, ep.resetInterval
-	pool.services.closeIdle()
-	pool.services = pool.newServices()
+	pool.reset()
 }
 
 // recordSuccess restarts the backoff of pool resets.

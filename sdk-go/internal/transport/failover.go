@@ -37,7 +37,11 @@ func (t *Transport) monitors() []*failover.Monitor {
 
 // awaitLeader bypasses Attempt: a poll must not affect breakers, timeouts or the errors that callers see.
 func (t *Transport) awaitLeader(ctx context.Context, ep *Endpoint, afterTerm uint64) (*v1.ClusterRef, error) {
-	resp, err := ep.services(ControlPool).Cluster().AwaitLeader(ctx, &v1.AwaitLeaderRequest{AfterTerm: afterTerm})
+	var resp *v1.AwaitLeaderResponse
+	err := t.authenticated(ctx, CallOptions{}, func(ctx context.Context) (err error) {
+		resp, err = ep.services(ControlPool).Cluster().AwaitLeader(ctx, &v1.AwaitLeaderRequest{AfterTerm: afterTerm})
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

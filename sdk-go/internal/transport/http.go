@@ -40,7 +40,7 @@ func (t *Transport) newRoundTripper(baseURL string, kind PoolKind) http.RoundTri
 	rt := &http.Transport{
 		Proxy:               dial.Proxy,
 		DialContext:         t.dial,
-		TLSClientConfig:     t.cfg.TLS.Clone(),
+		TLSClientConfig:     t.tlsConfig().Clone(),
 		TLSHandshakeTimeout: dialTimeout,
 		DisableCompression:  true,
 		Protocols:           new(http.Protocols),

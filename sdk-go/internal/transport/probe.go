@@ -99,8 +99,12 @@ func callWithProbes[T any](ctx context.Context, t *Transport, ep *Endpoint, opts
 // ProbeClusterID returns the cluster ID of ep, or "" if it does not respond before ctx is done. It
 // uses a temporary connection, so it affects neither routing nor circuit breakers.
 func (t *Transport) ProbeClusterID(ctx context.Context, ep *Endpoint) string {
-	svc := t.newServices(ep.URL, DataPool)
-	defer svc.closeIdle()
-	resp, _ := svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeLockName, Stale: true})
+	var resp *v1.GetLockResponse
+	_ = t.authenticated(ctx, CallOptions{}, func(ctx context.Context) (err error) {
+		svc := t.newServices(ep.URL, DataPool)
+		defer svc.closeIdle()
+		resp, err = svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeLockName, Stale: true})
+		return err
+	})
 	return resp.GetCluster().GetClusterId()
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net/http"
 	"sync"
@@ -25,6 +26,7 @@ var connectOptions = connect.WithClientOptions(
 type Services struct {
 	client  *http.Client
 	baseURL string
+	tls     *tls.Config // the configuration when the pool was created
 
 	lock    lazyClient[holdfastv1connect.LockServiceClient]
 	session lazyClient[holdfastv1connect.SessionServiceClient]
@@ -33,7 +35,11 @@ type Services struct {
 }
 
 func (t *Transport) newServices(baseURL string, kind PoolKind) *Services {
-	return &Services{client: &http.Client{Transport: t.newRoundTripper(baseURL, kind)}, baseURL: baseURL}
+	return &Services{baseURL: baseURL, tls: t.tlsConfig(), client: &http.Client{
+		Transport: t.newRoundTripper(baseURL, kind),
+		// A redirect could lead the token to another host or to plaintext (HF-11.14).
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
 }
 
 // Lock returns the LockService client.
@@ -64,7 +70,7 @@ type lazyClient[T any] struct {
 }
 
 func (l *lazyClient[T]) get(s *Services, newClient func(connect.HTTPClient, string, ...connect.ClientOption) T) T {
-	l.once.Do(func() { l.client = newClient(s.client, s.baseURL, connectOptions) })
+	l.once.Do(func() { l.client = newClient(s, s.baseURL, connectOptions) })
 	return l.client
 }
 

@@ -36,6 +36,11 @@ type eventStream struct {
 // be the session's event stream, which MoveEventStream may end.
 func Stream[T any](ctx context.Context, t *Transport, opts CallOptions,
 	open RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
+	return t.authenticated(ctx, opts, func(ctx context.Context) error { return readStream(ctx, t, opts, open, handle) })
+}
+
+func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
+	open RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
 	ep, report, err := t.pick(false)
 	if err != nil {
 		return err
@@ -53,7 +58,9 @@ func Stream[T any](ctx context.Context, t *Transport, opts CallOptions,
 	defer idle.Stop()
 
 	stream, err := open(ctx, ep.services(opts.Pool))
+	accepted := false
 	for err == nil && stream.Receive() {
+		accepted = true
 		idle.Stop() // time spent in handle does not count against the endpoint
 		report(VerdictSuccess)
 		report = func(Verdict) {} // the breaker takes one verdict per stream
@@ -75,6 +82,9 @@ func Stream[T any](ctx context.Context, t *Transport, opts CallOptions,
 			err = stream.Err()
 		}
 		_ = stream.Close()
+	}
+	if accepted && isUnauthenticated(err) {
+		err = nil // the stream outlived its credential; the caller resumes it with the current one
 	}
 	return t.finishStream(ctx, ep, opts.Pool, err, report)
 }
@@ -98,7 +108,7 @@ func (t *Transport) finishStream(ctx context.Context, ep *Endpoint, pool PoolKin
 		ep.recordFailure(t.cfg.Clock.Now(), pool)
 	}
 	redirected := e.Reason == apierror.NotLeader && t.followRedirect(e.Leader, ep)
-	if e.EndpointSpecific() && !redirected {
+	if e.EndpointSpecific() && !redirected && e.Reason != apierror.RateLimited {
 		t.rotate(ep, e)
 	}
 	return e

@@ -4,7 +4,7 @@
 // Unary RPCs pass through three layers:
 //
 //	Retry    repeats Once with backoff, under the concurrency limiter
-//	Once     picks an endpoint, updates its breaker and follows NOT_LEADER
+//	Once     obtains the credential, picks an endpoint, updates its breaker and follows NOT_LEADER
 //	Attempt  sends one RPC to one endpoint, with a timeout
 //
 // Stream is the counterpart of Once for server streams. Errors are of type *apierror.Error, except
@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
@@ -32,6 +33,9 @@ type Config struct {
 	Endpoints    []string
 	FollowLeader bool
 	TLS          *tls.Config
+	TLSFiles     *credentials.TLSFiles // replaces TLS
+	Token        credentials.TokenSource
+	InsecureAuth bool // Token may be sent in plaintext to any host
 	Clock        clock.Clock
 	Logger       *slog.Logger
 
@@ -80,14 +84,14 @@ func New(cfg Config) (*Transport, error) {
 	t.dial, t.closeConns = newDialer()
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, address := range cfg.Endpoints {
-		baseURL, err := parseEndpoint(address)
+		baseURL, err := t.permittedURL(address)
 		if err != nil {
 			return nil, err
 		}
-		if cfg.TLS != nil && !usesTLS(baseURL) {
+		if t.tlsConfig() != nil && !usesTLS(baseURL) {
 			return nil, &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
 				Message: fmt.Sprintf("endpoints: %q would connect in plaintext although TLS is configured", address),
-				Hint:    `start it with "https://", or remove WithTLS`}
+				Hint:    `start it with "https://", or remove the TLS options and environment variables`}
 		}
 		if t.byURL[baseURL] == nil {
 			ep := t.endpointLocked(baseURL)
@@ -103,7 +107,7 @@ func (t *Transport) Endpoints() []*Endpoint { return t.endpoints }
 
 // Endpoint returns the endpoint for an address, which need not be a configured one.
 func (t *Transport) Endpoint(address string) (*Endpoint, error) {
-	baseURL, err := parseEndpoint(address)
+	baseURL, err := t.permittedURL(address)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +200,7 @@ func (t *Transport) resolveLeader(leader string, from *Endpoint) *Endpoint {
 	if leader == "" || !t.cfg.FollowLeader {
 		return nil
 	}
-	baseURL, err := parseEndpoint(leader)
+	baseURL, err := t.permittedURL(leader)
 	if err != nil || usesTLS(from.URL) && !usesTLS(baseURL) {
 		return nil
 	}
