@@ -17,6 +17,10 @@ func (t *Table) acquire(c *Acquire) {
 	if t.deduplicate(s, &c.Caller, digest, dedupWaitable) {
 		return
 	}
+	if !t.requireLock(&c.Caller, s.namespace, c.Claims) {
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		return
+	}
 	t.processAcquire(s, c, digest)
 }
 
@@ -29,7 +33,7 @@ func (t *Table) acquireSessionless(c *Acquire) {
 		t.retrySessionless(n, digest)
 		return
 	}
-	if !t.checkSessionQuota(c.Principal) {
+	if !t.requireLock(&c.Caller, c.Namespace, c.Claims) || !t.checkSessionQuota(c.Principal) {
 		return
 	}
 	s := t.newSession(c.Principal, c.Namespace, c.TTL, "", c.Nonce)
@@ -112,7 +116,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 	r := &request{
 		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, deadline: t.globals.time + c.WaitLimit, priority: c.Priority,
-		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock,
+		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
 		noReentry: c.NoReentry, parents: spec.parents, ns: ns, owner: o,
 	}
 	r.pureConversion = ns.isPureConversion(o, named)
@@ -131,8 +135,8 @@ func (t *Table) grantImmediately(s *session, c *Acquire, spec *grantSpec, digest
 	t.setGranted(g)
 	t.recordResult(s, &c.Caller, digest, dedupWaitable)
 	t.emit(Event{
-		Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-		Claims: t.result.Grant.Claims, Grant: t.result.Grant,
+		Kind: EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+		Request: c.Request, Claims: t.result.Grant.Claims, Grant: t.result.Grant,
 	})
 }
 
@@ -233,8 +237,8 @@ func (t *Table) startWait(r *request) {
 		r.grant.mutableExtras().pendingConvert = r
 	}
 	t.emit(Event{
-		Kind: EventQueued, Namespace: r.ns.name, Session: r.session.id, Owner: r.ownerKey, Request: r.id,
-		Arrival: r.arrival, Converts: r.converts, Claims: r.named,
+		Kind: EventQueued, Namespace: r.ns.name, Principal: r.session.principal, Session: r.session.id, Owner: r.ownerKey,
+		Request: r.id, Arrival: r.arrival, Converts: r.converts, Claims: r.named,
 	})
 	t.countOvertakes(r, nil)
 	if (len(r.owner.requests) == 1 || r.addsEdges()) && !r.duplicatesSibling() {

@@ -43,6 +43,7 @@ func (t *Table) cancelByNonce(c *Cancel) {
 	key := c.nonceKey()
 	n := t.nonces[key]
 	switch {
+	case n == nil && !t.requireNamespace(c, c.Namespace):
 	case n == nil:
 		n = &nonce{
 			nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset),

@@ -1,5 +1,9 @@
 package locktable
 
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
 // Millis is a duration or a point in cluster time, in milliseconds.
 type Millis = int64
 
@@ -40,6 +44,9 @@ type Command interface {
 	Kind() string
 	// Subject returns the identifiers that the command refers to.
 	Subject() Subject
+	// Sender returns the identity of the client. It is empty for the commands that nodes propose
+	// themselves, and if authentication is disabled. Commands may share groups, so it is read-only.
+	Sender() (principal string, groups []string)
 	// Idempotent reports whether the command may be resubmitted when its outcome is unknown. It is
 	// false if a duplicate could take effect twice or fail because the original succeeded (HF-7.1).
 	Idempotent() bool
@@ -68,7 +75,8 @@ type Subject struct {
 
 // Caller identifies the sender of a command and carries its deduplication fields (HF-7.1).
 type Caller struct {
-	Principal string
+	Principal string    // empty if authentication is disabled
+	Groups    []string  // see policy.Policy.RelevantGroups
 	Session   SessionID // 0 only in a sessionless Acquire or Cancel (HF-4.12)
 	Request   uint64    // idempotency key within the session; 0 disables deduplication
 	Acked     uint64    // the client has the final results of all requests up to this ID (HF-7.2)
@@ -84,6 +92,7 @@ type (
 	// OpenSession opens a session. A retry with the same nonce returns the same session (HF-2.1, HF-7.4).
 	OpenSession struct {
 		Principal string
+		Groups    []string
 		Namespace string
 		TTL       Millis
 		Metadata  string
@@ -93,6 +102,7 @@ type (
 	// RenewSession extends a session's deadline (HF-2.2).
 	RenewSession struct {
 		Principal string
+		Groups    []string
 		Session   SessionID
 		Acked     uint64 // see Caller
 	}
@@ -100,6 +110,7 @@ type (
 	// CloseSession ends a session (HF-2.3).
 	CloseSession struct {
 		Principal string
+		Groups    []string
 		Session   SessionID
 		Abandon   bool // the end is unclean, so lock delays apply (HF-4.11)
 	}
@@ -160,6 +171,8 @@ type (
 
 	// RevokeGrant ends a grant on behalf of an operator.
 	RevokeGrant struct {
+		Principal string
+		Groups    []string
 		Grant     GrantID
 		Reason    string
 		Session   SessionID // expected holder; 0 matches any
@@ -168,6 +181,8 @@ type (
 
 	// RevokeSession ends a session on behalf of an operator.
 	RevokeSession struct {
+		Principal string
+		Groups    []string
 		Session   SessionID
 		Reason    string
 		Namespace string // expected namespace; empty matches any (HF-5.3)
@@ -186,6 +201,34 @@ type (
 	// and new acquires other than re-entries are rejected with QuotaExceeded and a Limit of 0. The
 	// configured limits are not changed.
 	SetMemoryFull struct{ Full bool }
+
+	// SetPolicy replaces the policy and ends the waits that it does not allow (HF-15.3, HF-15.4).
+	SetPolicy struct {
+		Principal        string
+		Groups           []string
+		Policy           policy.Document
+		CheckRevision    bool // reject the command unless the current revision is ExpectedRevision
+		ExpectedRevision uint64
+	}
+
+	// CreateToken stores an API token (HF-15.4). APIToken documents the fields. A retry must have
+	// the same ID, Name and Hash.
+	CreateToken struct {
+		Principal string
+		Groups    []string
+		ID        string
+		Name      string
+		Hash      [32]byte
+		CreatedAt int64 // also determines which other tokens have expired
+		ExpiresAt int64
+	}
+
+	// RevokeToken invalidates an API token (HF-15.4).
+	RevokeToken struct {
+		Principal string
+		Groups    []string
+		ID        string
+	}
 )
 
 // Claim is a lock name and the mode in which it is requested or held.

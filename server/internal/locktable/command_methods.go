@@ -10,6 +10,30 @@ const (
 	grantRefSize    = 24
 )
 
+// senderSize is an upper bound, because the log omits a sender that equals the previous command's.
+func senderSize(principal string, groups []string) int {
+	n := len(principal)
+	for _, group := range groups {
+		n += len(group)
+	}
+	return n
+}
+
+func (c *Caller) Sender() (string, []string)        { return c.Principal, c.Groups }
+func (c *OpenSession) Sender() (string, []string)   { return c.Principal, c.Groups }
+func (c *RenewSession) Sender() (string, []string)  { return c.Principal, c.Groups }
+func (c *CloseSession) Sender() (string, []string)  { return c.Principal, c.Groups }
+func (c *RevokeGrant) Sender() (string, []string)   { return c.Principal, c.Groups }
+func (c *RevokeSession) Sender() (string, []string) { return c.Principal, c.Groups }
+func (c *SetPolicy) Sender() (string, []string)     { return c.Principal, c.Groups }
+func (c *CreateToken) Sender() (string, []string)   { return c.Principal, c.Groups }
+func (c *RevokeToken) Sender() (string, []string)   { return c.Principal, c.Groups }
+func (c *Bootstrap) Sender() (string, []string)     { return "", nil }
+func (c *SetLimits) Sender() (string, []string)     { return "", nil }
+func (c *SetSemantics) Sender() (string, []string)  { return "", nil }
+func (c *RaiseEpoch) Sender() (string, []string)    { return "", nil }
+func (c *SetMemoryFull) Sender() (string, []string) { return "", nil }
+
 func (c *Bootstrap) Kind() string       { return "bootstrap" }
 func (c *Bootstrap) Subject() Subject   { return Subject{} }
 func (c *Bootstrap) Idempotent() bool   { return false }
@@ -25,7 +49,7 @@ func (c *OpenSession) MinVersion() uint32 { return initialVersion }
 func (c *OpenSession) apply(t *Table)     { t.openSession(c) }
 
 func (c *OpenSession) Size() int {
-	return commandOverhead + len(c.Principal) + len(c.Namespace) + len(c.Metadata) + len(c.Nonce)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Metadata) + len(c.Nonce)
 }
 
 func (c *OpenSession) keepAlive(t *Table) {
@@ -37,7 +61,7 @@ func (c *OpenSession) keepAlive(t *Table) {
 func (c *RenewSession) Kind() string       { return "renew_session" }
 func (c *RenewSession) Subject() Subject   { return Subject{Session: c.Session} }
 func (c *RenewSession) Idempotent() bool   { return true }
-func (c *RenewSession) Size() int          { return commandOverhead + len(c.Principal) }
+func (c *RenewSession) Size() int          { return commandOverhead + senderSize(c.Sender()) }
 func (c *RenewSession) MinVersion() uint32 { return initialVersion }
 func (c *RenewSession) keepAlive(t *Table) { t.extendIfAlive(c.Session, c.Principal) }
 func (c *RenewSession) apply(t *Table)     { t.renewSession(c) }
@@ -45,7 +69,7 @@ func (c *RenewSession) apply(t *Table)     { t.renewSession(c) }
 func (c *CloseSession) Kind() string       { return "close_session" }
 func (c *CloseSession) Subject() Subject   { return Subject{Session: c.Session} }
 func (c *CloseSession) Idempotent() bool   { return false }
-func (c *CloseSession) Size() int          { return commandOverhead + len(c.Principal) }
+func (c *CloseSession) Size() int          { return commandOverhead + senderSize(c.Sender()) }
 func (c *CloseSession) MinVersion() uint32 { return initialVersion }
 func (c *CloseSession) keepAlive(t *Table) { t.extendIfAlive(c.Session, c.Principal) }
 func (c *CloseSession) apply(t *Table)     { t.closeSession(c) }
@@ -67,7 +91,7 @@ func (c *Acquire) Idempotent() bool {
 
 func (c *Acquire) Size() int {
 	n := commandOverhead + waitOverhead + grantRefSize*len(c.Parents) +
-		len(c.Principal) + len(c.Owner) + len(c.Metadata) + len(c.Namespace) + len(c.Nonce)
+		senderSize(c.Sender()) + len(c.Owner) + len(c.Metadata) + len(c.Namespace) + len(c.Nonce)
 	for _, claim := range c.Claims {
 		n += claimOverhead + len(claim.Name)
 	}
@@ -93,7 +117,7 @@ func (c *Release) Subject() Subject {
 }
 
 func (c *Release) Size() int {
-	return commandOverhead + len(c.Principal) + len(c.Namespace)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace)
 }
 
 func (c *Convert) Kind() string       { return "convert" }
@@ -108,7 +132,7 @@ func (c *Convert) Subject() Subject {
 
 func (c *Convert) Size() int {
 	return commandOverhead + waitOverhead + grantRefSize*len(c.Parents) +
-		len(c.Principal) + len(c.Name) + len(c.Namespace)
+		senderSize(c.Sender()) + len(c.Name) + len(c.Namespace)
 }
 
 func (c *Renew) Kind() string       { return "renew" }
@@ -121,7 +145,7 @@ func (c *Renew) Subject() Subject {
 }
 
 func (c *Renew) Size() int {
-	return commandOverhead + len(c.Principal) + len(c.Namespace)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace)
 }
 
 func (c *Renew) keepAlive(t *Table) {
@@ -139,7 +163,7 @@ func (c *Cancel) Subject() Subject {
 }
 
 func (c *Cancel) Size() int {
-	return commandOverhead + len(c.Principal) + len(c.Namespace) + len(c.Nonce)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Nonce)
 }
 
 func (c *Cancel) keepAlive(t *Table) {
@@ -161,7 +185,7 @@ func (c *RevokeGrant) Subject() Subject {
 }
 
 func (c *RevokeGrant) Size() int {
-	return commandOverhead + len(c.Reason) + len(c.Namespace)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Reason) + len(c.Namespace)
 }
 
 func (c *RevokeSession) Kind() string       { return "revoke_session" }
@@ -175,7 +199,7 @@ func (c *RevokeSession) Subject() Subject {
 }
 
 func (c *RevokeSession) Size() int {
-	return commandOverhead + len(c.Reason) + len(c.Namespace)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Reason) + len(c.Namespace)
 }
 
 func (c *SetLimits) Kind() string       { return "set_limits" }
@@ -209,3 +233,38 @@ func (c *SetMemoryFull) Size() int          { return commandOverhead }
 func (c *SetMemoryFull) MinVersion() uint32 { return initialVersion }
 func (c *SetMemoryFull) keepAlive(*Table)   {}
 func (c *SetMemoryFull) apply(t *Table)     { t.setMemoryFull(c) }
+
+func (c *SetPolicy) Kind() string       { return "set_policy" }
+func (c *SetPolicy) Subject() Subject   { return Subject{} }
+func (c *SetPolicy) MinVersion() uint32 { return initialVersion }
+func (c *SetPolicy) keepAlive(*Table)   {}
+func (c *SetPolicy) apply(t *Table)     { t.setPolicy(c) }
+
+// Idempotent is false without a revision, because a duplicate could undo a later change.
+func (c *SetPolicy) Idempotent() bool { return c.CheckRevision }
+
+func (c *SetPolicy) Size() int {
+	return commandOverhead + senderSize(c.Sender()) + c.Policy.Size()
+}
+
+func (c *CreateToken) Kind() string       { return "create_token" }
+func (c *CreateToken) Subject() Subject   { return Subject{} }
+func (c *CreateToken) Idempotent() bool   { return true }
+func (c *CreateToken) MinVersion() uint32 { return initialVersion }
+func (c *CreateToken) keepAlive(*Table)   {}
+func (c *CreateToken) apply(t *Table)     { t.createToken(c) }
+
+func (c *CreateToken) Size() int {
+	return commandOverhead + senderSize(c.Sender()) + len(c.ID) + len(c.Name) + len(c.Hash)
+}
+
+func (c *RevokeToken) Kind() string       { return "revoke_token" }
+func (c *RevokeToken) Subject() Subject   { return Subject{} }
+func (c *RevokeToken) Idempotent() bool   { return true }
+func (c *RevokeToken) MinVersion() uint32 { return initialVersion }
+func (c *RevokeToken) keepAlive(*Table)   {}
+func (c *RevokeToken) apply(t *Table)     { t.revokeToken(c) }
+
+func (c *RevokeToken) Size() int {
+	return commandOverhead + senderSize(c.Sender()) + len(c.ID)
+}

@@ -38,6 +38,10 @@ func (t *Table) convert(c *Convert) {
 		t.downgrade(s, c, g, Claim{claim.Name, c.Mode}, claim.Mode == c.Mode, digest)
 		return
 	}
+	if !t.requireLock(&c.Caller, s.namespace, []Claim{claim}) {
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		return
+	}
 	t.requestUpgrade(s, c, g, Claim{claim.Name, c.Mode}, digest)
 }
 
@@ -61,8 +65,8 @@ func (t *Table) downgrade(s *session, c *Convert, g *grant, to Claim, unchanged 
 	if !unchanged {
 		t.setClaim(g, to)
 		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-			Claims: []Claim{to}, Grant: t.grantInfo(g),
+			Kind: EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+			Request: c.Request, Claims: []Claim{to}, Grant: t.grantInfo(g),
 		})
 	}
 	t.setGranted(g)
@@ -78,7 +82,7 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 	r := &request{
 		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, named: []Claim{to}, converts: g.id, deadline: t.globals.time + c.WaitLimit,
-		priority: c.Priority, pureConversion: true, onDeadlock: c.OnDeadlock,
+		priority: c.Priority, pureConversion: true, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
 		parents: t.conversionParents(g, c.Parents), ns: s.ns, owner: o, grant: g,
 	}
 	changed := g.upgradeClaims(to)
@@ -88,8 +92,8 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 		t.setGranted(g)
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-			Claims: []Claim{to}, Grant: t.grantInfo(g),
+			Kind: EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+			Request: c.Request, Claims: []Claim{to}, Grant: t.grantInfo(g),
 		})
 	})
 }

@@ -195,7 +195,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	}
 	t.dropHolds(g)
 	t.emit(Event{
-		Kind: EventGrantEnded, Namespace: s.namespace, Session: s.id, Owner: g.owner.key,
+		Kind: EventGrantEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 		Claims: info.Claims, Grant: info, Ended: reason, Detail: detail,
 	})
 	t.freeIfUnreferenced(g)

@@ -12,8 +12,8 @@ func (t *Table) acquireCovered(s *session, c *Acquire, g *grant, digest uint64) 
 		t.reenter(g, c.Lease)
 		t.setGranted(g)
 		t.emit(Event{
-			Kind: EventGranted, Namespace: s.namespace, Session: s.id, Owner: g.owner.key, Request: c.Request,
-			Claims: cloneClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
+			Kind: EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+			Request: c.Request, Claims: cloneClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
 		})
 	}
 	t.recordResult(s, &c.Caller, digest, dedupWaitable)

@@ -86,9 +86,14 @@ func (t *Table) renew(c *Renew) {
 // revokeGrant ends a grant on behalf of an operator, regardless of its depth and principal.
 func (t *Table) revokeGrant(c *RevokeGrant) {
 	g := t.grant(c.Grant)
+	t.result.Session = c.Session
 	if g == nil || !g.session().inNamespace(c.Namespace) || c.Session != 0 && c.Session != g.session().id {
-		t.reject(NotHolder)
-		t.result.Session = c.Session
+		if t.requireRevokeAll(c, c.Namespace) {
+			t.reject(NotHolder)
+		}
+		return
+	}
+	if !t.requireRevoke(c, g) {
 		return
 	}
 	if g.isEnding() {

@@ -15,7 +15,7 @@ const (
 	Cancelled                // by a Cancel, or for the reason in Result.Ended
 	DeadlockVictim           // the wait was aborted to break a deadlock
 	SessionEnded             // the session ended during the wait
-	Revoked                  // an operator revoked the session during the wait
+	Revoked                  // an operator revoked the session during the wait, or withdrew access (HF-15.3)
 )
 
 // Rejection is the reason why a command was not executed. Package rpc maps it to an API error.
@@ -36,6 +36,12 @@ const (
 	PermissionDenied            // the session belongs to another principal
 	InvalidEpoch                // the epoch does not increase or exceeds 15 bits
 	InvalidVersion              // the semantics version is unsupported or not active
+	AccessDenied                // the policy does not allow the command (HF-15.2)
+	InvalidPolicy               // the policy does not compile; see Result.Detail
+	RevisionMismatch            // the policy's revision, Result.Revision, is not the expected one
+	TokenExists                 // a different API token has the same ID
+	TokenNotFound               // the API token is unknown
+	TooManyTokens               // the cluster already has Result.Limit API tokens
 )
 
 // EndReason is the reason why a session or grant ended.
@@ -75,6 +81,7 @@ type Result struct {
 	Rejection Rejection
 
 	Session         SessionID // the session that the command used or opened
+	Namespace       string    // of Session, or of the session that the command was not allowed to open
 	TTL             Millis    // set by OpenSession
 	SessionDeadline Millis    // deadline of Session after this command, 0 if it has ended
 
@@ -89,9 +96,11 @@ type Result struct {
 	BlockersTotal int
 	Cycle         []CycleStep // set for DeadlockVictim
 
-	Name  string // set for QueueFull
+	Name  string // set for QueueFull, and for AccessDenied of an Acquire or Convert unless it is a replay
 	Limit uint32 // set for QueueFull and QuotaExceeded
 	Floor uint64 // set for StaleRequest
+
+	Revision uint64 // revision of the policy after a SetPolicy
 }
 
 // BlockerKind distinguishes holders, tombstones and waiters.
@@ -143,6 +152,7 @@ type Event struct {
 	Kind      EventKind
 	At        Index
 	Namespace string
+	Principal string // of Session, which is not always the sender of the command
 	Session   SessionID
 	Owner     string
 	Request   uint64
@@ -165,4 +175,6 @@ type Effects struct {
 	Results []Result // one per command
 	Events  []Event  // in order of occurrence
 	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
+
+	Auth *AuthState // the new policy and tokens, or nil if the batch changed neither
 }

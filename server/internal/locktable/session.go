@@ -31,7 +31,7 @@ func (t *Table) openSession(c *OpenSession) {
 		}
 		return
 	}
-	if !t.checkSessionQuota(c.Principal) {
+	if !t.requireNamespace(c, c.Namespace) || !t.checkSessionQuota(c.Principal) {
 		return
 	}
 	s := t.newSession(c.Principal, c.Namespace, c.TTL, c.Metadata, c.Nonce)
@@ -77,9 +77,9 @@ func (t *Table) extendSession(s *session) {
 	}
 }
 
-// setResultSession stores the session's ID in the result, and its deadline if it is alive.
+// setResultSession stores the session's ID and namespace in the result, and its deadline if it is alive.
 func (t *Table) setResultSession(s *session) {
-	t.result.Session = s.id
+	t.result.Session, t.result.Namespace = s.id, s.namespace
 	if s.alive() {
 		t.result.SessionDeadline = s.deadline
 	}
@@ -122,8 +122,9 @@ func (s *session) inNamespace(namespace string) bool {
 }
 
 // authorizeIn is like authorize, but treats a session in another namespace as unknown (HF-5.3).
+// The result for another principal's session does not depend on the namespace, which it would reveal.
 func (t *Table) authorizeIn(namespace string, c *Caller) *session {
-	if !t.session(c.Session).inNamespace(namespace) {
+	if s := t.session(c.Session); s != nil && s.principal == c.Principal && !s.inNamespace(namespace) {
 		t.reject(SessionNotFound)
 		t.result.Session = c.Session
 		return nil
@@ -157,10 +158,14 @@ func (t *Table) revokeSession(c *RevokeSession) {
 	t.result.Session = c.Session
 	switch {
 	case !s.inNamespace(c.Namespace):
-		t.reject(SessionNotFound)
+		if t.requireRevokeAll(c, c.Namespace) {
+			t.reject(SessionNotFound)
+		}
+	case !t.requireRevokeAll(c, s.namespace):
 	case !s.alive():
 		t.rejectExpired(s)
 	default:
+		t.result.Namespace = s.namespace
 		t.endByCommand(s, RevokedByOperator, strings.Clone(c.Reason))
 	}
 }
@@ -206,7 +211,10 @@ func (t *Table) endSession(s *session, reason EndReason, detail string) {
 }
 
 func (t *Table) emitSessionEnded(s *session) {
-	t.emit(Event{Kind: EventSessionEnded, Namespace: s.namespace, Session: s.id, Ended: s.ended, Detail: s.detail})
+	t.emit(Event{
+		Kind: EventSessionEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id,
+		Ended: s.ended, Detail: s.detail,
+	})
 }
 
 // endImplicit ends an implicit session that has no grants or waits left (HF-4.12).

@@ -3,6 +3,7 @@ package locktable
 import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // This file declares the entities that make up the replicated state. Fields marked as derived are
@@ -199,6 +200,7 @@ type request struct {
 	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
 	starved        bool      // promoted after reaching the pass limit (HF-4.6)
 	overtakers     []Index   // arrivals of the distinct requests that overtook it
+	groups         []string  // of the sender, for checking the request against a new policy; never modified
 
 	abortOutcome Outcome // set by abortWait, along with the next two fields
 	ended        EndReason
@@ -288,6 +290,22 @@ type deadlockReport struct {
 	cycle     []CycleStep
 	victim    Index // the victim's arrival; zero if the queue was reordered
 }
+
+// storedPolicy is the source of the current policy. It is replaced instead of modified.
+type storedPolicy struct {
+	entityHeader
+	revision uint64
+	document policy.Document
+}
+
+// storedToken is a valid, expired or revoked API token (HF-15.4).
+type storedToken struct {
+	entityHeader
+	APIToken        // shared with AuthState, so never modified
+	revokedAt Index // zero unless the token is revoked
+}
+
+func (token *storedToken) isRevoked() bool { return token.revokedAt != Index{} }
 
 // Slab references. 0 is the null reference.
 type (

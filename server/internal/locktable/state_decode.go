@@ -199,6 +199,9 @@ func (r *request) decode(d *decoder) SessionID {
 	r.detail = d.string()
 	r.GrantOptions = d.grantOptions()
 	r.parents = d.parents()
+	if d.extension(extGroups) {
+		r.groups = d.strings()
+	}
 	return sessionID
 }
 

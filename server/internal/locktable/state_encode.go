@@ -20,6 +20,8 @@ const (
 	recordNonce
 	recordBacklog
 	recordReport
+	recordPolicy
+	recordToken
 )
 
 // encoder appends fields to a record. Integers are varints, with zigzag encoding if they are
@@ -204,6 +206,9 @@ func (r *request) encode(to []byte) []byte {
 	e.string(r.detail)
 	e.grantOptions(&r.GrantOptions)
 	e.parents(r.parents)
+	if e.extension(extGroups, len(r.groups) > 0) {
+		e.strings(r.groups)
+	}
 	return e
 }
 

@@ -34,6 +34,7 @@ const (
 	extMetadata
 	extParents
 	extMemoryFull // has no value
+	extGroups
 
 	firstUnknownTag
 )

@@ -146,6 +146,12 @@ func (l *loader) load(record string) error {
 		r := &deadlockReport{}
 		r.decode(d)
 		l.reports = append(l.reports, r)
+	case recordPolicy:
+		return l.loadPolicy(record)
+	case recordToken:
+		token := &storedToken{}
+		token.decode(d)
+		l.t.tokens[token.ID] = token
 	default:
 		return fmt.Errorf("%w: unknown record kind %d", ErrUnsupportedVersion, record[0])
 	}
@@ -216,6 +222,7 @@ func (l *loader) build() error {
 		}
 	}
 	l.buildNonces()
+	l.buildTokens()
 	sort.Slice(l.reports, func(i, j int) bool { return l.reports[i].seq < l.reports[j].seq })
 	for _, r := range l.reports {
 		t.reports.push(r)

@@ -19,10 +19,11 @@ type Tuning struct {
 	PassLimit        int // overtakes after which a waiter is promoted (HF-4.6)
 	DedupEntries     int // cached results per session (HF-7.2)
 	RetainedSessions int // limit on ended sessions, and on cancelled nonces (HF-2.3)
+	Tokens           int // limit on API tokens, and on retained revoked tokens (HF-15.4)
 }
 
 // DefaultTuning has the values that the specification prescribes.
-var DefaultTuning = Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000}
+var DefaultTuning = Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000, Tokens: 10_000}
 
 // Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
 // exclusive access, while views and simple accessors may run concurrently with each other.
@@ -49,6 +50,11 @@ type Table struct {
 	backlog         backlog
 	reports         fifo[*deadlockReport]
 
+	policy        *storedPolicy           // nil until the first SetPolicy
+	tokens        map[string]*storedToken // by ID; includes retained revoked tokens
+	revokedTokens fifo[*storedToken]      // in eviction order
+	auth          *AuthState              // derived from policy and tokens; replaced whenever they change
+
 	lockIndex  hashindex.Index // by namespace and name
 	grantIndex hashindex.Index // by ID; excludes ended grants
 	dedupIndex hashindex.Index // by session and request ID
@@ -74,6 +80,7 @@ type Table struct {
 	digestBuf     encoder
 	claimArena    []Claim // see allocClaims
 	cachedSession *session
+	cachedAccess  senderAccess
 	graph         waitForGraph
 	search        waitgraph.Search[*owner]
 }
@@ -99,6 +106,8 @@ func newTable(tuning Tuning) *Table {
 		tombstones:    map[GrantID]*tombstone{},
 		namespaces:    map[string]*namespace{},
 		sessionCounts: map[string]uint32{},
+		tokens:        map[string]*storedToken{},
+		auth:          NewAuthState(),
 	}
 	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
 	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }
@@ -117,6 +126,7 @@ func newTable(tuning Tuning) *Table {
 // The caller must have validated names, modes and ranges, and must not pass a batch whose Version
 // exceeds MaxSemanticsVersion.
 func (t *Table) Apply(b Batch) Effects {
+	authBefore := t.auth
 	t.at = Index{Entry: b.Index}
 	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
@@ -144,7 +154,11 @@ func (t *Table) Apply(b Batch) Effects {
 	t.refreshFirstTimer()
 	t.purgeEndedSessions()
 	t.store.flushDirty(maxDirty)
-	return Effects{Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Backlog: t.hasBacklog()}
+	effects := Effects{Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Backlog: t.hasBacklog()}
+	if t.auth != authBefore {
+		effects.Auth = t.auth
+	}
+	return effects
 }
 
 // resultBuffer returns a reused slice of n results. Apply clears each one just before filling it

@@ -95,6 +95,7 @@ func (v *LockView) entries() int {
 // HolderView describes a grant's hold on one lock.
 type HolderView struct {
 	Grant     GrantInfo
+	Principal string
 	Session   SessionID
 	Owner     string
 	Mode      Mode
@@ -109,6 +110,7 @@ type HolderView struct {
 // WaiterView describes a request in the queue of one lock.
 type WaiterView struct {
 	Arrival   Index
+	Principal string
 	Session   SessionID
 	Owner     string
 	Request   uint64
@@ -183,7 +185,7 @@ func (l *lock) view() LockView {
 		v.Holders = append(v.Holders, HolderView{
 			Grant: g.info(g.namedClaims(nil)), Session: s.id, Owner: g.owner.key, Mode: h.mode, Implied: h.named == None,
 			Ending: g.isEnding(), Metadata: g.Metadata, GrantedAt: g.grantedAt,
-			SessionMetadata: s.metadata,
+			Principal: s.principal, SessionMetadata: s.metadata,
 		})
 	}
 	for h := range l.eachTombstone() {
@@ -225,6 +227,7 @@ func (r *request) view() WaiterView {
 	return WaiterView{
 		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named,
 		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.deadline, Metadata: r.Metadata, Converts: r.converts,
+		Principal: r.session.principal,
 	}
 }
 
@@ -259,6 +262,16 @@ func (t *Table) SessionEnd(id SessionID) (reason EndReason, detail string, known
 		return NotEnded, "", false
 	}
 	return s.ended, s.detail, true
+}
+
+// SessionOwner returns the principal and namespace of a live or ended session. known is as in
+// SessionEnd.
+func (t *Table) SessionOwner(id SessionID) (principal, namespace string, known bool) {
+	s := t.sessions[id]
+	if s == nil {
+		return "", "", false
+	}
+	return s.principal, s.namespace, true
 }
 
 // Sessions returns up to limit live sessions of a namespace with IDs greater than after, in ID

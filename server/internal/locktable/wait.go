@@ -54,8 +54,8 @@ func (t *Table) finishWait(r *request, final Result) {
 		t.addDedupEntry(s, r.id, r.digest, dedupWaitable, &final)
 	}
 	t.emit(Event{
-		Kind: EventOutcome, Namespace: s.namespace, Session: s.id, Owner: r.ownerKey, Request: r.id,
-		Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
+		Kind: EventOutcome, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: r.ownerKey,
+		Request: r.id, Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
 		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cycle: final.Cycle,
 	})
 	if t.currentRequest == r {

@@ -77,9 +77,10 @@ func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
 			return lingerIfBlocked, false
 		}
 		return immediate, false
-	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull:
+	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull,
+		*locktable.SetPolicy, *locktable.RevokeToken:
 		return immediate, true
-	case *locktable.OpenSession, *locktable.CloseSession, *locktable.Release, *locktable.Convert,
+	case *locktable.OpenSession, *locktable.CloseSession, *locktable.Release, *locktable.Convert, *locktable.CreateToken,
 		*locktable.Renew, *locktable.Cancel, *locktable.Bootstrap, *locktable.SetSemantics, *locktable.RaiseEpoch:
 		return immediate, false
 	}

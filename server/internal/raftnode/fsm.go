@@ -29,7 +29,7 @@ type Applied struct {
 	// SkipBlockers is set if another process proposed the entry. The results then omit blockers.
 	SkipBlockers bool
 	// Restored is set if a snapshot replaced the state. The entries that it covers are not
-	// reported, and Effects has only Index and Time.
+	// reported, and Effects has only Index, Time and Auth.
 	Restored bool
 	// ClusterID and Epoch are set only if Restored is.
 	ClusterID string
@@ -157,7 +157,7 @@ func (f *fsm) Restore(src io.ReadCloser) error {
 	f.mu.Unlock()
 	f.observer.Applied(Applied{
 		Restored: true, ClusterID: table.ClusterID(), Epoch: table.Epoch(),
-		Effects: locktable.Effects{Index: header.Index, Time: table.Time()},
+		Effects: locktable.Effects{Index: header.Index, Time: table.Time(), Auth: table.AuthState()},
 	})
 	failpoint.Reach("after-restore")
 	f.applied.advance(header.Index)

@@ -79,7 +79,7 @@ func newWorkload(b *testing.B, held int) *workload {
 	l := &workload{b: b, replica: replica{table: locktable.New()}}
 	commands := []locktable.Command{&locktable.Bootstrap{ClusterID: "bench"}}
 	for range clientSessions + held/100 {
-		commands = append(commands, &locktable.OpenSession{Principal: "p", Namespace: "default", TTL: 86_400_000})
+		commands = append(commands, &locktable.OpenSession{Namespace: "default", TTL: 86_400_000})
 	}
 	l.apply(commands)
 	for at := 0; at < held; {
@@ -87,7 +87,7 @@ func newWorkload(b *testing.B, held int) *workload {
 		for ; at < held && len(commands) < 2000; at++ {
 			commands = append(commands, &locktable.Acquire{
 				Caller: locktable.Caller{
-					Principal: "p", Session: locktable.SessionID(clientSessions + 1 + at%(held/100)),
+					Session: locktable.SessionID(clientSessions + 1 + at%(held/100)),
 					Request: uint64(at) + 1, Acked: uint64(at),
 				},
 				Owner:  strconv.Itoa(at),
@@ -127,7 +127,7 @@ func (l *workload) appendEntry(commands int) {
 		l.requests[client+1]++
 		id := l.requests[client+1]
 		caller := locktable.Caller{
-			Principal: "p", Session: locktable.SessionID(client + 1), Request: id, Acked: id - min(id, clientWorkers),
+			Session: locktable.SessionID(client + 1), Request: id, Acked: id - min(id, clientWorkers),
 		}
 		if held := l.workers[worker]; held != 0 {
 			entry = append(entry, &locktable.Release{Caller: caller, Grant: held})

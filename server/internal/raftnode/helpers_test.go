@@ -231,7 +231,7 @@ func (m *testNode) waitLeading() {
 
 func openSessionCommands(n uint64) []locktable.Command {
 	return []locktable.Command{&locktable.OpenSession{
-		Principal: "p", Namespace: "default", TTL: 30_000, Nonce: fmt.Sprintf("nonce-%d", n)}}
+		Namespace: "default", TTL: 30_000, Nonce: fmt.Sprintf("nonce-%d", n)}}
 }
 
 // propose commits an entry that opens a session.

@@ -22,7 +22,7 @@ func fullEntry(n uint64, session locktable.SessionID) logcodec.Entry {
 	e := logcodec.Entry{Proposal: n, Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(n)}
 	request := n * pairsPerEntry * 2
 	for i := range uint64(pairsPerEntry) {
-		caller := locktable.Caller{Principal: "load", Session: session, Request: request + i*2, Acked: request - 1}
+		caller := locktable.Caller{Session: session, Request: request + i*2, Acked: request - 1}
 		e.Commands = append(e.Commands, &locktable.Acquire{
 			Caller: caller, Owner: fmt.Sprint(i),
 			Claims: []locktable.Claim{{Name: fmt.Sprintf("orders/%d", i), Mode: locktable.X}},
@@ -60,7 +60,7 @@ func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 	term := leader.Term()
 	const first = 1 << 40
 	err := leader.Propose(logcodec.Entry{Proposal: first, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{
-		&locktable.OpenSession{Principal: "load", Namespace: "default", TTL: 86_400_000, Nonce: "load"}}}).Err()
+		&locktable.OpenSession{Namespace: "default", TTL: 86_400_000, Nonce: "load"}}}).Err()
 	if err != nil {
 		return false
 	}

@@ -176,7 +176,7 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 	var session locktable.SessionID
 	members[0].View(func(table *locktable.Table) { session = table.NthSessionID(1) })
 	acquire := func(owner string) locktable.Command {
-		return &locktable.Acquire{Caller: locktable.Caller{Principal: "p", Session: session}, Owner: owner,
+		return &locktable.Acquire{Caller: locktable.Caller{Session: session}, Owner: owner,
 			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}
 	}
 	const proposal = 2

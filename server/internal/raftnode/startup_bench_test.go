@@ -81,10 +81,10 @@ func (m *testNode) fill(from, to int) {
 		var session locktable.SessionID
 		m.View(func(t *locktable.Table) { session = t.NthSessionID(uint64(i/each + 1)) })
 		commands = append(commands, &locktable.OpenSession{
-			Principal: "p", Namespace: "default", TTL: 3_600_000, Nonce: fmt.Sprint("nonce-", session)})
+			Namespace: "default", TTL: 3_600_000, Nonce: fmt.Sprint("nonce-", session)})
 		for k := range uint64(each) {
 			commands = append(commands, &locktable.Acquire{
-				Caller: locktable.Caller{Principal: "p", Session: session, Request: k + 1, Acked: k},
+				Caller: locktable.Caller{Session: session, Request: k + 1, Acked: k},
 				Claims: []locktable.Claim{{Name: fmt.Sprintf("orders/%d/%d", 1_000_000_000+i/each, k), Mode: locktable.X}},
 			})
 		}

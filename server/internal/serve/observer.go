@@ -20,12 +20,16 @@ type observers struct {
 	waiters            *waiters.Waiters
 	hub                *watch.Hub
 	metrics            *metrics.Metrics
+	authState          *authState
 	epoch              atomic.Uint32
 	onLeadershipChange func(leads bool)
 	announce           func() // raftnode.Node.Announce; set before this node proposes
 }
 
 func (o *observers) Applied(a raftnode.Applied) {
+	if a.Effects.Auth != nil { // before any response or event, so that the change applies to whatever follows it
+		o.authState.publish(a.Effects.Auth)
+	}
 	if a.Restored {
 		o.epoch.Store(a.Epoch)
 		o.waiters.Restored()

@@ -42,6 +42,7 @@ type Server struct {
 	hub                           *watch.Hub
 	metrics                       *metrics.Metrics
 	observers                     *observers
+	authState                     authState
 	peers                         *peers
 	budget                        *admission.Budget
 	services                      *rpc.Services
@@ -154,7 +155,8 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.hub = watch.New(watch.Config{})
 	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
 	s.observers = &observers{
-		proposer: s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
+		authState: &s.authState,
+		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
 	}
 	node, err := raftnode.Open(raftnode.Config{
 		Dir:           dir,

@@ -221,7 +221,7 @@ func resultOf(e *locktable.Event) locktable.Result {
 	grant := e.Grant
 	grant.Claims = slices.Clone(grant.Claims)
 	return locktable.Result{
-		At: e.At, Outcome: e.Outcome, Session: e.Session, Arrival: e.Arrival,
+		At: e.At, Outcome: e.Outcome, Session: e.Session, Namespace: e.Namespace, Arrival: e.Arrival,
 		SessionDeadline: grant.Deadlines.Session,
 		Grant:           grant, Ended: e.Ended, Detail: e.Detail, Cycle: slices.Clone(e.Cycle),
 	}

@@ -27,6 +27,7 @@ func appendEvent(b []byte, e *locktable.Event) []byte {
 	b = appendFixed64(b, uint64(e.Session))
 	b = binary.AppendUvarint(b, e.Request)
 	b = appendString(b, e.Namespace)
+	b = appendString(b, e.Principal)
 	b = appendString(b, e.Owner)
 	if flags&hasGrant != 0 {
 		g := &e.Grant
@@ -143,7 +144,7 @@ func readEvent(data []byte) (e locktable.Event) {
 	e.Kind = locktable.EventKind(r.byte())
 	flags := r.byte()
 	e.At, e.Session, e.Request = r.index(), locktable.SessionID(r.fixed64()), r.uvarint()
-	e.Namespace, e.Owner = r.string(), r.string()
+	e.Namespace, e.Principal, e.Owner = r.string(), r.string(), r.string()
 	if flags&hasGrant != 0 {
 		g := &e.Grant
 		g.ID = locktable.GrantID(r.fixed64())

@@ -48,7 +48,7 @@ func withClusterOfSize(t *testing.T, nodes int, config func(*raftnode.Config), t
 }
 
 func openSession(nonce string) locktable.Command {
-	return &locktable.OpenSession{Principal: "p", Namespace: "default", TTL: 60_000, Nonce: nonce}
+	return &locktable.OpenSession{Namespace: "default", TTL: 60_000, Nonce: nonce}
 }
 
 // isAppend reports whether an encoded message is an AppendEntries request other than a heartbeat. A

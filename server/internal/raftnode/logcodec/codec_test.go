@@ -2,6 +2,7 @@ package logcodec
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ var allCommands = []locktable.Command{
 	&locktable.Acquire{}, &locktable.Release{}, &locktable.Convert{}, &locktable.Renew{}, &locktable.Cancel{},
 	&locktable.RevokeGrant{}, &locktable.RevokeSession{}, &locktable.SetLimits{}, &locktable.SetSemantics{},
 	&locktable.RaiseEpoch{}, &locktable.SetMemoryFull{},
+	&locktable.SetPolicy{}, &locktable.CreateToken{}, &locktable.RevokeToken{},
 }
 
 func TestEveryCommandIsCovered(t *testing.T) {
@@ -61,6 +63,8 @@ func fill(v reflect.Value, next *int64) {
 		for i := range v.Len() {
 			fill(v.Index(i), next)
 		}
+	case reflect.Array:
+		v.Set(reflect.ValueOf(sha256.Sum256(fmt.Append(nil, *next))))
 	case reflect.String:
 		v.SetString(strings.Repeat("ä", int(*next%7)+1) + string(rune('a'+*next%26)))
 	case reflect.Bool:
@@ -268,6 +272,9 @@ func TestFieldsMapToMatchingProtoFields(t *testing.T) {
 			inner := message.Get(message.WhichOneof(message.Descriptor().Oneofs().Get(0))).Message()
 			for field := range inner.Range {
 				got := field.TextName()
+				if got == "hash" || got == "policy" { // the only bytes fields of their messages
+					continue
+				}
 				if renamed[got] != name && !strings.EqualFold(normalize.Replace(got), name) {
 					t.Errorf("%s.%s is encoded as %s", typ.Name(), name, got)
 				}
@@ -325,6 +332,8 @@ func randomFields(random *rand.Rand, v reflect.Value) {
 		for i := range v.Len() {
 			randomFields(random, v.Index(i))
 		}
+	case reflect.Array:
+		v.Set(reflect.ValueOf(sha256.Sum256(fmt.Append(nil, bits))))
 	case reflect.String:
 		v.SetString(strings.Repeat("ü", random.IntN(1<<random.IntN(9))) + "x")
 	case reflect.Bool:

@@ -16,6 +16,7 @@ type Decoder struct {
 	acquireBuf []locktable.Acquire
 	releaseBuf []locktable.Release
 	claimBuf   []locktable.Claim
+	sender     sender
 	err        error // set if a conversion in the current entry failed
 }
 
@@ -42,9 +43,9 @@ func (d *Decoder) entry(m *logv1.Entry) (Entry, error) {
 }
 
 func (d *Decoder) command(command *logv1.Command) locktable.Command {
-	principal := d.str(command.Principal)
+	principal, groups := d.readSender(command)
 	caller := func(session, request, acked uint64) locktable.Caller {
-		return locktable.Caller{Principal: principal, Session: locktable.SessionID(session), Request: request, Acked: acked}
+		return locktable.Caller{Principal: principal, Groups: groups, Session: locktable.SessionID(session), Request: request, Acked: acked}
 	}
 	switch c := command.Command.(type) {
 	case *logv1.Command_Bootstrap:
@@ -57,6 +58,7 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		m := c.OpenSession
 		return &locktable.OpenSession{
 			Principal: principal,
+			Groups:    groups,
 			Namespace: d.str(m.Namespace),
 			TTL:       m.TtlMs,
 			Metadata:  d.str(m.Metadata),
@@ -66,6 +68,7 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		m := c.RenewSession
 		return &locktable.RenewSession{
 			Principal: principal,
+			Groups:    groups,
 			Session:   locktable.SessionID(m.SessionId),
 			Acked:     m.Acked,
 		}
@@ -73,6 +76,7 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		m := c.CloseSession
 		return &locktable.CloseSession{
 			Principal: principal,
+			Groups:    groups,
 			Session:   locktable.SessionID(m.SessionId),
 			Abandon:   m.Abandon,
 		}
@@ -134,6 +138,8 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 	case *logv1.Command_RevokeGrant:
 		m := c.RevokeGrant
 		return &locktable.RevokeGrant{
+			Principal: principal,
+			Groups:    groups,
 			Grant:     locktable.GrantID(m.GrantId),
 			Reason:    d.str(m.Reason),
 			Session:   locktable.SessionID(m.SessionId),
@@ -142,6 +148,8 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 	case *logv1.Command_RevokeSession:
 		m := c.RevokeSession
 		return &locktable.RevokeSession{
+			Principal: principal,
+			Groups:    groups,
 			Session:   locktable.SessionID(m.SessionId),
 			Reason:    d.str(m.Reason),
 			Namespace: d.str(m.Namespace),
@@ -166,6 +174,28 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		return &locktable.RaiseEpoch{Epoch: c.RaiseEpoch.Epoch}
 	case *logv1.Command_SetMemoryFull:
 		return &locktable.SetMemoryFull{Full: c.SetMemoryFull.Full}
+	case *logv1.Command_SetPolicy:
+		m := c.SetPolicy
+		return &locktable.SetPolicy{
+			Principal:        principal,
+			Groups:           groups,
+			Policy:           d.policy(m.Policy),
+			CheckRevision:    m.CheckRevision,
+			ExpectedRevision: m.ExpectedRevision,
+		}
+	case *logv1.Command_CreateToken:
+		m := c.CreateToken
+		return &locktable.CreateToken{
+			Principal: principal,
+			Groups:    groups,
+			ID:        d.str(m.Id),
+			Name:      d.str(m.Name),
+			Hash:      d.tokenHash(m.Hash),
+			CreatedAt: m.CreatedAtMs,
+			ExpiresAt: m.ExpiresAtMs,
+		}
+	case *logv1.Command_RevokeToken:
+		return &locktable.RevokeToken{Principal: principal, Groups: groups, ID: d.str(c.RevokeToken.Id)}
 	default:
 		d.err = datadir.UnsupportedVersionf("entry has an unknown command")
 		return nil

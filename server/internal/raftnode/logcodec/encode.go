@@ -10,7 +10,8 @@ import (
 
 // encoder converts lock table commands to log messages. It is the inverse of Decoder.
 type encoder struct {
-	err error // set if any conversion failed
+	sender sender
+	err    error // set if any conversion failed
 }
 
 func (e *encoder) entry(entry Entry) (*logv1.Entry, error) {
@@ -48,7 +49,6 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			SessionKey: c.SessionKey,
 		}}
 	case *locktable.OpenSession:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_OpenSession{OpenSession: &logv1.OpenSession{
 			Namespace: e.str(c.Namespace),
 			TtlMs:     c.TTL,
@@ -56,19 +56,16 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Nonce:     e.str(c.Nonce),
 		}}
 	case *locktable.RenewSession:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_RenewSession{RenewSession: &logv1.RenewSession{
 			SessionId: uint64(c.Session),
 			Acked:     c.Acked,
 		}}
 	case *locktable.CloseSession:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_CloseSession{CloseSession: &logv1.CloseSession{
 			SessionId: uint64(c.Session),
 			Abandon:   c.Abandon,
 		}}
 	case *locktable.Acquire:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_Acquire{Acquire: &logv1.Acquire{
 			SessionId:    uint64(c.Session),
 			RequestId:    c.Request,
@@ -89,7 +86,6 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Metadata:     e.str(c.Metadata),
 		}}
 	case *locktable.Release:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_Release{Release: &logv1.Release{
 			SessionId: uint64(c.Session),
 			RequestId: c.Request,
@@ -98,7 +94,6 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Namespace: e.str(c.Namespace),
 		}}
 	case *locktable.Convert:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_Convert{Convert: &logv1.Convert{
 			SessionId:    uint64(c.Session),
 			RequestId:    c.Request,
@@ -113,7 +108,6 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Namespace:    e.str(c.Namespace),
 		}}
 	case *locktable.Renew:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_Renew{Renew: &logv1.Renew{
 			SessionId: uint64(c.Session),
 			RequestId: c.Request,
@@ -122,7 +116,6 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Namespace: e.str(c.Namespace),
 		}}
 	case *locktable.Cancel:
-		m.Principal = e.str(c.Principal)
 		m.Command = &logv1.Command_Cancel{Cancel: &logv1.Cancel{
 			SessionId: uint64(c.Session),
 			Target:    c.Request,
@@ -155,9 +148,27 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		m.Command = &logv1.Command_RaiseEpoch{RaiseEpoch: &logv1.RaiseEpoch{Epoch: c.Epoch}}
 	case *locktable.SetMemoryFull:
 		m.Command = &logv1.Command_SetMemoryFull{SetMemoryFull: &logv1.SetMemoryFull{Full: c.Full}}
+	case *locktable.SetPolicy:
+		m.Command = &logv1.Command_SetPolicy{SetPolicy: &logv1.SetPolicy{
+			Policy:           e.policy(c.Policy),
+			CheckRevision:    c.CheckRevision,
+			ExpectedRevision: c.ExpectedRevision,
+		}}
+	case *locktable.CreateToken:
+		m.Command = &logv1.Command_CreateToken{CreateToken: &logv1.CreateToken{
+			Id:          e.str(c.ID),
+			Name:        e.str(c.Name),
+			Hash:        c.Hash[:],
+			CreatedAtMs: c.CreatedAt,
+			ExpiresAtMs: c.ExpiresAt,
+		}}
+	case *locktable.RevokeToken:
+		m.Command = &logv1.Command_RevokeToken{RevokeToken: &logv1.RevokeToken{Id: e.str(c.ID)}}
 	default:
 		e.err = fmt.Errorf("unsupported command type %T", c)
+		return
 	}
+	e.writeSender(m, command)
 }
 
 // str checks that s is valid UTF-8. Protobuf requires this, but vtprotobuf does not enforce it.

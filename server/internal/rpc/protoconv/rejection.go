@@ -93,6 +93,18 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 		return apierror.Invalid("epoch", "must be greater than the current epoch", "from 1 to 32767")
 	case locktable.InvalidVersion:
 		return apierror.Invalid("version", "unsupported semantics version", "")
+	case locktable.AccessDenied:
+		return accessDeniedError(a)
+	case locktable.InvalidPolicy:
+		return apierror.Invalid("policy", a.Detail, "")
+	case locktable.RevisionMismatch:
+		return revisionMismatchError(a.Revision)
+	case locktable.TokenExists:
+		return apierror.Invalid("id", "another token has this ID", "")
+	case locktable.TokenNotFound:
+		return tokenNotFoundError()
+	case locktable.TooManyTokens:
+		return tooManyTokensError(a)
 	case locktable.NoRejection:
 	}
 	return apierror.Unsupported("rejection", a.Rejection)

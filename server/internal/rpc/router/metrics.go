@@ -39,6 +39,12 @@ var (
 		locktable.PermissionDenied:  "permission_denied",
 		locktable.InvalidEpoch:      "invalid_epoch",
 		locktable.InvalidVersion:    "invalid_version",
+		locktable.AccessDenied:      "access_denied",
+		locktable.InvalidPolicy:     "invalid_policy",
+		locktable.RevisionMismatch:  "revision_mismatch",
+		locktable.TokenExists:       "token_exists",
+		locktable.TokenNotFound:     "token_not_found",
+		locktable.TooManyTokens:     "too_many_tokens",
 	}
 )
 

@@ -101,8 +101,11 @@ func (x *Entry) GetProposal() uint64 {
 // Command is one operation on the lock table.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identity of the client. Empty for administrative and internal commands.
-	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Principal of the client. Empty for internal commands, and if authentication is disabled. If it
+	// is unset, the principal and groups are those of the previous command in the entry, if any.
+	Principal *string `protobuf:"bytes,1,opt,name=principal,proto3,oneof" json:"principal,omitempty"`
+	// Groups of the client. Ignored unless `principal` is set.
+	Groups []string `protobuf:"bytes,20,rep,name=groups,proto3" json:"groups,omitempty"`
 	// The operation. A node that does not know it stops.
 	//
 	// Types that are valid to be assigned to Command:
@@ -122,6 +125,9 @@ type Command struct {
 	//	*Command_RaiseEpoch
 	//	*Command_Bootstrap
 	//	*Command_SetMemoryFull
+	//	*Command_SetPolicy
+	//	*Command_CreateToken
+	//	*Command_RevokeToken
 	Command       isCommand_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -158,10 +164,17 @@ func (*Command) Descriptor() ([]byte, []int) {
 }
 
 func (x *Command) GetPrincipal() string {
-	if x != nil {
-		return x.Principal
+	if x != nil && x.Principal != nil {
+		return *x.Principal
 	}
 	return ""
+}
+
+func (x *Command) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
 }
 
 func (x *Command) GetCommand() isCommand_Command {
@@ -306,6 +319,33 @@ func (x *Command) GetSetMemoryFull() *SetMemoryFull {
 	return nil
 }
 
+func (x *Command) GetSetPolicy() *SetPolicy {
+	if x != nil {
+		if x, ok := x.Command.(*Command_SetPolicy); ok {
+			return x.SetPolicy
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCreateToken() *CreateToken {
+	if x != nil {
+		if x, ok := x.Command.(*Command_CreateToken); ok {
+			return x.CreateToken
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRevokeToken() *RevokeToken {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RevokeToken); ok {
+			return x.RevokeToken
+		}
+	}
+	return nil
+}
+
 type isCommand_Command interface {
 	isCommand_Command()
 }
@@ -385,6 +425,21 @@ type Command_SetMemoryFull struct {
 	SetMemoryFull *SetMemoryFull `protobuf:"bytes,16,opt,name=set_memory_full,json=setMemoryFull,proto3,oneof"`
 }
 
+type Command_SetPolicy struct {
+	// Replace the policy.
+	SetPolicy *SetPolicy `protobuf:"bytes,17,opt,name=set_policy,json=setPolicy,proto3,oneof"`
+}
+
+type Command_CreateToken struct {
+	// Store an API token.
+	CreateToken *CreateToken `protobuf:"bytes,18,opt,name=create_token,json=createToken,proto3,oneof"`
+}
+
+type Command_RevokeToken struct {
+	// Revoke an API token.
+	RevokeToken *RevokeToken `protobuf:"bytes,19,opt,name=revoke_token,json=revokeToken,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Command() {}
 
 func (*Command_RenewSession) isCommand_Command() {}
@@ -414,6 +469,12 @@ func (*Command_RaiseEpoch) isCommand_Command() {}
 func (*Command_Bootstrap) isCommand_Command() {}
 
 func (*Command_SetMemoryFull) isCommand_Command() {}
+
+func (*Command_SetPolicy) isCommand_Command() {}
+
+func (*Command_CreateToken) isCommand_Command() {}
+
+func (*Command_RevokeToken) isCommand_Command() {}
 
 // Bootstrap is the first command in a cluster's log. Duplicates have no effect.
 type Bootstrap struct {
@@ -1675,6 +1736,198 @@ func (x *SetMemoryFull) GetFull() bool {
 	return false
 }
 
+// SetPolicy replaces the policy (HF-15.4).
+type SetPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An encoded holdfast.v1.Policy. A new field in that message needs a new semantics version.
+	Policy []byte `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Whether the command is rejected unless the current revision is `expected_revision`.
+	CheckRevision bool `protobuf:"varint,2,opt,name=check_revision,json=checkRevision,proto3" json:"check_revision,omitempty"`
+	// Revision that the new policy replaces.
+	ExpectedRevision uint64 `protobuf:"varint,3,opt,name=expected_revision,json=expectedRevision,proto3" json:"expected_revision,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *SetPolicy) Reset() {
+	*x = SetPolicy{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetPolicy) ProtoMessage() {}
+
+func (x *SetPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
+func (*SetPolicy) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SetPolicy) GetPolicy() []byte {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *SetPolicy) GetCheckRevision() bool {
+	if x != nil {
+		return x.CheckRevision
+	}
+	return false
+}
+
+func (x *SetPolicy) GetExpectedRevision() uint64 {
+	if x != nil {
+		return x.ExpectedRevision
+	}
+	return 0
+}
+
+// CreateToken stores an API token (HF-15.4).
+type CreateToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Public identifier of the token.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The token authenticates as the principal `token:NAME`.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// 32-byte hash of the secret.
+	Hash []byte `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
+	// Time of creation, in Unix milliseconds.
+	CreatedAtMs int64 `protobuf:"varint,4,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
+	// Time of expiry, in Unix milliseconds.
+	ExpiresAtMs   int64 `protobuf:"varint,5,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateToken) Reset() {
+	*x = CreateToken{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateToken) ProtoMessage() {}
+
+func (x *CreateToken) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
+func (*CreateToken) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CreateToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CreateToken) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CreateToken) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *CreateToken) GetCreatedAtMs() int64 {
+	if x != nil {
+		return x.CreatedAtMs
+	}
+	return 0
+}
+
+func (x *CreateToken) GetExpiresAtMs() int64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
+// RevokeToken invalidates an API token.
+type RevokeToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the token.
+	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeToken) Reset() {
+	*x = RevokeToken{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeToken) ProtoMessage() {}
+
+func (x *RevokeToken) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
+func (*RevokeToken) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RevokeToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 var File_holdfast_log_v1_log_proto protoreflect.FileDescriptor
 
 const file_holdfast_log_v1_log_proto_rawDesc = "" +
@@ -1684,9 +1937,10 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x11semantics_version\x18\x01 \x01(\rR\x10semanticsVersion\x12\x19\n" +
 	"\bstamp_ms\x18\x02 \x01(\x03R\astampMs\x124\n" +
 	"\bcommands\x18\x03 \x03(\v2\x18.holdfast.log.v1.CommandR\bcommands\x12\x1a\n" +
-	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xdb\a\n" +
-	"\aCommand\x12\x1c\n" +
-	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12A\n" +
+	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xc9\t\n" +
+	"\aCommand\x12!\n" +
+	"\tprincipal\x18\x01 \x01(\tH\x01R\tprincipal\x88\x01\x01\x12\x16\n" +
+	"\x06groups\x18\x14 \x03(\tR\x06groups\x12A\n" +
 	"\fopen_session\x18\x02 \x01(\v2\x1c.holdfast.log.v1.OpenSessionH\x00R\vopenSession\x12D\n" +
 	"\rrenew_session\x18\x03 \x01(\v2\x1d.holdfast.log.v1.RenewSessionH\x00R\frenewSession\x12D\n" +
 	"\rclose_session\x18\x04 \x01(\v2\x1d.holdfast.log.v1.CloseSessionH\x00R\fcloseSession\x124\n" +
@@ -1704,8 +1958,14 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\vraise_epoch\x18\x0e \x01(\v2\x1b.holdfast.log.v1.RaiseEpochH\x00R\n" +
 	"raiseEpoch\x12:\n" +
 	"\tbootstrap\x18\x0f \x01(\v2\x1a.holdfast.log.v1.BootstrapH\x00R\tbootstrap\x12H\n" +
-	"\x0fset_memory_full\x18\x10 \x01(\v2\x1e.holdfast.log.v1.SetMemoryFullH\x00R\rsetMemoryFullB\t\n" +
-	"\acommand\"K\n" +
+	"\x0fset_memory_full\x18\x10 \x01(\v2\x1e.holdfast.log.v1.SetMemoryFullH\x00R\rsetMemoryFull\x12;\n" +
+	"\n" +
+	"set_policy\x18\x11 \x01(\v2\x1a.holdfast.log.v1.SetPolicyH\x00R\tsetPolicy\x12A\n" +
+	"\fcreate_token\x18\x12 \x01(\v2\x1c.holdfast.log.v1.CreateTokenH\x00R\vcreateToken\x12A\n" +
+	"\frevoke_token\x18\x13 \x01(\v2\x1c.holdfast.log.v1.RevokeTokenH\x00R\vrevokeTokenB\t\n" +
+	"\acommandB\f\n" +
+	"\n" +
+	"_principal\"K\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
@@ -1811,7 +2071,19 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"RaiseEpoch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\"#\n" +
 	"\rSetMemoryFull\x12\x12\n" +
-	"\x04full\x18\x01 \x01(\bR\x04fullBEZCgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1;logv1b\x06proto3"
+	"\x04full\x18\x01 \x01(\bR\x04full\"w\n" +
+	"\tSetPolicy\x12\x16\n" +
+	"\x06policy\x18\x01 \x01(\fR\x06policy\x12%\n" +
+	"\x0echeck_revision\x18\x02 \x01(\bR\rcheckRevision\x12+\n" +
+	"\x11expected_revision\x18\x03 \x01(\x04R\x10expectedRevision\"\x8d\x01\n" +
+	"\vCreateToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\"\n" +
+	"\rcreated_at_ms\x18\x04 \x01(\x03R\vcreatedAtMs\x12\"\n" +
+	"\rexpires_at_ms\x18\x05 \x01(\x03R\vexpiresAtMs\"\x1d\n" +
+	"\vRevokeToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02idBEZCgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1;logv1b\x06proto3"
 
 var (
 	file_holdfast_log_v1_log_proto_rawDescOnce sync.Once
@@ -1825,7 +2097,7 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*Entry)(nil),         // 0: holdfast.log.v1.Entry
 	(*Command)(nil),       // 1: holdfast.log.v1.Command
@@ -1846,6 +2118,9 @@ var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*SetSemantics)(nil),  // 16: holdfast.log.v1.SetSemantics
 	(*RaiseEpoch)(nil),    // 17: holdfast.log.v1.RaiseEpoch
 	(*SetMemoryFull)(nil), // 18: holdfast.log.v1.SetMemoryFull
+	(*SetPolicy)(nil),     // 19: holdfast.log.v1.SetPolicy
+	(*CreateToken)(nil),   // 20: holdfast.log.v1.CreateToken
+	(*RevokeToken)(nil),   // 21: holdfast.log.v1.RevokeToken
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -1864,14 +2139,17 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	17, // 13: holdfast.log.v1.Command.raise_epoch:type_name -> holdfast.log.v1.RaiseEpoch
 	2,  // 14: holdfast.log.v1.Command.bootstrap:type_name -> holdfast.log.v1.Bootstrap
 	18, // 15: holdfast.log.v1.Command.set_memory_full:type_name -> holdfast.log.v1.SetMemoryFull
-	3,  // 16: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	8,  // 17: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	8,  // 18: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	19, // 16: holdfast.log.v1.Command.set_policy:type_name -> holdfast.log.v1.SetPolicy
+	20, // 17: holdfast.log.v1.Command.create_token:type_name -> holdfast.log.v1.CreateToken
+	21, // 18: holdfast.log.v1.Command.revoke_token:type_name -> holdfast.log.v1.RevokeToken
+	3,  // 19: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
+	8,  // 20: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	8,  // 21: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -1895,6 +2173,9 @@ func file_holdfast_log_v1_log_proto_init() {
 		(*Command_RaiseEpoch)(nil),
 		(*Command_Bootstrap)(nil),
 		(*Command_SetMemoryFull)(nil),
+		(*Command_SetPolicy)(nil),
+		(*Command_CreateToken)(nil),
+		(*Command_RevokeToken)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1902,7 +2183,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,54 @@
+package protoconv
+
+import (
+	"cmp"
+	"fmt"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// accessDeniedError reports a command that the policy does not allow. It mentions only what the
+// caller sent or owns (HF-15.2).
+func accessDeniedError(a Applied) *v1.Error {
+	principal, _ := a.Command.Sender()
+	return &v1.Error{
+		Reason:  apierror.PermissionDenied,
+		Message: principal + " is not allowed to " + deniedOperation(a),
+		Hint:    "`holdfast auth whoami` shows your roles; an administrator can change them with `holdfast policy apply`",
+	}
+}
+
+func deniedOperation(a Applied) string {
+	switch c := a.Command.(type) { //nolint:gochecksumtype // the other commands that can be denied are administrative
+	case *locktable.OpenSession, *locktable.Cancel:
+		return "lock any name in namespace " + a.Namespace
+	case *locktable.Acquire, *locktable.Convert:
+		return fmt.Sprintf("lock %s in namespace %s", cmp.Or(a.Name, "a requested name"), a.Namespace) // a replay has no name
+	case *locktable.RevokeGrant:
+		return fmt.Sprintf("revoke grant %d, or the grant does not exist", c.Grant)
+	case *locktable.RevokeSession:
+		return fmt.Sprintf("revoke session %d, or the session does not exist", c.Session)
+	}
+	return "change the policy or API tokens, which requires the admin action"
+}
+
+func revisionMismatchError(current uint64) *v1.Error {
+	detail := apierror.Invalid("expected_revision", fmt.Sprintf("the policy is at revision %d", current), "")
+	detail.Hint = "get the current policy, make your change to it, and try again"
+	return detail
+}
+
+func tokenNotFoundError() *v1.Error {
+	detail := apierror.Invalid("id", "no token has this ID", "")
+	detail.Hint = "nothing was revoked; `holdfast auth token list` shows the IDs"
+	return detail
+}
+
+func tooManyTokensError(a Applied) *v1.Error {
+	const scope, resource = "the cluster", "API tokens"
+	detail := withLimit(apierror.New(apierror.QuotaExceeded, scope, a.Limit, resource), a, scope, resource)
+	detail.Hint = "revoke unused tokens"
+	return detail
+}
