@@ -145,9 +145,9 @@ func TestLargeHeadersCountAgainstBudget(t *testing.T) {
 		budget := admission.NewBudget((admission.CallBytes + 1<<10) * 2) // The 50% share fits one stream.
 		var admitted []bool
 		filter := newTestFilter(budget, func(http.ResponseWriter, *http.Request) {
-			rejection := budget.Reserve()
+			release, rejection := budget.Reserve(t.Context(), admission.Tenant{})
 			if admitted = append(admitted, rejection == nil); rejection == nil {
-				budget.Release()
+				release()
 			}
 		})
 		for _, change := range []func(*http.Request){enlarge, func(*http.Request) {}} {

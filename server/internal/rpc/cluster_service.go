@@ -8,6 +8,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
@@ -89,10 +90,11 @@ func (s clusterService) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequ
 	if ref := s.leaderAfter(req.GetAfterTerm()); ref != nil {
 		return &v1.AwaitLeaderResponse{Cluster: ref}, nil
 	}
-	if err := s.Budget.Reserve(); err != nil {
-		return nil, apierror.ToConnect(err)
+	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: principal(ctx)})
+	if rejection != nil {
+		return nil, apierror.ToConnect(rejection)
 	}
-	defer s.Budget.Release()
+	defer release()
 	timeout := time.After(awaitLeaderTimeout)
 	for {
 		select {

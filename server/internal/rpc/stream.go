@@ -42,10 +42,11 @@ func (s *Services) runStream(ctx context.Context, sub *watch.Subscription, sende
 	if s.Node.Leaderless() >= router.RequestTimeout {
 		return s.streamError(ctx, errNoLeader)
 	}
-	if err := s.Budget.Reserve(); err != nil {
-		return apierror.ToConnect(err)
+	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: principal(ctx)})
+	if rejection != nil {
+		return apierror.ToConnect(rejection)
 	}
-	defer s.Budget.Release()
+	defer release()
 	s.Observer.Streams(1)
 	defer s.Observer.Streams(-1)
 	w := streamWriterFrom(ctx)

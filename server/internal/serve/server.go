@@ -27,6 +27,9 @@ import (
 // maxAdminConnections bounds the file descriptors that the admin port can use (HF-10.6).
 const maxAdminConnections = 128
 
+// adminMemory is the memory limit from which the admin port derives its budget, in bytes.
+const adminMemory = 32 << 20
+
 // Server is a running node. It is safe for concurrent use.
 type Server struct {
 	config    Config
@@ -106,7 +109,7 @@ func (s *Server) open(ctx context.Context) error {
 			return err
 		}
 		s.adminHTTP = s.startHTTPServer(s.adminHandler(), s.adminListener,
-			admission.NewConnectionLimit("admin", func() int64 { return maxAdminConnections }, admission.NewBudget(0), s.log))
+			admission.NewConnectionLimit("admin", func() int64 { return maxAdminConnections }, admission.NewBudget(adminMemory), s.log))
 	}
 	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clientListener.Addr()); err != nil {
 		return err
@@ -242,7 +245,7 @@ func (s *Server) serveHTTP(clients, peers http.Handler) {
 func (s *Server) startHTTPServer(handler http.Handler, listener net.Listener, limit *admission.ConnectionLimit) *http.Server {
 	server := rpc.NewHTTPServer(handler)
 	if limit != nil {
-		limit.Install(server)
+		listener = limit.Install(server, listener)
 	}
 	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // mostly broken connections
 	s.serving.Go(func() {

@@ -23,12 +23,14 @@ const (
 	CallBytes = 24 << 10
 )
 
-// Limits in percent of the node's memory. The first two apply to the same counter, Budget.reserved.
+// Limits in percent of the node's memory. The first three apply to the same counter, Budget.reserved.
 // Connections have the higher limit so that clients can still connect and renew their sessions
 // when streams have used up their share.
 const (
 	longLivedPercent  = 50 // no new streams or blocking calls above this
 	connectionPercent = 60 // no new connections above this
+	bufferPercent     = 70 // a connection whose buffers grow above this is closed
+	batchPercent      = 20 // responses to large batches, until they are encoded
 	inFlightPercent   = 10 // request and response bodies in flight
 	burstPercent      = 20 // concurrent calls on one HTTP/2 connection
 )
@@ -55,6 +57,8 @@ type Budget struct {
 	onePercent int64        // of the memory limit, in bytes
 	reserved   atomic.Int64 // bytes for connections, long-lived calls and large headers
 	shed       atomic.Uint64
+
+	longLived, batches usage
 
 	mu            sync.Mutex // never held while calling closeIdle or interrupt
 	inFlight      list.List  // of *transfer, oldest first
@@ -98,23 +102,17 @@ func (b *Budget) maxStreamsPerConnection() int {
 	return int(min(max(burstPercent*b.onePercent/CallBytes, MaxStreams/10), MaxStreams))
 }
 
-// Reserve admits a stream or a blocking call, closing idle connections if necessary, or returns
-// RATE_LIMITED. After a successful Reserve the caller must call Release.
-func (b *Budget) Reserve() *v1.Error {
-	b.reserved.Add(CallBytes)
-	// Closing just one connection per call is not enough. Keepalive connections are reopened, so
-	// streams would gradually take over the share that is set aside for connections.
-	for b.reserved.Load() > longLivedPercent*b.onePercent {
+// reclaim closes idle connections until at most limit bytes are reserved, and reports whether it
+// succeeded. Closing just one is not enough. Keepalive connections are reopened, so streams would
+// gradually take over the share that is set aside for connections.
+func (b *Budget) reclaim(limit int64) bool {
+	for b.reserved.Load() > limit {
 		if b.closeIdle == nil || !b.closeIdle() {
-			b.Release()
-			return b.overloaded("connections, streams and blocking calls use %d%% of the memory limit", longLivedPercent)
+			return false
 		}
 	}
-	return nil
+	return true
 }
-
-// Release returns the memory taken by Reserve.
-func (b *Budget) Release() { b.reserved.Add(-CallBytes) }
 
 // overloaded counts a shed call and returns its error.
 func (b *Budget) overloaded(format string, args ...any) *v1.Error {
@@ -166,15 +164,22 @@ func (b *Budget) track(t *transfer, size int) bool {
 // untrack ends a transfer and returns RATE_LIMITED if it was evicted. t.interrupt is never called
 // after untrack returns.
 func (b *Budget) untrack(t *transfer) *v1.Error {
+	if !b.remove(t) {
+		return nil
+	}
+	return b.overloaded("in-flight data exceeds %d%% of the memory limit; oldest request dropped", inFlightPercent)
+}
+
+// remove is like untrack, but only reports whether the transfer was evicted.
+func (b *Budget) remove(t *transfer) bool {
 	b.mu.Lock()
 	b.removeLocked(t)
 	evicted := t.evicted
 	b.mu.Unlock()
-	if evicted == nil {
-		return nil
+	if evicted != nil {
+		<-evicted
 	}
-	<-evicted
-	return b.overloaded("in-flight data exceeds %d%% of the memory limit; oldest request dropped", inFlightPercent)
+	return evicted != nil
 }
 
 func (b *Budget) removeLocked(t *transfer) {

@@ -27,7 +27,7 @@ func TestReserveLeavesCapacityForConnections(t *testing.T) {
 				t.Fatalf("connection rejected after %d stream attempts", streams)
 			}
 		}
-		if rejection := budget.Reserve(); (rejection == nil) != (streams < longLivedPercent) {
+		if _, rejection := budget.Reserve(t.Context(), Tenant{}); (rejection == nil) != (streams < longLivedPercent) {
 			t.Errorf("stream %d: Reserve() = %v, want only the first 50 admitted", streams, rejection)
 		}
 	}

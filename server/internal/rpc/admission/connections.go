@@ -56,10 +56,16 @@ func NewConnectionLimit(port string, maxConns func() int64, budget *Budget, logg
 	return l
 }
 
-// Install applies the limit to a server that has not started yet. server.HTTP2 must not be nil.
-func (l *ConnectionLimit) Install(server *http.Server) {
+// Install applies the limit to a server that has not started yet, and returns the listener that it
+// must serve. server.HTTP2 must not be nil. For TLS, pass a TLS listener on top of ThrottledListener.
+func (l *ConnectionLimit) Install(server *http.Server, listener net.Listener) net.Listener {
 	server.ConnState = l.onConnState
+	server.Handler = guard(server.Handler)
+	server.DisableGeneralOptionsHandler = true // it would bypass guard
+	server.Protocols.SetUnencryptedHTTP2(true) // see conn
 	server.HTTP2.MaxConcurrentStreams = l.budget.maxStreamsPerConnection()
+	server.HTTP2.MaxReadFrameSize = maxFrameBytes
+	return meteredListener{listener, l.budget}
 }
 
 func (l *ConnectionLimit) onConnState(conn net.Conn, state http.ConnState) {
@@ -73,7 +79,7 @@ func (l *ConnectionLimit) onConnState(conn net.Conn, state http.ConnState) {
 	}
 	if !l.closeIdle() {
 		l.setState(conn, http.StateClosed)
-		_ = conn.Close()
+		abort(conn)
 	}
 	if time.Since(l.lastWarning) >= warnInterval {
 		l.lastWarning = time.Now()
@@ -89,7 +95,7 @@ func (l *ConnectionLimit) add(conn net.Conn) (open int, withinLimit bool) {
 	maxConns := l.maxConns()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.idleSince[conn] = time.Time{}
+	l.idleSince[conn] = time.Now() // idle until the first request header is complete
 	return len(l.idleSince), l.budget.addConnections(+1) && int64(len(l.idleSince)) <= maxConns
 }
 
@@ -112,7 +118,7 @@ func (l *ConnectionLimit) closeIdle() bool {
 	}
 	l.removeLocked(idle)
 	l.mu.Unlock()
-	_ = idle.Close()
+	abort(idle)
 	return true
 }
 
@@ -130,7 +136,10 @@ func (l *ConnectionLimit) setState(conn net.Conn, state http.ConnState) {
 	}
 }
 
-func (l *ConnectionLimit) removeLocked(conn net.Conn) {
-	delete(l.idleSince, conn)
+func (l *ConnectionLimit) removeLocked(closed net.Conn) {
+	delete(l.idleSince, closed)
+	if c, ok := closed.(*conn); ok {
+		c.release()
+	}
 	l.budget.addConnections(-1)
 }

@@ -15,8 +15,9 @@ const (
 	// message.
 	requestMemoryFactor  = 2
 	responseMemoryFactor = 3
+	batchMemoryFactor    = 4 // also held as lock table results
 
-	// maxUnmeteredWrite is the size of net/http's write buffer. Smaller writes are not tracked.
+	// maxUnmeteredWrite is the size of net/http's write buffer. Smaller writes are left to exchange.
 	maxUnmeteredWrite = 2 << 10
 
 	// interruptGracePeriod is how long an interrupted write may stay blocked before its connection
@@ -49,14 +50,15 @@ type Meter struct {
 // Meter starts accounting for a request. The handler must use the result's Body and Writer, and
 // call Close when it returns.
 //
-// Large headers count as reserved memory because they live as long as the call. They cause a
-// rejection only if the call later needs Reserve.
+// Large headers count as reserved memory because they live as long as the call. They also add to
+// the size of its transfers.
 func (b *Budget) Meter(w http.ResponseWriter, r *http.Request) *Meter {
 	m := &Meter{
 		body:        meteredBody{ReadCloser: r.Body, budget: b, response: w, http1: r.ProtoMajor == 1},
 		writer:      meteredWriter{ResponseWriter: w, budget: b, request: r},
 		headerBytes: excessHeaderBytes(r),
 	}
+	m.body.headerBytes, m.writer.headerBytes = int(m.headerBytes), int(m.headerBytes)
 	m.body.transfer.interrupt = m.body.interrupt
 	b.reserved.Add(m.headerBytes)
 	return m
@@ -76,7 +78,10 @@ func (m *Meter) Close() {
 
 // excessHeaderBytes estimates the memory that r's headers use beyond typicalHeaderBytes.
 func excessHeaderBytes(r *http.Request) int64 {
-	size := len(r.RequestURI) + len(r.Host)
+	size := len(r.RequestURI) + len(r.Host) + len(r.Method)
+	for name := range r.Trailer {
+		size += headerFieldOverhead + len(name)
+	}
 	for name, values := range r.Header {
 		for _, value := range values {
 			size += headerFieldOverhead + len(name) + len(value)
@@ -88,19 +93,20 @@ func excessHeaderBytes(r *http.Request) int64 {
 // meteredBody is a request body that counts as in flight from its first Read to its last.
 type meteredBody struct {
 	io.ReadCloser
-	budget    *Budget
-	response  http.ResponseWriter
-	http1     bool
-	transfer  transfer
-	bytesRead int
-	err       error // sticky; set when the transfer ends
+	budget      *Budget
+	response    http.ResponseWriter
+	http1       bool
+	transfer    transfer
+	headerBytes int
+	bytesRead   int
+	err         error // sticky; set when the transfer ends
 }
 
 func (b *meteredBody) Read(p []byte) (n int, err error) {
 	if b.err != nil {
 		return 0, b.err
 	}
-	if b.budget.track(&b.transfer, requestMemoryFactor*b.bytesRead) {
+	if b.budget.track(&b.transfer, b.headerBytes+requestMemoryFactor*b.bytesRead) {
 		n, err = b.ReadCloser.Read(p)
 		b.bytesRead += n
 		if err == nil {
@@ -135,9 +141,10 @@ func (b *meteredBody) interrupt() {
 // meteredWriter counts each large write as in flight until it returns.
 type meteredWriter struct {
 	http.ResponseWriter
-	budget     *Budget
-	request    *http.Request
-	closeTimer *time.Timer // started by interrupt, stopped when the write returns
+	budget      *Budget
+	request     *http.Request
+	headerBytes int
+	closeTimer  *time.Timer // started by interrupt, stopped when the write returns
 }
 
 func (w *meteredWriter) Write(p []byte) (int, error) {
@@ -145,7 +152,7 @@ func (w *meteredWriter) Write(p []byte) (int, error) {
 		return w.ResponseWriter.Write(p)
 	}
 	t := &transfer{interrupt: w.interrupt}
-	w.budget.track(t, responseMemoryFactor*len(p))
+	w.budget.track(t, w.headerBytes+responseMemoryFactor*len(p))
 	n, err := w.ResponseWriter.Write(p)
 	if rejection := w.budget.untrack(t); rejection != nil {
 		w.closeTimer.Stop()
@@ -158,7 +165,7 @@ func (w *meteredWriter) interrupt() {
 	conn, ok := w.request.Context().Value(connKey{}).(net.Conn)
 	w.closeTimer = time.AfterFunc(interruptGracePeriod, func() {
 		if ok {
-			_ = conn.Close()
+			abort(conn)
 		}
 	})
 	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(expiredDeadline) // fails if already closed

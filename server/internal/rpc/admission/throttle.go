@@ -36,12 +36,22 @@ func (l throttledListener) Accept() (net.Conn, error) {
 	if _, ok := conn.(*tls.Conn); ok {
 		return conn, nil
 	}
-	return &throttledConn{conn, l.throttle}, nil
+	return &throttledConn{Conn: conn, throttle: l.throttle}, nil
 }
 
 type throttledConn struct {
 	net.Conn
 	throttle *readThrottle
+	onRead   func(n int) error // may be nil; an error fails the read
+}
+
+// findThrottled returns the throttledConn that conn is or wraps, or nil.
+func findThrottled(conn net.Conn) *throttledConn {
+	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return findThrottled(wrapper.NetConn())
+	}
+	throttled, _ := conn.(*throttledConn)
+	return throttled
 }
 
 func (c *throttledConn) Read(p []byte) (int, error) {
@@ -49,13 +59,20 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 	if n > 0 {
 		c.throttle.wait()
 	}
+	if err == nil && c.onRead != nil {
+		if err := c.onRead(n); err != nil {
+			return 0, err
+		}
+	}
 	return n, err
 }
 
 // CloseWrite lets net/http half-close the connection, so that a TCP reset does not discard the last
 // response.
-func (c *throttledConn) CloseWrite() error {
-	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+func (c *throttledConn) CloseWrite() error { return closeWrite(c.Conn) }
+
+func closeWrite(c net.Conn) error {
+	if conn, ok := c.(interface{ CloseWrite() error }); ok {
 		return conn.CloseWrite()
 	}
 	return nil

@@ -105,8 +105,9 @@ func executeResponse(req *v1.ExecuteRequest, applied []Applied, cluster *v1.Clus
 		Deadlines: applied[len(applied)-1].sessionDeadlines(),
 		Cluster:   cluster,
 	}
+	trimmer := newResultTrimmer(len(applied))
 	for i, a := range applied {
-		resp.Results[i] = builder.build(a)
+		resp.Results[i] = builder.build(trimmer.trim(a))
 	}
 	return resp
 }

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
@@ -39,10 +40,11 @@ func (r *Router) await(ctx context.Context, principal string, op *v1.Operation) 
 		return nil, err
 	}
 	if hasWaitLimit(op) {
-		if err := r.Budget.Reserve(); err != nil {
-			return nil, err
+		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: principal})
+		if rejection != nil {
+			return nil, rejection
 		}
-		defer r.Budget.Release()
+		defer release()
 	}
 	result, err := r.awaitWithRetry(ctx, principal, op, command)
 	if isSessionless(op) {
@@ -135,10 +137,11 @@ func (r *Router) ServeAwait(ctx context.Context, req *peerv1.AwaitRequest) *peer
 		return fail(err)
 	}
 	if hasWaitLimit(op) {
-		if err := r.Budget.Reserve(); err != nil {
-			return fail(err)
+		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: req.GetPrincipal()})
+		if rejection != nil {
+			return fail(rejection)
 		}
-		defer r.Budget.Release()
+		defer release()
 	}
 	r.waitUntilLeaderReady(ctx)
 	outcome := r.awaitLocal(ctx, waiters.Call{Command: command, AwaitRetry: isSessionless(op)})

@@ -70,6 +70,9 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 	if err != nil {
 		return nil, err
 	}
+	if err := r.reserveResponse(ctx, call); err != nil {
+		return nil, err
+	}
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > RequestTimeout {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, RequestTimeout)

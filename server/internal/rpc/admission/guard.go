@@ -1,0 +1,140 @@
+package admission
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+const (
+	// maxHeaderMemory bounds the parsed size of a header, which allows about 400 short fields.
+	maxHeaderMemory = 48 << 10
+	// maxDelayedPerConnection is the number of requests in Delay at which a client must reconnect.
+	maxDelayedPerConnection = 64
+)
+
+// exchange accounts for a response that the client does not accept. An HTTP/2 client can block even
+// the smallest response by withholding flow-control credit, usually after the handler has returned.
+// The response therefore counts as in flight from the first operation that can block until its
+// stream ends.
+//
+// Except for interrupt and finish, its methods run on the handler's goroutine.
+type exchange struct {
+	http.ResponseWriter
+	conn        *conn
+	headerBytes int
+	written     int
+	longLived   bool   // Budget.Reserve accounts for the call, so its writes are not tracked here
+	onEncoded   func() // see Budget.ReserveBatch; may be nil
+
+	response   transfer
+	tracked    bool
+	closeTimer *time.Timer // started by interrupt
+}
+
+type exchangeKey struct{}
+
+// exchangeFrom returns nil for a request that did not pass through guard.
+func exchangeFrom(ctx context.Context) *exchange {
+	e, _ := ctx.Value(exchangeKey{}).(*exchange)
+	return e
+}
+
+// guard returns the outermost handler of a port. It also covers the requests that are rejected
+// before they reach a Meter, for example because they are not authenticated.
+func guard(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := r.Context().Value(connKey{}).(*conn)
+		e := &exchange{ResponseWriter: w, conn: c, headerBytes: int(excessHeaderBytes(r))}
+		if r.ProtoMajor == 1 {
+			c.enterHandler()
+		}
+		defer e.handlerReturned(r)
+		if e.headerBytes > maxHeaderMemory {
+			w.Header().Set("Connection", "close")
+			w.WriteHeader(http.StatusRequestHeaderFieldsTooLarge)
+			return
+		}
+		guarded := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, e))
+		guarded.TLS = c.tlsState
+		next.ServeHTTP(e, guarded)
+	})
+}
+
+func (e *exchange) handlerReturned(r *http.Request) {
+	e.encoded()
+	if r.ProtoMajor == 1 {
+		e.finish()
+		e.conn.leaveHandler(e.headerBytes)
+		return
+	}
+	_ = r.Body.Close() // frees the unread part
+	e.track()
+	context.AfterFunc(r.Context(), e.finish) // On HTTP/2, the context ends with the stream.
+}
+
+func (e *exchange) encoded() {
+	if e.onEncoded != nil {
+		e.onEncoded()
+		e.onEncoded = nil
+	}
+}
+
+func (e *exchange) track() {
+	if !e.tracked && !e.longLived {
+		e.tracked, e.response.interrupt = true, e.interrupt
+		e.conn.budget.track(&e.response, e.headerBytes)
+	}
+}
+
+// interrupt closes the connection unless the response completes soon. A stream cannot be reset once
+// its handler has returned.
+func (e *exchange) interrupt() {
+	e.closeTimer = time.AfterFunc(interruptGracePeriod, func() { abort(e.conn) })
+}
+
+func (e *exchange) finish() {
+	if e.tracked && e.conn.budget.remove(&e.response) && !e.closeTimer.Stop() {
+		e.conn.budget.shed.Add(1)
+	}
+}
+
+func (e *exchange) Write(p []byte) (int, error) {
+	e.encoded()
+	// A small write can block if it overflows net/http's buffer. Meter tracks the large ones.
+	if e.written += len(p); e.written > maxUnmeteredWrite && len(p) <= maxUnmeteredWrite {
+		e.track()
+	}
+	return e.ResponseWriter.Write(p)
+}
+
+// Flush implements http.Flusher. A failure is reported by the next Write.
+func (e *exchange) Flush() {
+	e.encoded()
+	e.track()
+	_ = http.NewResponseController(e.ResponseWriter).Flush()
+}
+
+// Unwrap supports http.ResponseController.
+func (e *exchange) Unwrap() http.ResponseWriter { return e.ResponseWriter }
+
+// Delay holds back the rejection of a request for d, to slow down its sender. The request counts as
+// in flight meanwhile, and Delay returns early if it is evicted. The body must not be read afterwards.
+func (b *Budget) Delay(r *http.Request, d time.Duration) {
+	if e := exchangeFrom(r.Context()); e != nil {
+		defer e.conn.delayed.Add(-1)
+		if e.conn.delayed.Add(1) > maxDelayedPerConnection {
+			e.Header().Set("Connection", "close") // a GOAWAY frame, which lets other calls finish
+			return
+		}
+	}
+	if r.ProtoMajor > 1 {
+		_ = r.Body.Close() // frees the unread part
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), d)
+	defer cancel()
+	delayed := &transfer{interrupt: cancel}
+	b.track(delayed, int(excessHeaderBytes(r)))
+	<-ctx.Done()
+	b.remove(delayed)
+}
