@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,24 +27,32 @@ func newDevCommand(a *app) *cobra.Command {
 	config := devcluster.Config{}
 	var verbose, untilStdinEnds, temporary bool
 	var origins []string
+	var configFile string
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local cluster for development",
 		Long: `Run a local cluster of 1, 3 or 5 server processes until interrupted. Data is kept in
---dir and reused on the next run. The nodes listen on 127.0.0.1 without authentication.
+--dir and reused on the next run. The nodes listen on 127.0.0.1.
 Node i uses client port P+100*(i-1), where P is --client-port, and the next two ports
 for peer and admin traffic.
+
+By default there is no TLS or authentication. --secure enables both, and writes the CA
+certificate to DIR/ca.pem and an admin token to DIR/admin.token. To issue client
+certificates, use 'holdfast cert client --ca-dir DIR/ca'.
 
 A node that exits is restarted after one second, so you can test failover with kill -9.
 A node removed with 'cluster remove' stays stopped and is replaced on the next run.
 On Linux, killing this command also kills the nodes.`,
 		Example: `  holdfast dev
-  holdfast dev --nodes 3 --dir /var/tmp/holdfast --client-port 7480`,
+  holdfast dev --nodes 3 --dir /var/tmp/holdfast --client-port 7480
+  holdfast dev --secure --dir secure-data`,
 		Args: cobra.NoArgs, PreRunE: rejectTLSFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if verbose {
 				config.Echo = a.stderr
 			}
+			// An empty --config keeps the nodes from using the HOLDFAST_CONFIG of a real node.
+			config.ServerArgs = []string{"--config=" + configFile}
 			if len(origins) > 0 {
 				config.ServerArgs = append(config.ServerArgs, "--allow-origin", strings.Join(origins, ","))
 			}
@@ -72,6 +81,8 @@ On Linux, killing this command also kills the nodes.`,
 	cmd.Flags().IntVar(&config.Nodes, "nodes", 1, "number of nodes: 1, 3 or 5")
 	cmd.Flags().StringVar(&config.Dir, "dir", "holdfast-data", "directory for node data and logs")
 	cmd.Flags().IntVar(&config.ClientPort, "client-port", 7480, "client port of the first node (0 picks free ports)")
+	cmd.Flags().BoolVar(&config.Secure, "secure", false, "enable TLS and authentication, with credentials generated in --dir")
+	cmd.Flags().StringVar(&configFile, "config", "", "configuration `file` for all nodes; it must not set addresses, TLS or bootstrapping")
 	cmd.Flags().BoolVar(&untilStdinEnds, "until-stdin-ends", false,
 		"stop when stdin is closed, so that the cluster cannot outlive a parent test process")
 	cmd.Flags().BoolVar(&temporary, "temporary", false, "store data in a new directory under $TMPDIR and delete it on exit")
@@ -148,7 +159,11 @@ func (a *app) printNodesJSON(cluster *devcluster.Cluster) {
 	for _, n := range cluster.Nodes {
 		nodes = append(nodes, node{n.Name, n.PID(), n.ClientURL, n.PeerAddr, n.AdminURL})
 	}
-	_ = json.NewEncoder(a.stdout).Encode(map[string]any{"nodes": nodes}) // run reports write errors
+	out := map[string]any{"nodes": nodes}
+	if c := cluster.Credentials; c != nil {
+		out["caFile"], out["caDir"], out["adminTokenFile"] = c.CAFile, c.CADir, c.AdminTokenFile
+	}
+	_ = json.NewEncoder(a.stdout).Encode(out) // run reports write errors
 }
 
 // printDevBanner prints the node table and some commands to try. The SDKs' testing helpers parse
@@ -162,16 +177,22 @@ func (a *app) printDevBanner(cluster *devcluster.Cluster, config devcluster.Conf
 		t.row(n.Name, strconv.Itoa(n.PID()), n.ClientURL, n.PeerAddr, n.AdminURL)
 	}
 	_ = t.flush() // writing to a strings.Builder cannot fail
+	exports, curl := "", "curl -s"
+	if c := cluster.Credentials; c != nil {
+		exports = fmt.Sprintf("\n  export HOLDFAST_CACERT=%s\n  export HOLDFAST_AUTH_TOKEN_FILE=%s",
+			quotePath(c.CAFile), quotePath(c.AdminTokenFile))
+		curl += ` --cacert "$HOLDFAST_CACERT" --oauth2-bearer "$(cat "$HOLDFAST_AUTH_TOKEN_FILE")" \` + "\n   "
+	}
 	fmt.Fprintf(&b, `
 Try in another terminal:
-  export HOLDFAST_ENDPOINTS=%[1]s
-  curl -s -H 'content-type: application/json' -d '{"name":"orders/42","wait":"5s"}' \
+  export HOLDFAST_ENDPOINTS=%[1]s%[5]s
+  %[6]s -H 'content-type: application/json' -d '{"name":"orders/42","wait":"5s"}' \
     %[2]s/holdfast.v1.LockService/Acquire
   %[3]s lock nightly-report -- sh -c 'echo token $HOLDFAST_TOKEN; sleep 5'
   %[3]s ls
   %[3]s watch
-  curl -s %[4]s/metrics
-`, strings.Join(cluster.Endpoints(), ","), first.ClientURL, os.Args[0], first.AdminURL)
+  %[6]s %[4]s/metrics
+`, strings.Join(cluster.Endpoints(), ","), first.ClientURL, os.Args[0], first.AdminURL, exports, curl)
 	if len(cluster.Nodes) > 1 {
 		fmt.Fprintf(&b, "  kill -9 %d        # test failover; the node restarts after one second\n", first.PID())
 	}
@@ -181,4 +202,14 @@ Try in another terminal:
 	}
 	fmt.Fprintf(&b, "\nPress Ctrl-C to stop. %s.\n", dataNote)
 	fmt.Fprint(a.stdout, b.String())
+}
+
+var plainPathPattern = regexp.MustCompile(`^[\w./-]+$`)
+
+// quotePath quotes a path for a POSIX shell, if necessary.
+func quotePath(path string) string {
+	if plainPathPattern.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

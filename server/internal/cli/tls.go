@@ -86,7 +86,7 @@ func (f *tlsFlags) improveHint(err error) error {
 	case errors.As(err, &invalidCert):
 		e.hint = "check the server certificate's validity period and host names"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &noTLS):
-		e.hint = "the port does not serve TLS; use http:// for a node, or connect to a TLS proxy"
+		e.hint = "the port does not serve TLS; use http://, or start the node with --tls-dir"
 	case f.certRequested.Load(): // a rejected certificate can look like any broken connection
 		e.hint = "the server requested a client certificate; if the cluster is up, specify a trusted one with --cert and --key"
 	}
@@ -98,8 +98,8 @@ func (f *tlsFlags) improveHint(err error) error {
 func rejectTLSFlags(cmd *cobra.Command, _ []string) error {
 	for _, name := range []string{"cacert", "cert", "key"} {
 		if cmd.Flags().Changed(name) {
-			return usageError("put a TLS-terminating proxy in front of the nodes",
-				"--%s is a client flag: the server does not support TLS yet", name)
+			return usageError("use 'server --tls-dir' or 'dev --secure'",
+				"--%s is a client flag and does not configure a node", name)
 		}
 	}
 	return nil

@@ -32,6 +32,7 @@ func scriptTLSProxy(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Check(os.Mkdir(calls, 0o700))
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = os.WriteFile(filepath.Join(calls, path.Base(r.URL.Path)), nil, 0o600) // the script checks that the file exists
+		r.Host = node.Host
 		proxy.ServeHTTP(w, r)
 	}))
 	front.Config.ErrorLog = quiet

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -70,7 +69,10 @@ func Load(flags *pflag.FlagSet, getenv func(string) string) (*Config, error) {
 }
 
 func load(root reflect.Value, flags *pflag.FlagSet, getenv func(string) string) error {
-	path := cmp.Or(flags.Lookup(fileFlag).Value.String(), getenv(fileEnv))
+	path := getenv(fileEnv)
+	if flags.Changed(fileFlag) {
+		path = flags.Lookup(fileFlag).Value.String()
+	}
 	file := koanf.New(".")
 	if path != "" {
 		if err := file.Load(yamlFile{path, root.Type()}, nil); err != nil {

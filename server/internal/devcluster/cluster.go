@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,23 +36,27 @@ type Config struct {
 	Env        []string                // server environment; nil inherits this process's
 	Echo       io.Writer               // receives a copy of the server logs; may be nil
 
+	// Secure enables TLS and authentication; see Cluster.Credentials.
+	Secure bool
+
 	// Hosts and Prefix run each node in its own network namespace. Hosts lists the nodes' IP
 	// addresses, and Prefix returns a command prefix such as "ip netns exec n1". By default all
-	// nodes listen on 127.0.0.1.
+	// nodes listen on 127.0.0.1. With Hosts but without Secure, they run with --insecure.
 	Hosts  []string
 	Prefix func(node int) []string
 }
 
 // Cluster is a set of local server processes that form one Raft cluster.
 type Cluster struct {
-	Nodes []*Node
+	Nodes       []*Node
+	Credentials *Credentials // nil unless Config.Secure is set
 
 	restartDelay time.Duration
 	customHosts  bool // Config.Hosts is set, so ports cannot be checked from here
 }
 
 // New validates config and returns a cluster that is not started yet. Existing data in config.Dir
-// is reused.
+// is reused. With config.Secure, New writes the certificates and the admin token.
 func New(config Config) (*Cluster, error) {
 	if config.Nodes != 1 && config.Nodes != 3 && config.Nodes != 5 {
 		return nil, fmt.Errorf("invalid node count %d: must be 1, 3 or 5", config.Nodes)
@@ -78,21 +82,31 @@ func New(config Config) (*Cluster, error) {
 			config.ClientPort, config.ClientPort, last)
 	}
 	c := &Cluster{restartDelay: restartDelay, customHosts: len(config.Hosts) > 0}
+	if c.Credentials, err = openCredentials(dir, config.Secure); err != nil {
+		return nil, err
+	}
 	for i := range config.Nodes {
-		c.Nodes = append(c.Nodes, newNode(config, dir, i))
+		if err := c.addNode(config, dir, i); err != nil {
+			return nil, err
+		}
 	}
 	return c, nil
 }
 
-func newNode(config Config, dir string, i int) *Node {
-	name := nodeName(i)
+func (c *Cluster) addNode(config Config, dir string, i int) error {
+	name, scheme := nodeName(i), "http://"
+	if config.Secure {
+		scheme = "https://"
+	}
 	n := &Node{
 		Name:      name,
 		Dir:       filepath.Join(dir, name),
 		LogFile:   filepath.Join(dir, name+".log"),
-		ClientURL: "http://" + config.address(i, 0),
+		ClientURL: scheme + config.address(i, 0),
 		PeerAddr:  config.address(i, 1),
-		AdminURL:  "http://" + config.address(i, 2),
+		AdminURL:  scheme + config.address(i, 2),
+		addresses: []string{config.address(i, 0), config.address(i, 1), config.address(i, 2)},
+		client:    c.AdminClient(),
 		env:       config.Env,
 		echo:      config.Echo,
 		joinArgs:  initialJoinArgs(config, dir, i),
@@ -102,11 +116,25 @@ func newNode(config Config, dir string, i int) *Node {
 	}
 	n.args = append(n.args, config.Binary, "server", "--dir", n.Dir, "--name", name,
 		"--client-port", strconv.Itoa(config.ClientPort+portStep*i), "--listen", config.host(i))
+	if config.Secure {
+		n.TLSDir = filepath.Join(dir, "tls", name)
+		n.args = append(n.args, "--tls-dir", n.TLSDir)
+		if n.env == nil {
+			n.env = os.Environ()
+		}
+		n.env = append(slices.Clip(n.env), "HOLDFAST_ADMIN_TOKEN_FILE="+c.Credentials.AdminTokenFile)
+		if err := c.Credentials.issue(n, config.host(i)); err != nil {
+			return err
+		}
+	} else if c.customHosts {
+		n.args = append(n.args, "--insecure")
+	}
 	n.args = append(n.args, config.ServerArgs...)
 	if config.NodeArgs != nil {
 		n.args = append(n.args, config.NodeArgs(i)...)
 	}
-	return n
+	c.Nodes = append(c.Nodes, n)
+	return nil
 }
 
 func (c Config) host(node int) string {
@@ -233,7 +261,7 @@ func removeOldMember(ctx context.Context, others []*Node, fresh *Node) error {
 
 // removeMemberAt asks n to remove the member with the given peer address, if there is one.
 func (n *Node) removeMemberAt(ctx context.Context, address string) error {
-	client := holdfastv1connect.NewClusterServiceClient(directClient, n.ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(n.client, n.ClientURL)
 	status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 	if err == nil && !status.GetHealthy() {
 		return fmt.Errorf("%s reports no quorum", n.Name)
@@ -248,7 +276,7 @@ func (n *Node) removeMemberAt(ctx context.Context, address string) error {
 
 // waitAllVoters waits until every node is a voter, so that the cluster tolerates a failure.
 func (c *Cluster) waitAllVoters(ctx context.Context) error {
-	client := holdfastv1connect.NewClusterServiceClient(directClient, c.Nodes[0].ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), c.Nodes[0].ClientURL)
 	for {
 		status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 		if err == nil && status.GetHealthy() && len(voters(status)) >= len(c.Nodes) {
@@ -283,7 +311,7 @@ func (c *Cluster) checkPorts() error {
 		return nil
 	}
 	for _, n := range c.Nodes {
-		for _, a := range []string{strings.TrimPrefix(n.ClientURL, "http://"), n.PeerAddr, strings.TrimPrefix(n.AdminURL, "http://")} {
+		for _, a := range n.addresses {
 			if err := ports.Check(a); err != nil {
 				return fmt.Errorf("%s cannot use %s: %w", n.Name, a, errors.Unwrap(err))
 			}

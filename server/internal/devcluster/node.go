@@ -18,9 +18,6 @@ import (
 	"time"
 )
 
-// directClient ignores the proxy variables of the environment.
-var directClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-
 // Node is one cluster member. Its data directory and ports stay the same across process restarts.
 // Its methods are safe for concurrent use.
 type Node struct {
@@ -30,6 +27,10 @@ type Node struct {
 	ClientURL string
 	PeerAddr  string
 	AdminURL  string
+	TLSDir    string // certificate, key and CA bundle; empty unless Config.Secure is set
+
+	addresses []string // of all three ports
+	client    *http.Client
 
 	args []string
 	env  []string
@@ -187,7 +188,7 @@ func (n *Node) signal(sig os.Signal) {
 func (n *Node) WaitReady(ctx context.Context) error {
 	exited := n.Exited()
 	for {
-		if ready(ctx, n.AdminURL) {
+		if n.ready(ctx) {
 			return nil
 		}
 		select {
@@ -200,14 +201,14 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-func ready(ctx context.Context, adminURL string) bool {
+func (n *Node) ready(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, adminURL+"/readyz", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.AdminURL+"/readyz", nil)
 	if err != nil {
 		return false
 	}
-	response, err := directClient.Do(request)
+	response, err := n.client.Do(request)
 	if err != nil {
 		return false
 	}

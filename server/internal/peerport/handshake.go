@@ -12,12 +12,14 @@ import (
 // Handshake format. The dialer sends a hello, and the acceptor replies with a status. IDs have a
 // one-byte length prefix. After statusOK, the connection carries the protocol selected by kind.
 //
-//	request: magic(6) version(1) kind(1)   cluster(1+n) node(1+n)
-//	reply:   magic(6) version(1) status(1) cluster(1+n) node(1+n)
+//	request: magic(6) version(1) kind(1)   cluster(1+n) node(1+n) flags(1)
+//	reply:   magic(6) version(1) status(1) cluster(1+n) node(1+n) flags(1)
 const (
 	magic      = "hfpeer"
 	version    = 1
 	maxIDBytes = 64 // limit for cluster and node IDs
+
+	flagAuthenticates = 1 << 0
 )
 
 // Kind selects the protocol of a connection.
@@ -38,6 +40,8 @@ const (
 	statusBadVersion     status = 2
 	statusBadKind        status = 3
 	statusNoCluster      status = 4
+	statusAuthMismatch   status = 5
+	statusTLSMismatch    status = 6
 )
 
 // hello is the handshake message in both directions.
@@ -46,20 +50,26 @@ type hello struct {
 	kind    byte // a Kind in requests, a status in replies
 	cluster string
 	node    string
+
+	authenticates bool // see Config.AuthenticatesClients
 }
 
 func (h hello) write(w io.Writer) error {
 	if len(h.cluster) > maxIDBytes || len(h.node) > maxIDBytes {
 		return fmt.Errorf("cluster ID or node ID exceeds %d bytes", maxIDBytes)
 	}
-	b := make([]byte, 0, len(magic)+4+len(h.cluster)+len(h.node))
+	b := make([]byte, 0, len(magic)+5+len(h.cluster)+len(h.node))
 	b = append(b, magic...)
 	b = append(b, h.version, h.kind)
 	b = append(b, byte(len(h.cluster)))
 	b = append(b, h.cluster...)
 	b = append(b, byte(len(h.node)))
 	b = append(b, h.node...)
-	_, err := w.Write(b)
+	var flags byte
+	if h.authenticates {
+		flags |= flagAuthenticates
+	}
+	_, err := w.Write(append(b, flags))
 	return err
 }
 
@@ -81,7 +91,12 @@ func readHello(r io.Reader) (hello, error) {
 	if h.cluster, err = readID(r); err != nil {
 		return hello{}, err
 	}
-	h.node, err = readID(r)
+	if h.node, err = readID(r); err != nil {
+		return hello{}, err
+	}
+	var flags [1]byte
+	_, err = io.ReadFull(r, flags[:])
+	h.authenticates = flags[0]&flagAuthenticates != 0
 	return h, err
 }
 
@@ -103,7 +118,7 @@ func readID(r io.Reader) (string, error) {
 //
 // A node without a cluster rejects dialers that have one, because the connection would stay open if
 // it later joined a different cluster.
-func checkHello(h hello, cluster string) status {
+func checkHello(h hello, cluster string, authenticates bool) status {
 	switch {
 	case h.version != version:
 		return statusBadVersion
@@ -111,6 +126,8 @@ func checkHello(h hello, cluster string) status {
 		return statusBadKind
 	case h.cluster != "" && cluster != "" && h.cluster != cluster:
 		return statusForeignCluster
+	case h.authenticates != authenticates:
+		return statusAuthMismatch
 	case h.cluster == "" && Kind(h.kind) != kindHTTP, h.cluster != "" && cluster == "":
 		return statusNoCluster
 	}
@@ -120,7 +137,7 @@ func checkHello(h hello, cluster string) status {
 // HandshakeError reports that a peer rejected the handshake or is not the expected node.
 type HandshakeError struct {
 	Addr    string
-	Code    string // "foreign cluster", "version", "kind", "no cluster", "wrong node"
+	Code    string // "foreign cluster", "version", "kind", "no cluster", "wrong node", "security"
 	Ours    string // our cluster ID or version, or the expected node ID, depending on Code
 	Theirs  string // the peer's counterpart to Ours
 	Node    string // the peer's node ID
@@ -139,6 +156,8 @@ func (e *HandshakeError) Hint() string {
 		return "check the address; a data directory cannot be reused in another cluster"
 	case codeVersion:
 		return "upgrade the older of the two nodes"
+	case codeSecurity:
+		return "use the same tls and auth settings on all nodes"
 	case codeWrongNode:
 		return "check the peer addresses; if a node's address has changed, start it at the new address"
 	}
@@ -151,6 +170,7 @@ const (
 	codeKind      = "kind"
 	codeNoCluster = "no cluster"
 	codeWrongNode = "wrong node"
+	codeSecurity  = "security"
 )
 
 func newHandshakeError(addr string, ours, theirs hello) error {
@@ -165,6 +185,10 @@ func newHandshakeError(addr string, ours, theirs hello) error {
 		e.Ours, e.Theirs = fmt.Sprint(ours.version), fmt.Sprint(theirs.version)
 		e.message = fmt.Sprintf("%s uses peer protocol version %d, but this node uses version %d",
 			peer, theirs.version, ours.version)
+	case statusAuthMismatch:
+		e.Code, e.message = codeSecurity, describeAuthMismatch(peer, theirs)
+	case statusTLSMismatch:
+		e.Code, e.message = codeSecurity, fmt.Sprintf("handshake with %s: %v", addr, errPeerWithTLS)
 	case statusNoCluster:
 		e.Code = codeNoCluster
 		e.message = fmt.Sprintf("%s rejected the connection: both nodes must have joined a cluster", peer)
@@ -173,6 +197,11 @@ func newHandshakeError(addr string, ours, theirs hello) error {
 		e.message = fmt.Sprintf("%s does not support connection kind %d", peer, ours.kind)
 	}
 	return e
+}
+
+func describeAuthMismatch(peer string, theirs hello) string {
+	return fmt.Sprintf("auth.enabled is %t on %s, but %t on this node; it must be the same on all nodes",
+		theirs.authenticates, peer, !theirs.authenticates)
 }
 
 // clientHandshake performs the dialer's side of the handshake. If node is not empty, the peer must

@@ -1,8 +1,8 @@
 // Package peerport multiplexes Raft and the HTTP peer service on one TCP port. Each connection
 // starts with a handshake that selects the protocol and exchanges cluster and node IDs.
 //
-// The handshake detects misconfiguration but does not authenticate peers. TLS would wrap the
-// connection before the handshake, in Port.acceptLoop and Port.dial.
+// That handshake only detects misconfiguration. Peers are authenticated by mutual TLS, which, if it
+// is configured, completes before any byte of the handshake is sent or parsed (HF-13.5).
 package peerport
 
 import (
@@ -12,10 +12,13 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/certstore"
 )
 
 const (
@@ -36,6 +39,11 @@ type Config struct {
 	// NodeID is required. ClusterID is empty until the node joins a cluster.
 	NodeID    string
 	ClusterID string
+	// TLS authenticates and encrypts all connections (default: plaintext).
+	TLS *certstore.Store
+	// AuthenticatesClients must be the same on both ends of a connection. Otherwise clients could
+	// bypass authentication by having an open node forward their requests (HF-13.6).
+	AuthenticatesClients bool
 	// HandshakeTimeout limits connection setup (default: 2s).
 	HandshakeTimeout time.Duration
 	// Logger defaults to slog.Default().
@@ -51,6 +59,9 @@ type Port struct {
 	timeout     time.Duration
 	log         *slog.Logger
 	lastWarning atomic.Pointer[time.Time] // see rejectionLogLevel
+
+	tls           *certstore.Store // nil for plaintext
+	authenticates bool
 
 	raft       *listener
 	http       *listener
@@ -109,6 +120,9 @@ func Listen(cfg Config) (*Port, error) {
 		handshakes:  make(chan struct{}, maxHandshakes),
 		contactedBy: make(chan string, 1),
 		closed:      make(chan struct{}),
+
+		tls:           cfg.TLS,
+		authenticates: cfg.AuthenticatesClients,
 	}
 	if p.advertise == "" {
 		p.advertise = l.Addr().String()
@@ -166,7 +180,7 @@ func (p *Port) AddressOf(node, fallback string) string {
 // ListenAddr returns the bound address.
 func (p *Port) ListenAddr() net.Addr { return p.listener.Addr() }
 
-// HTTP returns the listener for the peer service, which uses cleartext HTTP/2.
+// HTTP returns the listener for the peer service, which uses HTTP/2 with prior knowledge.
 func (p *Port) HTTP() net.Listener { return p.http }
 
 // Raft returns the listener and dialer for Raft connections.
@@ -220,7 +234,11 @@ func (p *Port) acceptLoop() {
 // handleConn performs the handshake and dispatches the connection by its Kind.
 func (p *Port) handleConn(conn net.Conn) {
 	stop := closeOn(p.closed, conn)
-	theirs, err := p.serverHandshake(conn)
+	var theirs hello
+	conn, err := p.acceptTLS(conn)
+	if err == nil {
+		theirs, err = p.serverHandshake(conn)
+	}
 	if !stop() || err != nil {
 		_ = conn.Close()
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -254,6 +272,10 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 	}
 	var prefix prefixRecorder
 	theirs, err := readHello(io.TeeReader(conn, &prefix))
+	if strings.HasPrefix(string(prefix), tlsRecordPrefix) {
+		writeTLSMismatch(conn)
+		return hello{}, errPeerWithTLS
+	}
 	if errors.Is(err, errNotPeer) && looksLikeHTTP(string(prefix)) {
 		_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n"+
 			"this is the peer port of a holdfast node; clients use the client port\n")
@@ -270,16 +292,23 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 	if theirs.node == p.node {
 		p.selfDials.Add(1)
 	}
-	result := checkHello(theirs, p.ClusterID())
-	reply := hello{version: version, kind: byte(result), cluster: p.ClusterID(), node: p.node}
+	result := checkHello(theirs, p.ClusterID(), p.authenticates)
+	reply := p.hello(byte(result))
 	if err := reply.write(conn); err != nil {
 		return hello{}, err
+	}
+	if result == statusAuthMismatch {
+		return hello{}, errors.New(describeAuthMismatch(fmt.Sprintf("node %q", theirs.node), theirs))
 	}
 	if result != statusOK {
 		return hello{}, fmt.Errorf("handshake from node %q (cluster %q, version %d, kind %d) failed with status %d",
 			theirs.node, theirs.cluster, theirs.version, theirs.kind, result)
 	}
 	return theirs, conn.SetDeadline(time.Time{})
+}
+
+func (p *Port) hello(kind byte) hello {
+	return hello{version: version, kind: kind, cluster: p.ClusterID(), node: p.node, authenticates: p.authenticates}
 }
 
 // dial connects and performs the handshake. If node is not empty, the peer must have that ID.
@@ -290,10 +319,11 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	if err != nil {
 		return nil, err
 	}
-	ours := hello{version: version, kind: byte(kind), cluster: p.ClusterID(), node: p.node}
 	deadline, _ := ctx.Deadline()
 	stop := closeOn(ctx.Done(), conn)
-	err = clientHandshake(conn, node, address, ours, deadline)
+	if conn, err = p.dialTLS(conn, deadline); err == nil {
+		err = clientHandshake(conn, node, address, p.hello(byte(kind)), deadline)
+	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}

@@ -94,18 +94,19 @@ func (s *Services) commonOptions(maxBytes int) connect.HandlerOption {
 	)
 }
 
-// NewHTTPServer returns a server for HTTP/1.1 and cleartext HTTP/2. It has no write timeout,
+// NewHTTPServer returns a server for HTTP/1.1 and HTTP/2. It has no write timeout,
 // because blocking calls and streams can last for hours. Dead connections are detected by the read,
 // idle and ping timeouts instead.
 func NewHTTPServer(handler http.Handler) *http.Server {
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
+	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
 		Handler:           handler,
 		Protocols:         protocols,
 		ConnContext:       admission.ConnContext,
-		ReadHeaderTimeout: 5 * time.Second,
+		ReadHeaderTimeout: 5 * time.Second,  // also limits the TLS handshake
 		ReadTimeout:       30 * time.Second, // applies only until the request body has been read
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    admission.MaxHeaderBytes,

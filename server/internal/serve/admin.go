@@ -27,6 +27,9 @@ func (s *Server) adminHandler() http.Handler {
 		}
 		s.metrics.Handler().ServeHTTP(w, r)
 	})
+	if !s.config.Pprof {
+		return mux
+	}
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)

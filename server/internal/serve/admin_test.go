@@ -21,10 +21,9 @@ func TestAdminPort(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	newClient(t, srv.URL()).mustAcquire(&v1.AcquireRequest{Name: "a"})
 	for path, want := range map[string]string{
-		"/healthz":      "ok",
-		"/readyz":       "ok",
-		"/metrics":      `holdfast_operations_total{kind="acquire",outcome="granted"} 1`,
-		"/debug/pprof/": "goroutine",
+		"/healthz": "ok",
+		"/readyz":  "ok",
+		"/metrics": `holdfast_operations_total{kind="acquire",outcome="granted"} 1`,
 	} {
 		if status, body := get(t, srv.AdminURL()+path); status != http.StatusOK || !strings.Contains(body, want) {
 			t.Errorf("%s: %d %.200s", path, status, body)

@@ -131,7 +131,13 @@ func (c Config) validate() error {
 				"example: 10.0.0.1:7481; the peer port is the client port + 1"}
 		}
 	}
-	return nil
+	return cmp.Or(c.validateExposure(), c.validateAdvertised())
+}
+
+func (c Config) validateAdvertised() error {
+	_, clientErr := c.advertisedURL(c.ClientAddr)
+	_, peerErr := advertisedAddr(c.AdvertisePeer, c.PeerAddr)
+	return cmp.Or(clientErr, peerErr)
 }
 
 func (c Config) validateBootstrap() error {
@@ -151,8 +157,8 @@ func (c Config) validateBootstrap() error {
 
 // advertisedAddr returns the configured address, or the bound address if none is configured. It
 // rejects wildcard addresses such as 0.0.0.0, which other hosts cannot dial.
-func advertisedAddr(configured string, bound net.Addr) (string, error) {
-	address := cmp.Or(configured, bound.String())
+func advertisedAddr(configured, bound string) (string, error) {
+	address := cmp.Or(configured, bound)
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", &ConfigError{fmt.Sprintf("advertised address %q is not host:port", address), ""}
@@ -168,15 +174,20 @@ func advertisedAddr(configured string, bound net.Addr) (string, error) {
 }
 
 // advertisedURL returns the base URL for clients.
-func advertisedURL(configured string, bound net.Addr) (string, error) {
+func (c Config) advertisedURL(bound string) (string, error) {
+	configured := c.AdvertiseClient
 	if configured == "" {
 		address, err := advertisedAddr("", bound)
-		return "http://" + address, err
+		return c.scheme() + address, err
 	}
 	u, err := url.Parse(configured)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return "", &ConfigError{fmt.Sprintf("advertised client URL %q is not a URL", configured),
 			"example: http://10.0.0.1:7480"}
+	}
+	if c.TLS.Enabled() && u.Scheme != "https" {
+		return "", &ConfigError{fmt.Sprintf("advertised client URL %q must use https, because TLS is configured", configured),
+			"change --client-advertise"}
 	}
 	return strings.TrimRight(configured, "/"), nil
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/metrics"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
@@ -49,6 +50,8 @@ type Server struct {
 	peers                         *peers
 	budget                        *admission.Budget
 	services                      *rpc.Services
+
+	clientTLS, peerTLS *certstore.Store // nil without TLS
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
 	serving                         sync.WaitGroup
@@ -88,6 +91,9 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 
 		openedSignal: make(chan struct{}),
 	}
+	if config.runsInsecure() {
+		s.log.Warn("running with --insecure: anyone who can reach this node can control the cluster")
+	}
 	s.background, s.cancelBackground = context.WithCancel(context.Background())
 	if err := s.open(ctx); err != nil {
 		s.abort(err)
@@ -101,6 +107,9 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 // open creates the node's components in dependency order. On error, the caller must call abort.
 func (s *Server) open(ctx context.Context) error {
 	var err error
+	if err = s.openTLS(); err != nil {
+		return err
+	}
 	if s.clientListener, err = listen("client", s.config.ClientAddr); err != nil {
 		return err
 	}
@@ -108,10 +117,10 @@ func (s *Server) open(ctx context.Context) error {
 		if s.adminListener, err = listen("admin", s.config.AdminAddr); err != nil {
 			return err
 		}
-		s.adminHTTP = s.startHTTPServer(s.adminHandler(), s.adminListener,
+		s.adminHTTP = s.startHTTPServer(s.config.withHostCheck(s.config.AdminAddr, s.adminHandler()), s.withTLS(s.adminListener),
 			admission.NewConnectionLimit("admin", func() int64 { return maxAdminConnections }, admission.NewBudget(adminMemory), s.log))
 	}
-	if s.clientURL, err = advertisedURL(s.config.AdvertiseClient, s.clientListener.Addr()); err != nil {
+	if s.clientURL, err = s.config.advertisedURL(s.clientListener.Addr().String()); err != nil {
 		return err
 	}
 	dir, err := datadir.OpenNamed(s.config.Dir, s.config.Name)
@@ -142,12 +151,15 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 		NodeID:    dir.NodeID(),
 		ClusterID: dir.ClusterID(),
 		Logger:    s.log,
+
+		TLS:                  s.peerTLS,
+		AuthenticatesClients: s.config.Authenticate,
 	})
 	if err != nil {
 		return err
 	}
 	s.port = port
-	_, err = advertisedAddr(s.config.AdvertisePeer, port.ListenAddr())
+	_, err = advertisedAddr(s.config.AdvertisePeer, port.ListenAddr().String())
 	return err
 }
 
@@ -157,6 +169,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.waiters = waiters.New(s.proposer, waiters.Config{})
 	s.hub = watch.New(watch.Config{})
 	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
+	s.registerTLSMetrics()
 	s.observers = &observers{
 		authState: &s.authState,
 		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
@@ -237,7 +250,8 @@ func (s *Server) serve() {
 }
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
-	s.clientHTTP = s.startHTTPServer(withCORS(s.config.AllowOrigins, clients), admission.ThrottledListener(s.clientListener),
+	clients = s.config.withHostCheck(s.config.ClientAddr, withCORS(s.config.AllowOrigins, clients))
+	s.clientHTTP = s.startHTTPServer(clients, s.withTLS(admission.ThrottledListener(s.clientListener)),
 		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
 	s.peerHTTP = s.startHTTPServer(peers, s.peerListener(), nil)
 }
@@ -287,7 +301,7 @@ func (s *Server) AdminURL() string {
 	if s.adminListener == nil {
 		return ""
 	}
-	return "http://" + s.adminListener.Addr().String()
+	return s.config.scheme() + s.adminListener.Addr().String()
 }
 
 // NodeID returns the node's ID, which is stable across restarts.

@@ -67,7 +67,7 @@ func TestStartErrorsHaveMessageAndHint(t *testing.T) {
 		"is not a Holdfast data directory": with(func(c *serve.Config) { c.Dir = "." }),
 		"is in use by another process":     with(func(c *serve.Config) { c.Dir = ok.Dir }),
 		"does not belong to a cluster":     with(func(c *serve.Config) { c.Bootstrap = false }),
-		"cannot advertise wildcard":        with(func(c *serve.Config) { c.PeerAddr = "0.0.0.0:0" }),
+		"cannot advertise wildcard":        with(func(c *serve.Config) { c.PeerAddr, c.Insecure = "0.0.0.0:0", true }),
 		"is not a URL":                     with(func(c *serve.Config) { c.AdvertiseClient = "h:1" }),
 		`"app.example.com" is not an`:      with(func(c *serve.Config) { c.AllowOrigins = []string{"app.example.com"} }),
 		`"https://a.example/" is not`:      with(func(c *serve.Config) { c.AllowOrigins = []string{"*", "https://a.example/"} }),

@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
 	{"internal/raftnode"},
 	{"internal/peerport"},
+	{"internal/certstore", "internal/pki"},
 	{"internal/locktable"},
 	{"internal/policy"},
 	{"internal/lockname"},

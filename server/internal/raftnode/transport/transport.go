@@ -6,6 +6,7 @@ package transport
 import (
 	"errors"
 	"io"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -146,7 +147,9 @@ func (t *Transport) withReconnect(id raft.ServerID, request func() error) error 
 	return err
 }
 
-var brokenConnErrors = []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+// brokenConnErrors includes net.ErrClosed because this node closes a pooled connection itself when
+// the certificate that the peer presented on it expires.
+var brokenConnErrors = []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE, net.ErrClosed}
 
 // waitToRetry waits 50ms after a dial error or disk stall, and reports whether to try again. If
 // Raft saw these errors it would back off for up to 10s, and a restarted node that is needed for a

@@ -1,0 +1,48 @@
+package serve
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/certstore"
+)
+
+const defaultTLSReloadInterval = time.Second
+
+// openTLS loads the certificates, if any, and reloads them until the node shuts down.
+func (s *Server) openTLS() (err error) {
+	if s.clientTLS, s.peerTLS, err = s.config.TLS.Open(); err != nil || s.clientTLS == nil {
+		return err
+	}
+	interval := cmp.Or(s.config.TLS.ReloadInterval, defaultTLSReloadInterval)
+	for _, store := range slices.Compact([]*certstore.Store{s.clientTLS, s.peerTLS}) {
+		s.tasks.Go(func() { store.Run(s.background, interval, s.log) })
+	}
+	return nil
+}
+
+// withTLS wraps the listener of the client or admin port in TLS, if that is configured.
+func (s *Server) withTLS(l net.Listener) net.Listener {
+	if s.clientTLS == nil {
+		return l
+	}
+	return s.clientTLS.HTTPListener(l)
+}
+
+func (s *Server) registerTLSMetrics() {
+	s.metrics.RegisterInsecure(s.config.runsInsecure())
+	if s.clientTLS != nil {
+		s.metrics.RegisterTLS("client", s.clientTLS.Status)
+		s.metrics.RegisterTLS("peer", s.peerTLS.Status)
+	}
+}
+
+// scheme returns the prefix of URLs for the client and admin ports.
+func (c Config) scheme() string {
+	if c.TLS.Enabled() {
+		return "https://"
+	}
+	return "http://"
+}
