@@ -89,6 +89,9 @@ func (c *Config) Validate() error {
 	if err := c.validateListeners(); err != nil {
 		return err
 	}
+	if err := c.validateAuth(); err != nil {
+		return err
+	}
 	return eachSection(c, validator.Validate)
 }
 

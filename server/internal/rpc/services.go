@@ -109,6 +109,14 @@ func New(config Config) *Services {
 // Stop ends all streams and forwarded blocking calls with an error that reports the shutdown.
 func (s *Services) Stop() { s.router.Stop() }
 
+// WaitLinearizable blocks until this node has applied every command committed before the call.
+func (s *Services) WaitLinearizable(ctx context.Context) error {
+	if err := s.router.WaitLinearizable(ctx); err != nil {
+		return apierror.ToConnect(err)
+	}
+	return nil
+}
+
 // principal returns the identity of the caller. Authentication is not implemented, so every caller
 // is anonymous.
 func principal(context.Context) string { return "" }

@@ -57,6 +57,8 @@ type Config struct {
 	TLS config.TLS
 	// Authenticate requires clients to authenticate. All nodes of a cluster must agree on it.
 	Authenticate bool
+	// Auth lists the administrators and OIDC providers. It applies only if Authenticate is set.
+	Auth config.Auth
 	// Insecure allows non-loopback listeners without TLS and authentication (HF-13.2).
 	Insecure bool
 	// Pprof serves profiles on the admin port.

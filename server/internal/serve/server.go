@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/metrics"
@@ -52,6 +53,8 @@ type Server struct {
 	services                      *rpc.Services
 
 	clientTLS, peerTLS *certstore.Store // nil without TLS
+
+	authenticator *authn.Authenticator // nil without authentication
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
 	serving                         sync.WaitGroup
@@ -107,6 +110,9 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 // open creates the node's components in dependency order. On error, the caller must call abort.
 func (s *Server) open(ctx context.Context) error {
 	var err error
+	if err = s.config.Auth.CheckFiles(); err != nil { // before the data directory is created
+		return err
+	}
 	if err = s.openTLS(); err != nil {
 		return err
 	}
@@ -170,6 +176,9 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.hub = watch.New(watch.Config{})
 	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
 	s.registerTLSMetrics()
+	if err := s.openAuthenticator(); err != nil {
+		return errors.Join(err, dir.Close())
+	}
 	s.observers = &observers{
 		authState: &s.authState,
 		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,

@@ -33,6 +33,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 		AllowHosts:      settings.AllowHosts,
 		TLS:             settings.TLS,
 		Authenticate:    settings.AuthEnabled(),
+		Auth:            settings.Auth,
 		Insecure:        settings.Insecure,
 		Pprof:           settings.Admin.Pprof,
 		Timing:          raftnode.LAN,

@@ -93,6 +93,9 @@ func (s *Server) abort(err error) {
 
 // close is the last step of both Stop and abort. It releases resources and waits for goroutines.
 func (s *Server) close(err error) {
+	if s.authenticator != nil {
+		s.authenticator.Close() // writes to the data directory, which the node unlocks
+	}
 	if s.node != nil {
 		if closeErr := s.node.Close(); err == nil {
 			err = closeErr

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	adminPollInterval  = 250 * time.Millisecond
 )
 
-var adminIdentity = &auth.Identity{Principal: AdminPrincipal, Groups: []string{adminGroup}, Method: auth.MethodToken}
+var adminIdentity = &auth.Identity{Principal: policy.AdminPrincipal, Groups: []string{policy.AdminGroup}, Method: auth.MethodToken}
 
 var errBadAdminToken = fmt.Errorf("the admin token must be %d to %d ASCII characters without spaces, and not an API token; "+
 	"create one with `holdfast auth generate-admin-token FILE`", minAdminTokenBytes, maxAdminTokenBytes)

@@ -16,14 +16,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/holdfast-dev/holdfast/server/internal/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-// AdminPrincipal is the principal of the admin token.
-const AdminPrincipal = "system:admin"
-
 const (
-	adminGroup      = "system:admins"
-	maxSubjectBytes = 512
+	maxSubjectBytes = policy.MaxSubjectBytes
 	maxBearerBytes  = 16 << 10
 )
 
@@ -31,7 +28,7 @@ const (
 type Config struct {
 	// Tokens holds the API tokens. If it is nil, API tokens are rejected.
 	Tokens TokenStore
-	// AdminToken is the bearer token of AdminPrincipal.
+	// AdminToken is the bearer token of the principal system:admin.
 	AdminToken string
 	// AdminTokenFile is an alternative to AdminToken that is reloaded when it changes.
 	AdminTokenFile string
@@ -191,7 +188,7 @@ func (a *Authenticator) withAdminGroup(id *auth.Identity) *auth.Identity {
 	for _, subject := range a.config.Admins {
 		if _, member := slices.BinarySearch(id.Groups, subject); member || subject == id.Principal {
 			admin := *id
-			admin.Groups = append(slices.Clip(id.Groups), adminGroup) // sorts after every "group:"
+			admin.Groups = append(slices.Clip(id.Groups), policy.AdminGroup) // sorts after every "group:"
 			return &admin
 		}
 	}

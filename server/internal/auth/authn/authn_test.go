@@ -43,7 +43,7 @@ func TestBearerTokenNeverFallsBackToCertificate(t *testing.T) {
 		rejects(t, a, r, ErrInvalid)
 	}
 	r.Header.Set("Authorization", "bearer "+admin)
-	accepts(t, a, r, AdminPrincipal)
+	accepts(t, a, r, policy.AdminPrincipal)
 	rejects(t, a, httptest.NewRequest(http.MethodPost, "https://node/", nil), ErrNoCredentials)
 }
 
@@ -54,7 +54,7 @@ func TestCertificatePrincipal(t *testing.T) {
 	accepts(t, a, withCertificate("billing", id), id)
 	accepts(t, a, withCertificate("billing", "https://example.org"), "cert:billing")
 	accepts(t, a, withCertificate(id), "cert:"+id)
-	accepts(t, a, withCertificate(AdminPrincipal), "cert:system:admin")
+	accepts(t, a, withCertificate(policy.AdminPrincipal), "cert:system:admin")
 	unverified := withCertificate("billing")
 	unverified.TLS.VerifiedChains = nil
 	for name, r := range map[string]*http.Request{
@@ -62,7 +62,7 @@ func TestCertificatePrincipal(t *testing.T) {
 		"node":          withCertificate("node", id),
 		"no name":       withCertificate(""),
 		"line break":    withCertificate("billing\nweb"),
-		"long name":     withCertificate(strings.Repeat("a", 1000)),
+		"long name":     withCertificate(strings.Repeat("a", maxSubjectBytes)),
 		"two IDs":       withCertificate("billing", id, id+"2"),
 		"relative path": withCertificate("billing", id+"/../web"),
 		"query":         withCertificate("billing", id+"?a"),

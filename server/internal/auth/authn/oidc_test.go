@@ -80,7 +80,7 @@ func TestInvalidJWT(t *testing.T) {
 		"not valid yet":           key.sign(claims{"nbf": time.Now().Unix() + 600}),
 		"no subject":              key.sign(claims{"sub": nil}),
 		"control character":       key.sign(claims{"sub": "a\x1b"}),
-		"long subject":            key.sign(claims{"sub": strings.Repeat("a", 1000)}),
+		"long subject":            key.sign(claims{"sub": strings.Repeat("a", maxSubjectBytes)}),
 	} {
 		t.Run(name, func(t *testing.T) { rejects(t, a, bearer(token), ErrInvalid) })
 	}

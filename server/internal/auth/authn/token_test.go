@@ -177,14 +177,14 @@ func TestAdminTokenFile(t *testing.T) {
 		first, second := GenerateAdminToken(), GenerateAdminToken()
 		file := tempFile(t, first+"\n")
 		a := start(t, Config{AdminTokenFile: file})
-		if id := accepts(t, a, bearer(first), AdminPrincipal); !slices.Equal(id.Groups, []string{policy.AdminGroup}) {
+		if id := accepts(t, a, bearer(first), policy.AdminPrincipal); !slices.Equal(id.Groups, []string{policy.AdminGroup}) {
 			t.Errorf("got groups %q", id.Groups)
 		}
 		for _, disable := range []func(){func() { writeFile(t, file, "short") }, func() { os.Remove(file) }} {
 			writeFile(t, file, second)
 			time.Sleep(time.Second)
 			rejects(t, a, bearer(first), ErrInvalid)
-			accepts(t, a, bearer(second), AdminPrincipal)
+			accepts(t, a, bearer(second), policy.AdminPrincipal)
 			disable()
 			time.Sleep(time.Second)
 			rejects(t, a, bearer(second), ErrInvalid)

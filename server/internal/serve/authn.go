@@ -1,0 +1,59 @@
+package serve
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+)
+
+// openAuthenticator sets s.authenticator if clients must authenticate.
+func (s *Server) openAuthenticator() (err error) {
+	if !s.config.Authenticate {
+		return nil
+	}
+	if !s.config.Auth.HasAdmin() {
+		s.log.Warn("neither --admin-token-file nor --auth-admins is set, so only roles in an existing policy give access")
+	}
+	config := s.config.Auth.Authenticator()
+	config.Tokens = tokenStore{s}
+	config.KeyCache = keyCache(s.config.Dir)
+	config.IsNodeCertificate = s.config.TLS.NodeIdentities().Match
+	config.Logger = s.log
+	if s.authenticator, err = authn.New(config); err != nil {
+		return err
+	}
+	s.metrics.Registry().MustRegister(s.authenticator.Collectors()...)
+	return nil
+}
+
+// tokenStore implements authn.TokenStore without locking the table.
+type tokenStore struct{ server *Server }
+
+func (t tokenStore) Token(id string) (authn.StoredToken, bool) {
+	token, ok := t.server.authState.Load().Token(id)
+	return authn.StoredToken{Name: token.Name, Hash: token.Hash, Expiry: time.UnixMilli(token.ExpiresAt)}, ok
+}
+
+func (t tokenStore) Sync(ctx context.Context) error {
+	select {
+	case <-t.server.openedSignal:
+		return t.server.services.WaitLinearizable(ctx)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// keyCache implements authn.KeyCache in the data directory.
+type keyCache string
+
+func (dir keyCache) Load(name string) ([]byte, error) {
+	return os.ReadFile(filepath.Join(string(dir), name))
+}
+
+func (dir keyCache) Store(name string, content []byte) error {
+	return datadir.WriteFileAtomic(string(dir), name, content)
+}
