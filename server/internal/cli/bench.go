@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -182,7 +181,7 @@ func (a *app) benchCommand(s benchScenario) *cobra.Command {
 		flags.IntVar(&c.Connections, "connections", 0, "number of connection pools shared by the clients (default: no sharing)")
 	}
 	flags.BoolVar(&c.NoFollowLeader, "no-follow-leader", false,
-		"send all requests to --endpoints, as behind a load balancer (implied by https)")
+		"send all requests to --endpoints, as behind a load balancer")
 	for _, name := range s.flags {
 		benchFlags[name](cmd, &c)
 	}
@@ -242,9 +241,8 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 	if err != nil {
 		return err
 	}
-	c.Endpoints, c.TLS, c.Namespace, c.Timeout = conn.endpoints, conn.tls, a.namespace, a.timeout
-	c.Proxy = dial.Proxy
-	c.NoFollowLeader = c.NoFollowLeader || slices.ContainsFunc(conn.endpoints, hasTLS) // following the leader would bypass the TLS proxy
+	c.Endpoints, c.TLS, c.Namespace, c.Timeout = conn.endpoints, conn.tls.Config(), a.namespace, a.timeout
+	c.Proxy, c.Token = dial.Proxy, conn.token
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
 		return a.connectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,7 +24,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/sdk-go/dial"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // retryBackoff is the delay before retrying once every endpoint has failed. A failover takes about
@@ -43,6 +42,7 @@ type nodeClient struct {
 	sessions holdfastv1connect.SessionServiceClient
 	cluster  holdfastv1connect.ClusterServiceClient
 	admin    holdfastv1connect.AdminServiceClient
+	auth     holdfastv1connect.AuthServiceClient
 }
 
 // rpcClient is a minimal failover client for short-lived commands. It has no session, batching or
@@ -50,6 +50,7 @@ type nodeClient struct {
 // use.
 type rpcClient struct {
 	nodes  []*nodeClient // in the order in which they are tried
+	conn   connConfig
 	http   *http.Client
 	stderr io.Writer // receives retry notices
 }
@@ -57,14 +58,19 @@ type rpcClient struct {
 // connConfig holds validated connection settings.
 type connConfig struct {
 	endpoints []string // base URLs
-	tls       *tls.Config
+	tls       *credentials.TLSFiles
+	token     credentials.TokenSource // nil if there is none
 }
 
-// connConfig validates --endpoints and the TLS flags.
+// connConfig validates --endpoints and loads the credentials.
 func (a *app) connConfig() (conn connConfig, err error) {
-	if conn.endpoints, err = baseURLs(a.endpoints); err == nil {
-		conn.tls, err = a.tls.config(conn.endpoints)
+	if conn.endpoints, err = baseURLs(a.endpoints); err != nil {
+		return conn, err
 	}
+	if conn.tls, err = a.tls.load(conn.endpoints); err != nil {
+		return conn, err
+	}
+	conn.token, err = a.auth.load(conn.endpoints, a.stderr)
 	return conn, err
 }
 
@@ -82,12 +88,11 @@ func (a *app) client() (*rpcClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &rpcClient{stderr: a.stderr, http: &http.Client{Transport: &http.Transport{
-		Proxy:               dial.Proxy,
-		DialContext:         dial.Within(dialTimeout),
-		TLSClientConfig:     conn.tls,
-		MaxIdleConnsPerHost: 4,
-	}}}
+	c := &rpcClient{conn: conn, stderr: a.stderr, http: &http.Client{
+		Transport: &authTransport{conn: conn, flags: &a.tls},
+		// A redirect could take the token to another host.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
 	for _, e := range conn.endpoints {
 		c.nodes = append(c.nodes, newNodeClient(c.http, e))
 	}
@@ -103,6 +108,7 @@ func newNodeClient(client *http.Client, endpoint string) *nodeClient {
 		sessions: holdfastv1connect.NewSessionServiceClient(client, endpoint),
 		cluster:  holdfastv1connect.NewClusterServiceClient(client, endpoint),
 		admin:    holdfastv1connect.NewAdminServiceClient(client, endpoint),
+		auth:     holdfastv1connect.NewAuthServiceClient(client, endpoint),
 	}
 }
 
@@ -140,6 +146,7 @@ func callWithRetry[Res any](ctx context.Context, c *rpcClient, timeout time.Dura
 	var last error
 	start, notified := time.Now(), false
 	for {
+		delay := retryBackoff
 		for _, n := range slices.Clone(c.nodes) {
 			// Probe before a non-idempotent call. If the node hung after receiving the call, the
 			// outcome would be unknown and the call could not be retried.
@@ -148,7 +155,7 @@ func callWithRetry[Res any](ctx context.Context, c *rpcClient, timeout time.Dura
 				continue
 			}
 			var res Res
-			err := c.callMonitored(ctx, n, func(ctx context.Context) (err error) {
+			err := c.callAuthenticated(ctx, n, func(ctx context.Context) (err error) {
 				res, err = do(ctx, n)
 				return err
 			})
@@ -165,6 +172,11 @@ func callWithRetry[Res any](ctx context.Context, c *rpcClient, timeout time.Dura
 				last = err
 			}
 			c.followLeaderHint(n, err)
+			if after := retryAfter(err); after > 0 {
+				c.moveToBack(n) // the limit may be specific to this node
+				delay = after
+				break
+			}
 		}
 		if !notified && time.Since(start) > retryNoticeDelay {
 			notified = true
@@ -173,9 +185,17 @@ func callWithRetry[Res any](ctx context.Context, c *rpcClient, timeout time.Dura
 		select {
 		case <-ctx.Done():
 			return zero, contextError(ctx, last, ctx.Err())
-		case <-time.After(retryBackoff):
+		case <-time.After(delay):
 		}
 	}
+}
+
+// retryAfter returns the delay that the server asked for in err, or 0.
+func retryAfter(err error) time.Duration { return errorDetail(err).GetRetryAfter().AsDuration() }
+
+// moveToBack makes n the last endpoint to be tried.
+func (c *rpcClient) moveToBack(n *nodeClient) {
+	c.nodes = append(slices.DeleteFunc(c.nodes, func(other *nodeClient) bool { return other == n }), n)
 }
 
 // tolerateAlreadyEnded wraps a call that ends a grant or a session. If an attempt has an unknown
@@ -191,7 +211,7 @@ func tolerateAlreadyEnded[Res any](
 			reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
 			return new(Res), nil
 		}
-		maybeApplied = maybeApplied || err != nil && !isRetryable(err, false)
+		maybeApplied = maybeApplied || err != nil && !isRetryable(err, false) && connect.CodeOf(err) != connect.CodeUnauthenticated
 		return res, err
 	}
 }
@@ -252,7 +272,8 @@ func isDialError(err error) bool {
 }
 
 // followLeaderHint moves the leader named in err to the front of the endpoint list, unless that
-// would downgrade from TLS to plaintext (HF-11.11).
+// would downgrade from TLS to plaintext (HF-11.11) or send the token to an endpoint that the user
+// has not configured (HF-14.9). Any node forwards requests, so ignoring a hint is harmless.
 func (c *rpcClient) followLeaderHint(from *nodeClient, err error) {
 	leader := errorDetail(err).GetLeader()
 	if leader == "" || hasTLS(from.url) && !hasTLS(leader) {
@@ -264,7 +285,9 @@ func (c *rpcClient) followLeaderHint(from *nodeClient, err error) {
 			return
 		}
 	}
-	c.nodes = slices.Insert(c.nodes, 0, newNodeClient(c.http, leader))
+	if c.conn.token == nil {
+		c.nodes = slices.Insert(c.nodes, 0, newNodeClient(c.http, leader))
+	}
 }
 
 // newNonce returns a random idempotency key for a sessionless acquire.

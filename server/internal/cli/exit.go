@@ -35,7 +35,7 @@ const exitCodesHelp = `holdfast uses the following exit codes:
      69  no endpoint is reachable, or the cluster is unavailable
      75  lock not acquired: it is held, or the wait timed out
      76  lock lost while the command was running ('lock' only)
-     77  permission denied
+     77  missing or invalid credentials, or permission denied
     126  command cannot be executed ('lock' only)
     127  command not found ('lock' only)
   128+N  terminated by signal N, for example 130 after Ctrl-C
@@ -129,6 +129,8 @@ func fromErrorDetail(detail *holdfastv1.Error) *exitError {
 func fromConnect(ce *connect.Error) *exitError {
 	e := &exitError{code: exitFailed, message: ce.Message(), reason: strings.ToUpper(ce.Code().String())}
 	switch {
+	case ce.Code() == connect.CodeUnauthenticated, ce.Code() == connect.CodePermissionDenied:
+		e.code = exitDenied
 	case ce.Code() == connect.CodeDeadlineExceeded:
 		e.message = "no response within --timeout"
 		fallthrough

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -49,7 +48,7 @@ func (c *rpcClient) callMonitored(ctx context.Context, n *nodeClient, call func(
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
-	c.nodes = append(slices.DeleteFunc(c.nodes, func(other *nodeClient) bool { return other == n }), n)
+	c.moveToBack(n)
 	if errors.Is(context.Cause(ctx), errUnresponsive) {
 		return errUnresponsive
 	}

@@ -31,6 +31,7 @@ type app struct {
 	timeout     time.Duration
 	namespace   string
 	tls         tlsFlags
+	auth        authFlags
 	idleTimeout time.Duration // `watch` reconnects after this long without a message
 	rpc         *rpcClient    // created on first use
 
@@ -50,6 +51,7 @@ func Main(version string) int {
 func run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	out := &errWriter{w: stdout}
 	a := &app{version: version, stdin: stdin, stdout: out, stderr: stderr, idleTimeout: streamIdleTimeout}
+	defer a.auth.close()
 	root := newRootCommand(a)
 	root.SetArgs(args)
 	root.SetIn(stdin)
@@ -66,7 +68,7 @@ func run(ctx context.Context, version string, args []string, stdin io.Reader, st
 	if isCobraUsage(err) {
 		err = usageError(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
 	}
-	return reportError(stderr, a.format, a.tls.improveHint(err))
+	return reportError(stderr, a.format, a.improveAuthHint(a.tls.improveHint(err)))
 }
 
 func newRootCommand(a *app) *cobra.Command {
@@ -99,6 +101,7 @@ the next waiter.`,
 	flags.StringVarP(&a.namespace, "namespace", "n", os.Getenv("HOLDFAST_NAMESPACE"),
 		"namespace of locks and sessions (env: HOLDFAST_NAMESPACE) (default \"default\")")
 	a.tls.addFlags(flags)
+	a.auth.addFlags(flags)
 
 	root.AddGroup(
 		&cobra.Group{ID: "locks", Title: "Lock Commands:"},
@@ -116,6 +119,7 @@ the next waiter.`,
 	add("admin", newServerCommand(a), newDevCommand(a), newClusterCommand(a), newRevokeCommand(a),
 		newBenchCommand(a), newDebugCommand(a))
 	add("admin", newConfigCommand(a))
+	add("admin", newAuthCommand(a))
 	root.AddCommand(newVersionCommand(a), &cobra.Command{
 		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exitCodesHelp,
 	})

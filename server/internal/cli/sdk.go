@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,25 +12,18 @@ import (
 
 // connectSDK creates an SDK client for the commands that need a session: `lock` and `bench`.
 func (a *app) connectSDK(ctx context.Context, conn connConfig, opts ...holdfast.Option) (*holdfast.Client, error) {
-	opts = append(opts, holdfast.Endpoints(conn.endpoints...), holdfast.WithTLS(conn.sdkTLS()), holdfast.WithCallTimeout(a.timeout))
+	// The TLS files come first, so that a caller with its own transport can clear them.
+	opts = append([]holdfast.Option{holdfast.WithTLSFiles(a.tls.caFile, a.tls.certFile, a.tls.keyFile)}, opts...)
+	opts = append(opts, holdfast.Endpoints(conn.endpoints...), holdfast.WithAuthTokenSource(conn.token), holdfast.WithCallTimeout(a.timeout))
+	if a.auth.insecure {
+		opts = append(opts, holdfast.WithInsecureAuth())
+	}
 	if a.namespace != "" {
 		opts = append(opts, holdfast.WithNamespace(a.namespace))
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	return holdfast.New(ctx, opts...)
-}
-
-// sdkTLS returns the TLS configuration for the SDK. It returns nil if any endpoint is plaintext,
-// because the SDK rejects that combination (HF-11.11). No setting is lost: tlsFlags.config has
-// already rejected TLS flags in that case.
-func (c connConfig) sdkTLS() *tls.Config {
-	for _, endpoint := range c.endpoints {
-		if !hasTLS(endpoint) {
-			return nil
-		}
-	}
-	return c.tls
 }
 
 // Timeouts for closing the session on exit. A session that is not closed expires after its TTL.

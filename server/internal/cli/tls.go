@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // tlsFlags holds the paths of the PEM files used for https endpoints. The flag names follow curl.
@@ -30,41 +32,39 @@ func (f *tlsFlags) addFlags(flags *pflag.FlagSet) {
 		"client private key `file`, if not included in --cert (env: HOLDFAST_KEY)")
 }
 
-// config loads the files. If any TLS flag is set, every endpoint must use https, so that the flag
+// load reads the files. If any TLS flag is set, every endpoint must use https, so that the flag
 // is never silently ignored.
-func (f *tlsFlags) config(endpoints []string) (*tls.Config, error) {
+func (f *tlsFlags) load(endpoints []string) (*credentials.TLSFiles, error) {
 	for _, e := range endpoints {
 		if !hasTLS(e) && cmp.Or(f.caFile, f.certFile, f.keyFile) != "" {
 			return nil, usageError("use https://, or unset --cacert, --cert, --key and their environment variables",
 				"TLS options are set, but endpoint %s does not use TLS", e)
 		}
 	}
-	// Always present the certificate. With Config.Certificates, Go would withhold it unless the
-	// server lists its CA as acceptable.
-	var cert tls.Certificate
-	config := &tls.Config{GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		f.certRequested.Store(true)
-		return &cert, nil
-	}}
-	if f.caFile != "" {
-		bundle, err := os.ReadFile(f.caFile)
-		if err != nil {
-			return nil, usageError("", "--cacert: %v", err)
-		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(bundle) {
-			return nil, usageError("the file must be PEM-encoded", "--cacert: no certificate in %s", f.caFile)
-		}
-	}
-	switch {
-	case f.certFile != "":
-		var err error
-		if cert, err = tls.LoadX509KeyPair(f.certFile, cmp.Or(f.keyFile, f.certFile)); err != nil {
-			return nil, usageError("--cert and --key must be a PEM-encoded certificate and its private key", "--cert: %v", err)
-		}
-	case f.keyFile != "":
+	if f.certFile == "" && f.keyFile != "" {
 		return nil, usageError("specify the client certificate with --cert", "--key requires --cert")
 	}
-	return config, nil
+	files, err := credentials.LoadTLSFiles(f.caFile, f.certFile, f.keyFile)
+	if err == nil {
+		return files, nil
+	}
+	if _, err := credentials.LoadTLSFiles(f.caFile, "", ""); err != nil {
+		return nil, usageError("", "--cacert: %v", err)
+	}
+	return nil, usageError("--cert and --key must be a PEM-encoded certificate and its private key", "--cert: %v", err)
+}
+
+// observe returns a copy of config that sets certRequested.
+func (f *tlsFlags) observe(config *tls.Config) *tls.Config {
+	observed := config.Clone()
+	observed.GetClientCertificate = func(info *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		f.certRequested.Store(true)
+		if config.GetClientCertificate == nil {
+			return &tls.Certificate{}, nil
+		}
+		return config.GetClientCertificate(info)
+	}
+	return observed
 }
 
 func hasTLS(endpoint string) bool { return strings.HasPrefix(strings.ToLower(endpoint), "https://") }
@@ -87,7 +87,8 @@ func (f *tlsFlags) improveHint(err error) error {
 		e.hint = "check the server certificate's validity period and host names"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &noTLS):
 		e.hint = "the port does not serve TLS; use http://, or start the node with --tls-dir"
-	case f.certRequested.Load(): // a rejected certificate can look like any broken connection
+	case f.certRequested.Load(), // a rejected certificate can look like any broken connection
+		strings.Contains(e.message, "remote error: tls:"):
 		e.hint = "the server requested a client certificate; if the cluster is up, specify a trusted one with --cert and --key"
 	}
 	return e

@@ -58,7 +58,7 @@ func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, 
 	for {
 		for _, n := range slices.Clone(c.nodes) {
 			received := false
-			err = c.callMonitored(ctx, n, func(ctx context.Context) error {
+			err = c.callAuthenticated(ctx, n, func(ctx context.Context) error {
 				return a.watchNode(ctx, n, request, func(events int) bool {
 					received, seen = true, seen+events
 					return count > 0 && seen >= count
@@ -70,6 +70,10 @@ func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, 
 			if received {
 				lastActive = time.Now()
 			}
+			if retryAfter(err) > 0 {
+				c.moveToBack(n)
+				break
+			}
 		}
 		if time.Since(lastActive) > a.timeout {
 			return err
@@ -77,7 +81,7 @@ func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(retryBackoff):
+		case <-time.After(max(retryBackoff, retryAfter(err))):
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"net/netip"
 	"path"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -18,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 const (
@@ -48,7 +51,7 @@ func openClients(ctx context.Context, c Config) (*clientSet, error) {
 		return nil, err
 	}
 	clients.observer = observer
-	leader, err := leaderURL(ctx, observer, c.Timeout)
+	leader, err := leaderURL(ctx, observer, c)
 	if err != nil {
 		clients.close()
 		return nil, err
@@ -61,7 +64,8 @@ func openClients(ctx context.Context, c Config) (*clientSet, error) {
 		}
 		if len(clients.pools) > 0 {
 			shared := clients.pools[i%len(clients.pools)]
-			opts = append(opts, holdfast.WithTransport(func() http.RoundTripper { return shared }))
+			opts = append(opts, holdfast.WithTransport(func() http.RoundTripper { return shared }),
+				holdfast.WithTLSFiles("", "", "")) // the pool uses c.TLS
 		}
 		client, err := c.Connect(opts...)
 		if err != nil {
@@ -95,22 +99,28 @@ func (clients *clientSet) lostSessions(ctx context.Context) (n int64) {
 	return n
 }
 
-// leaderURL returns the leader's client URL, or "" if there is no leader. Clients could discover
-// the leader themselves, but each would then keep an idle connection to a follower.
-func leaderURL(ctx context.Context, observer *holdfast.Client, timeout time.Duration) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
-		&holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no response within " + timeout.String()})
+// leaderURL returns the leader's client URL, or "" if there is none that is safe to use. Clients could
+// discover the leader themselves, but each would then keep an idle connection to a follower.
+func leaderURL(ctx context.Context, observer *holdfast.Client, c Config) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout,
+		&holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no response within " + c.Timeout.String()})
 	defer cancel()
 	status, err := observer.Admin().Status(ctx)
 	if err != nil {
 		return "", err
 	}
 	for _, m := range status.Members {
-		if m.NodeID == status.LeaderID {
+		if m.NodeID == status.LeaderID && c.mayFollow(m.ClientURL) {
 			return m.ClientURL, nil
 		}
 	}
 	return "", nil
+}
+
+// mayFollow reports whether connecting to leader neither bypasses TLS nor exposes the token.
+func (c Config) mayFollow(leader string) bool {
+	hasTLS := func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https://") }
+	return hasTLS(leader) || !slices.ContainsFunc(c.Endpoints, hasTLS) && (c.Token == nil || credentials.Confidential(leader))
 }
 
 // reservedFiles is the allowance for file descriptors other than client connections.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // Scenario names a workload.
@@ -73,6 +74,8 @@ type Config struct {
 	Endpoints []string
 	// TLS configures https endpoints. Nil uses the system roots.
 	TLS *tls.Config
+	// Token authenticates calls made without the SDK. Nil means none.
+	Token credentials.TokenSource
 	// Proxy selects a proxy for each request, as in http.Transport. Nil means none.
 	Proxy func(*http.Request) (*url.URL, error)
 	// Namespace applies to calls made without the SDK. Empty selects the default namespace.

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // Values of Config.Protocol.
@@ -47,8 +48,25 @@ type stubs struct {
 	sessions holdfastv1connect.SessionServiceClient
 }
 
+// tokenClient is a connect.HTTPClient that adds the bearer token, if any. It follows no redirects.
+type tokenClient struct {
+	transport http.RoundTripper
+	token     credentials.TokenSource
+}
+
+func (c tokenClient) Do(req *http.Request) (*http.Response, error) {
+	if c.token != nil {
+		token, err := c.token.Token(req.Context())
+		if err != nil {
+			return nil, err
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	return c.transport.RoundTrip(req)
+}
+
 func newStubs(c Config, rt http.RoundTripper, endpoint string) stubs {
-	h := &http.Client{Transport: rt}
+	h := tokenClient{transport: rt, token: c.Token}
 	opts := []connect.ClientOption{connect.WithAcceptCompression("gzip", nil, nil)}
 	switch c.Protocol {
 	case ProtocolJSON:
@@ -84,7 +102,7 @@ func runUnary(ctx context.Context, c Config) (*Report, error) {
 	defer clients.close()
 	rt := newTransport(c.httpVersion(), c)
 	defer rt.CloseIdleConnections()
-	leader, err := leaderURL(ctx, observer, c.Timeout)
+	leader, err := leaderURL(ctx, observer, c)
 	if err != nil {
 		return nil, err
 	}

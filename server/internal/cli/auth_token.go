@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
+)
+
+func newTokenCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "token",
+		Short: "Create, list and revoke API tokens",
+		Example: `  holdfast auth token create billing --ttl 30d
+  holdfast auth token list`,
+	}
+	helpOnly(cmd)
+	cmd.AddCommand(newTokenCreateCommand(a), newTokenRevokeCommand(a), &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List API tokens",
+		Example: `  holdfast auth token list`,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.listTokens(cmd.Context()) },
+	})
+	return cmd
+}
+
+func newTokenCreateCommand(a *app) *cobra.Command {
+	var ttl time.Duration
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create an API token",
+		Long: `Create a token for the principal token:NAME and print it to stdout. It cannot be shown
+again. The principal has no access until a role in the policy lists it.
+
+To rotate a token, create another with the same name, deliver it, and revoke the old one.
+Clients keep their sessions and locks.`,
+		Example: `  (umask 077; holdfast auth token create billing --ttl 30d > billing.token)`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("ttl") && ttl <= 0 {
+				return usageError("every token expires; the maximum is 3650d", "--ttl must be positive")
+			}
+			request := &holdfastv1.CreateTokenRequest{Name: args[0], Ttl: optionalDuration(ttl)}
+			res, err := invoke(cmd.Context(), a, false, func(ctx context.Context, n *nodeClient) (*holdfastv1.CreateTokenResponse, error) {
+				return n.auth.CreateToken(ctx, request)
+			})
+			if err != nil {
+				return err
+			}
+			if token := res.GetToken(); a.format == outputText {
+				fmt.Fprintf(a.stderr, "created id=%s principal=token:%s expires=%s\n",
+					token.GetId(), token.GetName(), formatTimestamp(token.GetExpireTime()))
+			}
+			return a.printResult(res, "%s", res.GetSecret())
+		},
+	}
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 90d)")
+	return cmd
+}
+
+func newTokenRevokeCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "revoke ID",
+		Short: "Revoke an API token",
+		Long: `Revoke a token by the ID that 'list' shows, which is also its middle part: hft_ID_SECRET.
+Its sessions keep their locks until they expire, or can be renewed with another token of
+the same name. To end them now, also run 'holdfast revoke principal'.`,
+		Example: `  holdfast auth token revoke 5f0c2a9e41d7b368`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &holdfastv1.RevokeTokenRequest{Id: args[0]}
+			if id, ok := authn.TokenID(args[0]); ok { // keep a pasted secret out of errors and the audit log
+				request.Id = id
+			}
+			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeTokenResponse, error) {
+				return n.auth.RevokeToken(ctx, request)
+			})
+			if err != nil {
+				return err
+			}
+			return a.printResult(res, "revoked id=%s", request.GetId())
+		},
+	}
+}
+
+func (a *app) listTokens(ctx context.Context) error {
+	request, all := &holdfastv1.ListTokensRequest{PageSize: pageSize}, &holdfastv1.ListTokensResponse{}
+	for {
+		page, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListTokensResponse, error) {
+			return n.auth.ListTokens(ctx, request)
+		})
+		if err != nil {
+			return err
+		}
+		all.Tokens = append(all.Tokens, page.GetTokens()...)
+		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+			break
+		}
+	}
+	if a.format == outputJSON {
+		return printJSON(a.stdout, all)
+	}
+	if len(all.GetTokens()) == 0 {
+		fmt.Fprintln(a.stderr, "no tokens")
+		return nil
+	}
+	slices.SortFunc(all.GetTokens(), func(x, y *holdfastv1.ApiToken) int {
+		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), x.GetCreateTime().AsTime().Compare(y.GetCreateTime().AsTime()))
+	})
+	t := newTable(a.stdout, "ID", "PRINCIPAL", "CREATED", "CREATED BY", "EXPIRES")
+	for _, token := range all.GetTokens() {
+		expires := formatTimestamp(token.GetExpireTime())
+		if token.GetExpireTime().AsTime().Before(time.Now()) {
+			expires += " (expired)"
+		}
+		t.row(token.GetId(), "token:"+token.GetName(), formatTimestamp(token.GetCreateTime()), token.GetCreatedBy(), expires)
+	}
+	return t.flush()
+}

@@ -1,0 +1,211 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/pflag"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
+	"github.com/holdfast-dev/holdfast/sdk-go/dial"
+)
+
+const envTokenCommand = "HOLDFAST_AUTH_TOKEN_COMMAND"
+
+const (
+	noCredentialsHint = "set HOLDFAST_AUTH_TOKEN, or use --auth-token-file, --auth-token-command or --cert"
+	deniedHint        = "show your identity and roles with: holdfast auth whoami"
+)
+
+// authFlags selects the bearer token (HF-14.9). No flag takes the token itself, because other users
+// can read a process's command line.
+type authFlags struct {
+	file, command string
+	insecure      bool
+
+	source credentials.TokenSource // nil until loaded, and if there is no token
+	origin string                  // the flag or variable that source comes from
+	runner *tokenRunner            // nil unless source runs a command
+}
+
+func (f *authFlags) addFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&f.file, "auth-token-file", "",
+		"`file` with the auth token, reread when it changes (env: HOLDFAST_AUTH_TOKEN_FILE, or HOLDFAST_AUTH_TOKEN for the value)")
+	flags.StringVar(&f.command, "auth-token-command", "",
+		"shell `command` that prints the auth token, rerun before the token expires (env: "+envTokenCommand+")")
+	flags.BoolVar(&f.insecure, "insecure-auth", false, "allow sending the auth token to http endpoints on other machines")
+}
+
+// selected returns the flag or else the variable that provides the token, and its value.
+func (f *authFlags) selected() (origin, value string, err error) {
+	type setting struct{ name, value string }
+	env := func(name string) setting { return setting{name, os.Getenv(name)} }
+	settings := []setting{{"--auth-token-file", f.file}, {"--auth-token-command", f.command}}
+	if f.file == "" && f.command == "" {
+		settings = []setting{env(credentials.EnvToken), env(credentials.EnvTokenFile), env(envTokenCommand)}
+	}
+	for _, s := range settings {
+		if s.value == "" {
+			continue
+		}
+		if origin != "" {
+			return "", "", usageError("use one source for the auth token", "%s and %s are both set", origin, s.name)
+		}
+		origin, value = s.name, s.value
+	}
+	return origin, value, nil
+}
+
+// load returns the token source that all clients of this process share, or nil if there is none.
+func (f *authFlags) load(endpoints []string, stderr io.Writer) (credentials.TokenSource, error) {
+	origin, value, err := f.selected()
+	if err != nil || origin == "" {
+		return nil, err
+	}
+	for _, e := range endpoints {
+		if !f.insecure && !credentials.Confidential(e) {
+			return nil, usageError("use https://, or --insecure-auth if the network encrypts the traffic",
+				"endpoint %s would receive the token from %s in plaintext", e, origin)
+		}
+	}
+	if f.source != nil {
+		return f.source, nil
+	}
+	switch f.origin = origin; origin {
+	case credentials.EnvToken:
+		f.source, err = credentials.Static(value)
+	case credentials.EnvTokenFile, "--auth-token-file":
+		f.source, err = credentials.File(value)
+	default:
+		f.runner, f.source = newTokenRunner(value, stderr)
+	}
+	if err != nil {
+		return nil, usageError("", "%s: %v", origin, err)
+	}
+	return f.source, nil
+}
+
+func (f *authFlags) close() {
+	if f.runner != nil {
+		f.runner.stop()
+	}
+}
+
+// improveAuthHint tells the user which credential was rejected, which the server cannot know.
+func (a *app) improveAuthHint(err error) error {
+	e := asExitError(err)
+	switch {
+	case e.reason == "PERMISSION_DENIED":
+		e.hint = deniedHint
+	case e.reason != "UNAUTHENTICATED":
+		return err
+	case a.auth.origin != "":
+		e.hint = "check the token from " + a.auth.origin
+	case a.tls.certFile != "":
+		e.hint = "check the client certificate " + a.tls.certFile
+	default:
+		e.hint = noCredentialsHint
+	}
+	return e
+}
+
+// credential is what one attempt authenticates with.
+type credential struct {
+	token string
+	tls   *tls.Config
+}
+
+// credential returns the cached credential, or the newest one if rejected is not nil.
+func (c connConfig) credential(ctx context.Context, rejected *credential) (current credential, err error) {
+	if c.tls != nil {
+		if rejected != nil {
+			c.tls.Reload()
+		}
+		current.tls = c.tls.Config()
+	}
+	switch {
+	case c.token == nil:
+	case rejected == nil:
+		current.token, err = c.token.Token(ctx)
+	default:
+		current.token, err = c.token.Refresh(ctx, rejected.token)
+	}
+	if err != nil {
+		return current, &exitError{code: exitDenied, reason: "UNAUTHENTICATED", message: "no valid auth token: " + err.Error()}
+	}
+	return current, nil
+}
+
+// blockedCallDuration separates a call that was rejected from one that outlived its credential.
+const blockedCallDuration = 500 * time.Millisecond
+
+// callAuthenticated is like callMonitored, but repeats a rejected call if the credential has changed.
+// It does so once, except for blocked calls and streams, which can outlive any number of credentials.
+func (c *rpcClient) callAuthenticated(ctx context.Context, n *nodeClient, call func(context.Context) error) error {
+	used, err := c.conn.credential(ctx, nil)
+	for retried := false; err == nil; retried = true {
+		start := time.Now()
+		result := c.callMonitored(ctx, n, call)
+		if connect.CodeOf(result) != connect.CodeUnauthenticated || retried && time.Since(start) < blockedCallDuration {
+			return result
+		}
+		rejected := used
+		if used, err = c.conn.credential(ctx, &rejected); err == nil && used == rejected {
+			return result
+		}
+	}
+	return err
+}
+
+// authTransport sends each request with the current token and client certificate.
+type authTransport struct {
+	conn  connConfig
+	flags *tlsFlags
+
+	mu   sync.Mutex
+	tls  *tls.Config // the configuration that base was created from
+	base *http.Transport
+}
+
+func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	current, err := t.conn.credential(req.Context(), nil)
+	if err != nil {
+		if req.Body != nil {
+			req.Body.Close()
+		}
+		return nil, err
+	}
+	if current.token != "" {
+		req = req.Clone(req.Context())
+		req.Header.Set("Authorization", "Bearer "+current.token)
+	}
+	return t.transport(current.tls).RoundTrip(req)
+}
+
+// transport reconnects if config has changed, because a connection keeps its first certificate.
+func (t *authTransport) transport(config *tls.Config) *http.Transport {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if config != t.tls {
+		if t.base != nil {
+			t.base.CloseIdleConnections()
+		}
+		t.tls, t.base = config, &http.Transport{
+			Proxy:               dial.Proxy,
+			DialContext:         dial.Within(dialTimeout),
+			TLSClientConfig:     t.flags.observe(config),
+			MaxIdleConnsPerHost: 4,
+		}
+	}
+	return t.base
+}
+
+func (t *authTransport) CloseIdleConnections() {
+	t.transport(t.conn.tls.Config()).CloseIdleConnections()
+}
