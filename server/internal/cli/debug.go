@@ -1,13 +1,18 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
@@ -16,6 +21,7 @@ func newDebugCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "debug", Short: "Inspect a node's data directory"}
 	helpOnly(cmd)
 	var from uint64
+	key := encryption.KeySource{OpenKMS: awskms.Open}
 	dump := &cobra.Command{
 		Use:   "dump-log DIR",
 		Short: "Print the Raft log of a stopped node",
@@ -25,16 +31,21 @@ not shown. Corrupt entries are marked, and the command then exits with 1.`,
 		Example: `  holdfast debug dump-log holdfast-data/n1
   holdfast debug dump-log holdfast-data/n1 --output json | jq -c 'select(.index > 100)'`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return a.dumpLog(args[0], from) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			key.Location = cmp.Or(key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY"))
+			return a.dumpLog(cmd.Context(), args[0], key, from)
+		},
 	}
 	dump.Flags().Uint64Var(&from, "from", 0, "first index to print")
+	dump.Flags().StringVar(&key.Location, "encryption-key", "",
+		"key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
 	cmd.AddCommand(dump)
 	return cmd
 }
 
-func (a *app) dumpLog(dir string, from uint64) error {
+func (a *app) dumpLog(ctx context.Context, dir string, key encryption.KeySource, from uint64) error {
 	corrupt := 0
-	err := raftnode.ReadLog(dir, func(r raftnode.LogRecord) error {
+	err := raftnode.ReadLog(ctx, dir, key, func(r raftnode.LogRecord) error {
 		if r.Err != nil {
 			corrupt++
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
@@ -53,6 +54,7 @@ stops it immediately.`,
 				return err
 			}
 			node.Version, node.Logger = a.version, newLogger(settings.Log, cmd.ErrOrStderr())
+			node.EncryptionKey.OpenKMS = awskms.Open
 			return runServer(cmd.Context(), node, settings.Drain)
 		},
 	}

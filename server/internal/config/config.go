@@ -53,6 +53,8 @@ type Config struct {
 	Log    Log    `key:"log" help:"the server log, which is written to stderr"`
 	TLS    TLS    `key:"tls" help:"TLS on all three ports"`
 	Auth   Auth   `key:"auth" help:"authentication of clients"`
+
+	Encryption Encryption `key:"encryption" help:"encryption at rest"`
 }
 
 // Log configures the server log.

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
@@ -32,6 +34,17 @@ var (
 // flippedDirEnv passes a corrupt directory to a child process, which isolates crashes from the
 // test.
 const flippedDirEnv = "HOLDFAST_TEST_FLIPPED_DIR"
+
+// flippedKeyEnv names the key file, in the test and in its child, if the directory is encrypted.
+const flippedKeyEnv = "HOLDFAST_TEST_FLIPPED_KEY"
+
+func flippedKey() encryption.KeySource {
+	return encryption.KeySource{Location: os.Getenv(flippedKeyEnv)}
+}
+
+func openFlipped(path string) (*datadir.Dir, error) {
+	return datadir.OpenWith(context.Background(), path, datadir.Options{Key: flippedKey()})
+}
 
 const (
 	entriesBefore = 200 // entries written before the bit flip
@@ -57,7 +70,7 @@ func exerciseDir(path string) error {
 	if err := writeAndSnapshot(path); err != nil {
 		return err
 	}
-	dir, err := datadir.Open(path)
+	dir, err := openFlipped(path)
 	if err != nil {
 		return err
 	}
@@ -65,7 +78,7 @@ func exerciseDir(path string) error {
 }
 
 func writeAndSnapshot(path string) error {
-	dir, err := datadir.Open(path)
+	dir, err := openFlipped(path)
 	if err != nil {
 		return err
 	}
@@ -103,7 +116,7 @@ func withNode(dir *datadir.Dir, use func(*Node) error) error {
 
 // readRecords returns the log up to index last. It fails if any entry is corrupt.
 func readRecords(path string, last uint64) (records []LogRecord, err error) {
-	err = ReadLog(path, func(r LogRecord) error {
+	err = ReadLog(context.Background(), path, flippedKey(), func(r LogRecord) error {
 		if r.Err != nil {
 			return fmt.Errorf("record %d: %w", r.Index, r.Err)
 		}
@@ -123,6 +136,10 @@ func readRecords(path string, last uint64) (records []LogRecord, err error) {
 func TestFlippedBitAnywhereIsDetectedOrHarmless(t *testing.T) {
 	t.Run("killed", func(t *testing.T) { flipBits(t, newDirFixture(t, (*testNode).kill), *flips) })
 	t.Run("closed cleanly", func(t *testing.T) { flipBits(t, newDirFixture(t, (*testNode).mustClose), *flips/2) })
+	t.Run("encrypted", func(t *testing.T) { // HF-18.2
+		t.Setenv(flippedKeyEnv, encryptiontest.NewSource(t).Location)
+		flipBits(t, newDirFixture(t, (*testNode).kill), *flips/2)
+	})
 }
 
 func flipBits(t *testing.T, good dirFixture, bits int) {
@@ -173,6 +190,7 @@ type dirFixture struct {
 func newDirFixture(t *testing.T, stop func(*testNode)) dirFixture {
 	t.Helper()
 	m := newTestNode(t)
+	m.key = flippedKey()
 	m.configure = func(c *Config) { c.Trailing = 1 << 20 } // keep the whole log for comparison
 	m.mustStart(true)
 	m.waitLeading()
@@ -231,7 +249,7 @@ func (s dirFixture) verifyCopy(path string, exceptLast bool) error {
 			got = got[1:]
 		}
 	}
-	d, err := datadir.Open(path)
+	d, err := openFlipped(path)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/ports"
@@ -39,6 +40,7 @@ type testNode struct {
 	addr        string
 	startTiming Timing
 	configure   func(*Config)
+	key         encryption.KeySource
 
 	*Node
 	port     *peerport.Port
@@ -138,8 +140,12 @@ func newTestNodes(t *testing.T) []*testNode {
 	return members
 }
 
+func (m *testNode) openDir() (*datadir.Dir, error) {
+	return datadir.OpenWith(context.Background(), m.path, datadir.Options{Key: m.key})
+}
+
 func (m *testNode) start(bootstrap bool) error {
-	dir, err := datadir.Open(m.path)
+	dir, err := m.openDir()
 	if err != nil {
 		return err
 	}
@@ -261,7 +267,7 @@ func startCluster(t *testing.T, cfg func(*Config)) []*testNode {
 // startEmpty starts a joining node without adding it to the cluster.
 func (m *testNode) startEmpty(clusterID string) {
 	m.t.Helper()
-	dir, err := datadir.Open(m.path)
+	dir, err := m.openDir()
 	if err == nil {
 		err = errors.Join(dir.Join(clusterID), dir.Close())
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/transport"
@@ -71,7 +72,7 @@ type Node struct {
 	failStop  *datadir.FailStop
 	watchdog  *datadir.Watchdog
 	store     wal.Store
-	logs      raft.LogStore
+	logs      *logstore.LogStore
 	snapshots *snapshot.Store
 	transport *transport.Transport
 	streams   transport.Streams

@@ -146,7 +146,7 @@ func TestProposalAfterCloseIsNotDone(t *testing.T) {
 	if err := node.Snapshot(t.Context()); !errors.Is(err, ErrStopped) {
 		t.Errorf("snapshot: %v", err)
 	}
-	if err := node.takeSnapshot(); !errors.Is(err, ErrStopped) {
+	if err := node.takeSnapshot(0); !errors.Is(err, ErrStopped) {
 		t.Errorf("takeSnapshot: got %v, want ErrStopped", err)
 	}
 	if err := node.WaitApplied(t.Context(), 1<<40); !errors.Is(err, ErrStopped) {

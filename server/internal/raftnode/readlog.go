@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	bbolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore"
@@ -32,11 +34,15 @@ type LogRecord struct {
 
 // ReadLog calls visit for each log entry of a stopped node, in order, without modifying the
 // directory. A corrupt entry is reported in LogRecord.Err and does not end the scan. Gaps covered
-// by a snapshot are skipped.
-func ReadLog(dir string, visit func(LogRecord) error) error {
+// by a snapshot are skipped. key is required if the directory is encrypted.
+func ReadLog(ctx context.Context, dir string, key encryption.KeySource, visit func(LogRecord) error) error {
 	path := filepath.Join(dir, datadir.DatabaseFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return &datadir.StartError{Failure: datadir.Inaccessible, Dir: dir, Problem: "has no log (" + datadir.DatabaseFile + ")"}
+	}
+	cipher, err := datadir.ReadCipher(ctx, dir, key)
+	if err != nil {
+		return err
 	}
 	database, err := logstore.OpenDatabase(dir, true)
 	if errors.Is(err, bbolterrors.ErrTimeout) {
@@ -49,11 +55,11 @@ func ReadLog(dir string, visit func(LogRecord) error) error {
 	_, snapshotIndex := snapshot.Newest(dir)
 	return datadir.Guard("read the log", func() error {
 		log, err := wal.Read(database, dir)
-		return errors.Join(err, readLog(log, snapshotIndex, visit))
+		return errors.Join(err, readLog(log, cipher, snapshotIndex, visit))
 	})
 }
 
-func readLog(store raft.LogStore, snapshotIndex uint64, visit func(LogRecord) error) error {
+func readLog(store raft.LogStore, cipher encryption.Cipher, snapshotIndex uint64, visit func(LogRecord) error) error {
 	first, err := store.FirstIndex()
 	if err != nil {
 		return err
@@ -63,7 +69,7 @@ func readLog(store raft.LogStore, snapshotIndex uint64, visit func(LogRecord) er
 		return err
 	}
 	for i := first; i <= last; i++ {
-		record := readRecord(store, i)
+		record := readRecord(store, cipher, i)
 		if i <= snapshotIndex && errors.Is(record.Err, raft.ErrLogNotFound) {
 			continue
 		}
@@ -74,13 +80,13 @@ func readLog(store raft.LogStore, snapshotIndex uint64, visit func(LogRecord) er
 	return nil
 }
 
-func readRecord(store raft.LogStore, index uint64) LogRecord {
+func readRecord(store raft.LogStore, cipher encryption.Cipher, index uint64) LogRecord {
 	var l raft.Log
 	if err := store.GetLog(index, &l); err != nil {
 		return LogRecord{Index: index, Kind: "missing", Err: err}
 	}
-	r := LogRecord{Index: index, Term: l.Term, Appended: l.AppendedAt, Size: len(l.Data)}
-	r.Err = logstore.VerifyChecksum(index, &l)
+	err := logstore.Unseal(cipher, index, &l)
+	r := LogRecord{Index: index, Term: l.Term, Appended: l.AppendedAt, Size: len(l.Data), Err: err}
 	switch l.Type {
 	case raft.LogCommand:
 		r.Kind = "commands"

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
@@ -56,7 +57,7 @@ func writeTestLog(t *testing.T, dir string) {
 func readTestLog(t *testing.T, dir string) []LogRecord {
 	t.Helper()
 	var records []LogRecord
-	if err := ReadLog(dir, func(r LogRecord) error { records = append(records, r); return nil }); err != nil {
+	if err := ReadLog(t.Context(), dir, encryption.KeySource{}, func(r LogRecord) error { records = append(records, r); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	return records
@@ -171,7 +172,7 @@ func TestReadLogShowsDatabaseDespiteCorruptWAL(t *testing.T) {
 		t.Fatal(err)
 	}
 	var shown []uint64
-	err = ReadLog(dir, func(r LogRecord) error { shown = append(shown, r.Index); return r.Err })
+	err = ReadLog(t.Context(), dir, encryption.KeySource{}, func(r LogRecord) error { shown = append(shown, r.Index); return r.Err })
 	if !datadir.IsCorruption(err) || !slices.Equal(shown, []uint64{1, 2, 3}) {
 		t.Errorf("got indexes %v and error %v, want 1 to 3 and corruption", shown, err)
 	}
@@ -186,7 +187,7 @@ func TestReadLogRejectsLockedOrEmptyDirectory(t *testing.T) {
 	}
 	defer func() { _ = db.Close() }()
 	for d, want := range map[string]datadir.StartFailure{dir: datadir.InUse, t.TempDir(): datadir.Inaccessible} {
-		err := ReadLog(d, func(LogRecord) error { return nil })
+		err := ReadLog(t.Context(), d, encryption.KeySource{}, func(LogRecord) error { return nil })
 		var se *datadir.StartError
 		if !errors.As(err, &se) || se.Failure != want {
 			t.Errorf("got %v, want failure %d", err, want)

@@ -72,8 +72,13 @@ func (n *Node) runSnapshots() {
 // Snapshot writes a snapshot and compacts the log. It keeps the entries since the previous
 // snapshot, so that a slightly lagging follower can catch up from the log.
 func (n *Node) Snapshot(ctx context.Context) error {
+	return n.runWithSnapshotLock(ctx, func() error { return n.takeSnapshot(0) })
+}
+
+// runWithSnapshotLock returns the result of do. It stops waiting if ctx is done or the node stops.
+func (n *Node) runWithSnapshotLock(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
-	go n.withSnapshotLock(func() { done <- n.takeSnapshot() })
+	go n.withSnapshotLock(func() { done <- do() })
 	select {
 	case err := <-done:
 		return err
@@ -95,12 +100,14 @@ func (n *Node) withSnapshotLock(do func()) {
 	}
 }
 
-func (n *Node) takeSnapshot() error {
+// takeSnapshot compacts the log up to the previous snapshot or compactTo, whichever is later.
+func (n *Node) takeSnapshot(compactTo uint64) error {
+	compactTo = max(compactTo, n.trigger.lastIndex)
 	logBytes := n.trigger.bytes.Load()
 	index := n.AppliedIndex()
 	trailing := n.trigger.trailing
-	if last := n.raft.LastIndex(); last > n.trigger.lastIndex {
-		trailing = max(trailing, last-n.trigger.lastIndex)
+	if last := n.raft.LastIndex(); last > compactTo {
+		trailing = max(trailing, last-compactTo)
 	}
 	if err := n.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err

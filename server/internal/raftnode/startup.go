@@ -31,12 +31,12 @@ func (n *Node) open(cfg Config) error {
 	if err := stable.Load(n.dir.NodeID()); err != nil {
 		return err
 	}
-	n.snapshots, err = snapshot.OpenStore(n.dir.Path(), n.failStop, newHCLog(n.log), n.log)
+	n.snapshots, err = snapshot.OpenStore(n.dir.Path(), n.dir.Cipher(), n.failStop, newHCLog(n.log), n.log)
 	if err != nil {
 		return err
 	}
 	n.snapshots.OnCreate = n.members.observe
-	logs := logstore.New(store, n.failStop, n.watchdog, hooks{n})
+	logs := logstore.New(store, n.dir.Cipher(), n.failStop, n.watchdog, hooks{n})
 	snapIndex, err := n.load(logs)
 	if err != nil {
 		return err

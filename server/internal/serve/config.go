@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
@@ -23,6 +24,8 @@ type Config struct {
 	Dir string
 	// Name is the prefix of the node ID (default: "n"). It has no effect if Dir already has an identity.
 	Name string
+	// EncryptionKey encrypts the Raft log and snapshots (default: no encryption).
+	EncryptionKey encryption.KeySource
 
 	// ClientAddr, PeerAddr and AdminAddr are the host:port addresses to bind. Port 0 selects a free
 	// port. An empty AdminAddr disables the admin port.

@@ -129,7 +129,7 @@ func (s *Server) open(ctx context.Context) error {
 	if s.clientURL, err = s.config.advertisedURL(s.clientListener.Addr().String()); err != nil {
 		return err
 	}
-	dir, err := datadir.OpenNamed(s.config.Dir, s.config.Name)
+	dir, err := datadir.OpenWith(ctx, s.config.Dir, datadir.Options{Name: s.config.Name, Key: s.config.EncryptionKey})
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 	c := Config{
 		Dir:             settings.Dir,
 		Name:            settings.Name,
+		EncryptionKey:   settings.Encryption.Source(),
 		ClientAddr:      settings.Client.Listen,
 		PeerAddr:        settings.Peer.Listen,
 		AdminAddr:       settings.Admin.Listen,

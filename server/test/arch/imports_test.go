@@ -35,6 +35,7 @@ var layers = [][]string{
 	{"internal/locktable"},
 	{"internal/policy"},
 	{"internal/lockname"},
+	{"internal/encryption"},
 	{"internal/failpoint", "internal/ports", "internal/supervise"},
 }
 
@@ -163,6 +164,18 @@ func TestOnlyRaftnodeImportsRaft(t *testing.T) {
 	for pkg, names := range imports(t) {
 		for _, name := range names {
 			if strings.HasPrefix(name, "github.com/hashicorp/raft") && !within(pkg, "internal/raftnode") {
+				t.Errorf("%s imports %s", pkg, name)
+			}
+		}
+	}
+}
+
+// Programs that embed a node, such as users' tests, must not have to compile the AWS SDK.
+func TestOnlyCLIImportsAWS(t *testing.T) {
+	const awskms = "internal/encryption/awskms"
+	for pkg, names := range imports(t) {
+		for _, name := range names {
+			if strings.HasPrefix(name, "github.com/aws/") && pkg != awskms || name == module+"/"+awskms && pkg != "internal/cli" {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	mathrand "math/rand/v2"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
 )
 
 var (
@@ -89,7 +92,8 @@ func newHarness(t *testing.T) *harness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, err := devcluster.New(devcluster.Config{Binary: build(t), Dir: dir, Nodes: nodes, ClientPort: port})
+	cluster, err := devcluster.New(devcluster.Config{Binary: build(t), Dir: dir, Nodes: nodes, ClientPort: port,
+		NodeArgs: func(i int) []string { return encryptionArgs(t, dir, i) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,6 +114,21 @@ func newHarness(t *testing.T) *harness {
 		random: mathrand.New(mathrand.NewPCG(*seed, 0)), started: time.Now()}
 	h.probe = h.load.client(0)
 	return h
+}
+
+// encryptionArgs gives every node but the last its own key, so that crashes hit both encrypted and
+// unencrypted stores (HF-18.1). The keys are kept with the data.
+func encryptionArgs(t *testing.T, dir string, node int) []string {
+	if node == nodes-1 {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, fmt.Sprintf("n%d.key", node+1))
+	line, _ := encryption.GenerateKey()
+	encryptiontest.WriteKeys(t, path, line)
+	return []string{"--encryption-key", path}
 }
 
 // build compiles the holdfast binary and returns its path.

@@ -4,6 +4,7 @@ package datadir
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -14,17 +15,21 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 )
 
 // File names within a data directory.
 const (
-	NodeFile         = "node.json" // node ID, cluster ID and lifecycle flags
-	LockFile         = "LOCK"      // held with flock; contains the PID
-	CorruptionMarker = "DAMAGED"   // prevents a restart; contains the reason
-	DatabaseFile     = "raft.db"   // bbolt: log, term and vote
-	WALFile          = "raft.wal"  // write-ahead log: the newest entries
-	SnapshotDir      = "snapshots" // name chosen by hashicorp/raft
-	TempSuffix       = ".tmp"      // marks unfinished files and snapshots
+	NodeFile         = "node.json"   // node ID, cluster ID and lifecycle flags
+	LockFile         = "LOCK"        // held with flock; contains the PID
+	CorruptionMarker = "DAMAGED"     // prevents a restart; contains the reason
+	DatabaseFile     = "raft.db"     // bbolt: log, term and vote
+	WALFile          = "raft.wal"    // write-ahead log: the newest entries
+	KeysetFile       = "keyset.json" // wrapped data keys, if the directory is encrypted
+	SnapshotDir      = "snapshots"   // name chosen by hashicorp/raft
+	TempSuffix       = ".tmp"        // marks unfinished files and snapshots
 )
 
 const nodeFormat = 3
@@ -45,6 +50,8 @@ type identity struct {
 	Started bool `json:"started,omitempty"`
 	// Removed is set when the node has been removed from its cluster.
 	Removed bool `json:"removed,omitempty"`
+	// Encrypted is set if the log and the snapshots are encrypted with the keys in KeysetFile.
+	Encrypted bool `json:"encrypted,omitempty"`
 	// Checksum is the CRC-32C of the other fields.
 	Checksum string `json:"crc32c"`
 }
@@ -79,14 +86,27 @@ type Dir struct {
 	path string
 	lock *os.File
 	id   identity
+	keys *encryption.Keyring // nil if the directory is not encrypted
+
+	closeMu sync.Mutex // held while the keyset is saved
+	closed  bool
+}
+
+// Options configures OpenWith.
+type Options struct {
+	// Name is the prefix of a new node's ID (default: "n").
+	Name string
+	// Key encrypts a new directory, and is required to open an encrypted one.
+	Key encryption.KeySource
 }
 
 // Open locks a data directory and reads its identity. An empty or missing directory becomes a new
 // node. Open returns a *StartError if the directory is corrupt, in use or has a newer format.
-func Open(path string) (*Dir, error) { return OpenNamed(path, "") }
+func Open(path string) (*Dir, error) { return OpenWith(context.Background(), path, Options{}) }
 
-// OpenNamed is like Open, but the ID of a new node starts with name.
-func OpenNamed(path, name string) (*Dir, error) {
+// OpenWith is like Open, with options. If the key does not fit the directory, it returns a
+// *StartError without modifying any file (HF-18.3).
+func OpenWith(ctx context.Context, path string, opts Options) (*Dir, error) {
 	fail := func(f StartFailure, problem string, err error) (*Dir, error) {
 		return nil, &StartError{Failure: f, Dir: path, Problem: problem, Err: err}
 	}
@@ -104,9 +124,13 @@ func OpenNamed(path, name string) (*Dir, error) {
 		return fail(Inaccessible, "cannot be locked", err)
 	}
 	d := &Dir{path: path, lock: lock}
-	if err := d.load(name); err != nil {
+	if err := d.load(ctx, opts); err != nil {
 		_ = d.Close()
 		return nil, err
+	}
+	if err := writePID(lock); err != nil {
+		_ = d.Close()
+		return fail(Inaccessible, "cannot be locked", err)
 	}
 	return d, nil
 }
@@ -127,6 +151,7 @@ func checkContents(path string) error {
 		case name == DatabaseFile, name == WALFile, name == SnapshotDir:
 			problem = &StartError{Failure: Corrupt, Dir: path, Problem: "has data but is missing its " + NodeFile}
 		case name == LockFile, name == NodeFile+TempSuffix, name == "lost+found", strings.HasPrefix(name, "."):
+		case name == KeysetFile, name == KeysetFile+TempSuffix:
 		case problem == nil:
 			problem = &StartError{Failure: ForeignFiles, Dir: path,
 				Problem: fmt.Sprintf("is not a Holdfast data directory: it contains %q", name)}
@@ -138,7 +163,7 @@ func checkContents(path string) error {
 	return problem
 }
 
-func (d *Dir) load(name string) error {
+func (d *Dir) load(ctx context.Context, opts Options) error {
 	reason, err := os.ReadFile(d.file(CorruptionMarker))
 	if err == nil {
 		err = errors.New(strings.TrimSpace(string(reason)))
@@ -148,7 +173,7 @@ func (d *Dir) load(name string) error {
 	}
 	b, err := os.ReadFile(d.file(NodeFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return d.create(name)
+		return d.create(ctx, opts)
 	}
 	if err != nil {
 		return &StartError{Failure: Inaccessible, Dir: d.path, Problem: "cannot be read", Err: err}
@@ -166,7 +191,10 @@ func (d *Dir) load(name string) error {
 	if d.id.Removed {
 		return &StartError{Failure: Removed, Dir: d.path, Problem: "belongs to a node that was removed from its cluster"}
 	}
-	return d.checkLog()
+	if err := d.checkLog(); err != nil {
+		return err
+	}
+	return d.openKeys(ctx, opts.Key)
 }
 
 // checkLog rejects a directory whose log files have disappeared.
@@ -175,15 +203,18 @@ func (d *Dir) checkLog() error {
 		return nil
 	}
 	for _, file := range []string{DatabaseFile, WALFile} {
-		if _, err := os.Stat(d.file(file)); errors.Is(err, fs.ErrNotExist) {
+		if !d.has(file) {
 			return &StartError{Failure: Corrupt, Dir: d.path, Problem: "is missing its log (" + file + ")"}
 		}
 	}
 	return nil
 }
 
-func (d *Dir) create(name string) error {
-	d.id = identity{Format: nodeFormat, NodeID: newNodeID(name)}
+func (d *Dir) create(ctx context.Context, opts Options) error {
+	d.id = identity{Format: nodeFormat, NodeID: newNodeID(opts.Name)}
+	if opts.Key.Enabled() {
+		return d.createKeys(ctx, opts.Key)
+	}
 	return d.save()
 }
 
@@ -284,7 +315,12 @@ func (d *Dir) MarkRemoved() error {
 }
 
 // Close unlocks the directory.
-func (d *Dir) Close() error { return d.lock.Close() }
+func (d *Dir) Close() error {
+	d.closeMu.Lock()
+	defer d.closeMu.Unlock()
+	d.closed = true
+	return d.lock.Close()
+}
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 

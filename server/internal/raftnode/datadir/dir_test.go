@@ -95,7 +95,7 @@ func TestMarkAddedRetriesAfterFailedWrite(t *testing.T) {
 	if err := errors.Join(d.Join("c-1"), os.Mkdir(obstacle, 0o700)); err != nil || d.MarkAdded() == nil {
 		t.Fatalf("setup failed or MarkAdded succeeded unexpectedly: %v", err)
 	}
-	if err := errors.Join(os.Remove(obstacle), d.MarkAdded(), d.load("")); err != nil || d.id.Phase != "" {
+	if err := errors.Join(os.Remove(obstacle), d.MarkAdded(), d.load(t.Context(), Options{})); err != nil || d.id.Phase != "" {
 		t.Errorf("stored phase = %q, want none: %v", d.id.Phase, err)
 	}
 }

@@ -27,6 +27,9 @@ const (
 	Removed                                   // the node was removed from its cluster
 	UnsupportedFormat                         // written by a newer version
 	ForeignFiles                              // contains files of another program
+	KeyUnavailable                            // the wrapping key is missing, wrong or unreachable
+	KeysetMissing                             // encrypted, but has lost its data keys
+	NotEncrypted                              // has plaintext data although a key is configured
 )
 
 // StartError reports why a node cannot start on a data directory.
@@ -65,6 +68,12 @@ func (e *StartError) Hint() string {
 		return "use an empty directory or this node's existing data directory"
 	case NotInitialized:
 		return "start every node with --bootstrap-expect N and --join listing all peer addresses, or a single node with --bootstrap"
+	case KeyUnavailable:
+		return "check --encryption-key and, for a KMS key, the credentials and the network; no data was changed"
+	case KeysetMissing:
+		return "restore this node's latest " + KeysetFile + ", or remove the node from the cluster (holdfast cluster remove), " + rejoinHint
+	case NotEncrypted:
+		return "existing data is not converted: start without --encryption-key, or replace this node as described in docs/guides/encryption.md"
 	case UnsupportedFormat:
 		return "start it with the version of holdfast that wrote it, or a newer one"
 	}

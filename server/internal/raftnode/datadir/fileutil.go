@@ -34,17 +34,20 @@ func lockDir(path string) (lock *os.File, holder string, err error) {
 		_ = f.Close()
 		return nil, "process " + strings.TrimSpace(string(pid)), nil
 	}
-	if err == nil {
-		err = f.Truncate(0)
-	}
-	if err == nil {
-		_, err = fmt.Fprintln(f, os.Getpid())
-	}
 	if err != nil {
 		_ = f.Close()
 		return nil, "", err
 	}
 	return f, "", nil
+}
+
+// writePID records this process in the lock file.
+func writePID(lock *os.File) error {
+	if err := lock.Truncate(0); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(lock, os.Getpid())
+	return err
 }
 
 // WriteFileAtomic durably replaces a file. A crash leaves either the old or the new content.

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/internal/storetest"
 )
@@ -43,7 +44,7 @@ func openStores(t *testing.T, path string) *testStores {
 	stop := datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) })
 	disk := &datadir.Watchdog{SlowAfter: time.Hour, StuckAfter: time.Hour}
 	s := &testStores{
-		LogStore: New(faults, stop, disk, nopHooks{}),
+		LogStore: New(faults, encryption.None, stop, disk, nopHooks{}),
 		stable:   NewStableStore(faults, stop, disk),
 		faults:   faults, path: path,
 	}

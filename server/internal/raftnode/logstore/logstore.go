@@ -1,5 +1,5 @@
 // Package logstore implements Raft's log store and stable store on bbolt and a write-ahead log. It
-// adds checksums, atomic votes and fail-stop error handling to raft-boltdb.
+// adds checksums, encryption, atomic votes and fail-stop error handling to raft-boltdb.
 package logstore
 
 import (
@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
@@ -32,6 +33,7 @@ type Hooks interface {
 // the first error. Reads and compaction may run concurrently with Raft's main loop.
 type LogStore struct {
 	store    wal.Store
+	cipher   encryption.Cipher
 	failStop *datadir.FailStop
 	watchdog *datadir.Watchdog
 	hooks    Hooks
@@ -42,8 +44,8 @@ type LogStore struct {
 }
 
 // New returns a LogStore backed by store.
-func New(store wal.Store, failStop *datadir.FailStop, watchdog *datadir.Watchdog, hooks Hooks) *LogStore {
-	return &LogStore{store: store, failStop: failStop, watchdog: watchdog, hooks: hooks}
+func New(store wal.Store, cipher encryption.Cipher, failStop *datadir.FailStop, watchdog *datadir.Watchdog, hooks Hooks) *LogStore {
+	return &LogStore{store: store, cipher: cipher, failStop: failStop, watchdog: watchdog, hooks: hooks}
 }
 
 func (s *LogStore) read(op string, f func() error) error {
@@ -77,36 +79,42 @@ func (s *LogStore) LastIndex() (index uint64, err error) {
 	return index, err
 }
 
-// GetLog implements raft.LogStore. It clears l first: the decoder skips a field whose stored name
-// is corrupt, and a value left in l from the previous entry could hide that.
+// GetLog implements raft.LogStore.
 func (s *LogStore) GetLog(index uint64, l *raft.Log) error {
-	*l = raft.Log{}
 	return s.read(fmt.Sprintf("read log entry %d", index), func() error {
-		if err := s.store.GetLog(index, l); err != nil {
-			return err
+		err := s.getLog(index, l)
+		if errors.Is(err, encryption.ErrDecrypt) {
+			// The entry may have been deleted, and its key retired, since it was read.
+			err = s.getLog(index, l)
 		}
-		return VerifyChecksum(index, l)
+		return err
 	})
+}
+
+// getLog clears l first: the decoder skips a field whose stored name is corrupt, and a value left
+// in l from the previous entry could hide that.
+func (s *LogStore) getLog(index uint64, l *raft.Log) error {
+	*l = raft.Log{}
+	if err := s.store.GetLog(index, l); err != nil {
+		return err
+	}
+	return Unseal(s.cipher, index, l)
 }
 
 func (s *LogStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It adds checksums to copies, because other goroutines may be
-// sending the originals.
+// StoreLogs implements raft.LogStore. It does not modify logs.
 func (s *LogStore) StoreLogs(logs []*raft.Log) error {
-	copies := make([]raft.Log, len(logs))
-	checksummed := make([]*raft.Log, len(logs))
-	for i, l := range logs {
-		copies[i] = *l
-		copies[i].Extensions = AddChecksum(l)
-		checksummed[i] = &copies[i]
-	}
 	s.hooks.BeforeStore()
 	if s.lastIndex+1 == logs[0].Index {
 		s.hooks.BeforeAppend(s.lastTerm, logs)
 	}
+	sealed, err := seal(s.cipher, logs)
+	if err != nil {
+		return s.failStop.Check(err)
+	}
 	failpoint.Reach("before-append")
-	err := s.write("append to the log", func() error { return s.store.StoreLogs(checksummed) })
+	err = s.write("append to the log", func() error { return s.store.StoreLogs(sealed) })
 	failpoint.Reach("after-append")
 	if end := logs[len(logs)-1]; err == nil {
 		s.lastIndex, s.lastTerm = end.Index, end.Term

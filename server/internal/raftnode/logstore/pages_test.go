@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
@@ -100,7 +101,7 @@ func TestCorruptMetaPageDoesNotRollBackDatabase(t *testing.T) {
 
 func newTestLogStore(s wal.Store) *LogStore {
 	watchdog := &datadir.Watchdog{SlowAfter: time.Hour, StuckAfter: time.Hour}
-	return New(s, datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), nil), watchdog, nopHooks{})
+	return New(s, encryption.None, datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), nil), watchdog, nopHooks{})
 }
 
 // openSmall opens a store with a small WAL, which is quick to replay.

@@ -1,7 +1,7 @@
 // Package snapshot stores and verifies snapshots of the lock table.
 //
 // A running node uses Store. Offline tools need neither a node nor a Store: Newest locates a
-// snapshot, ReadTable restores its StateFile, and Writer produces such a file.
+// snapshot, OpenState decrypts its StateFile, ReadTable restores that, and Writer produces it.
 package snapshot
 
 import (
@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
@@ -47,6 +48,7 @@ const Retained = 3
 type Store struct {
 	files    *raft.FileSnapshotStore
 	dir      string
+	cipher   encryption.Cipher
 	failStop *datadir.FailStop
 
 	createLock  chan struct{} // a channel, because synctest cannot sleep while a mutex is contended
@@ -59,8 +61,8 @@ type Store struct {
 }
 
 // OpenStore opens the snapshots of a data directory and removes the unfinished ones.
-func OpenStore(dir string, stop *datadir.FailStop, log hclog.Logger, slogger *slog.Logger) (*Store, error) {
-	s := &Store{dir: filepath.Join(dir, datadir.SnapshotDir), failStop: stop, createLock: make(chan struct{}, 1)}
+func OpenStore(dir string, cipher encryption.Cipher, stop *datadir.FailStop, log hclog.Logger, slogger *slog.Logger) (*Store, error) {
+	s := &Store{dir: filepath.Join(dir, datadir.SnapshotDir), cipher: cipher, failStop: stop, createLock: make(chan struct{}, 1)}
 	if err := s.removeUnfinished(slogger); err != nil {
 		return nil, err
 	}
@@ -115,8 +117,13 @@ func (s *Store) Create(
 	if err != nil {
 		return nil, s.failStop.Check(datadir.Corruptionf("create snapshot: %w", err))
 	}
+	meta := &raft.SnapshotMeta{Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex}
+	encrypter, err := s.cipher.NewWriter(sink, associatedData(meta))
+	if err != nil {
+		return nil, s.failStop.Check(fmt.Errorf("encrypt snapshot: %w", errors.Join(err, sink.Cancel())))
+	}
 	s.OnCreate(configurationIndex, configuration)
-	return &fileSink{SnapshotSink: sink, store: s}, nil
+	return &fileSink{SnapshotSink: sink, encrypter: encrypter, store: s}, nil
 }
 
 // create starts snapshots at least 1ms apart. Raft names them by term, index and millisecond, so a
@@ -150,29 +157,40 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	if len(metas) != len(entries) { // Raft skips unreadable snapshots, possibly the newest
 		return nil, s.failStop.Check(fmt.Errorf("list snapshots: only %d of %d can be read", len(metas), len(entries)))
 	}
+	for _, m := range metas {
+		m.Size = s.cipher.PlaintextSize(m.Size)
+	}
 	return metas[:min(1, len(metas))], nil
 }
 
 // Open implements raft.SnapshotStore.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	s.readers.Add(1) // before the Stat, so that prune cannot shrink an open file
+	s.readers.Add(1) // before opening, so that prune cannot shrink an open file
 	release := sync.OnceFunc(func() { s.readers.Add(-1) })
+	meta, r, err := s.open(id)
+	if err == nil {
+		return meta, trackedReader{r, s.failStop, release}, nil
+	}
+	release()
 	if _, err := os.Stat(filepath.Join(s.dir, id)); errors.Is(err, fs.ErrNotExist) {
-		release()
 		return nil, nil, fmt.Errorf("snapshot %s has been pruned", id)
 	}
-	meta, r, err := s.open(id)
-	if err != nil {
-		release()
-		return nil, nil, s.failStop.Check(err)
-	}
-	return meta, trackedReader{r, release}, nil
+	return nil, nil, s.failStop.Check(err)
 }
 
-// trackedReader calls onClose after it is closed.
+// trackedReader stops the node if a read fails, and calls onClose after it is closed.
 type trackedReader struct {
 	io.ReadCloser
-	onClose func()
+	failStop *datadir.FailStop
+	onClose  func()
+}
+
+func (r trackedReader) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrClosed) {
+		err = r.failStop.Report(datadir.Corruptionf("read snapshot: %w", err))
+	}
+	return n, err
 }
 
 func (r trackedReader) Close() error {
@@ -196,12 +214,16 @@ func (s *Store) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		_ = r.Close()
 		return nil, nil, datadir.Corruptionf("snapshot %s: %w", id, err)
 	}
+	if r, err = decrypt(s.cipher, meta, r); err != nil {
+		return nil, nil, datadir.Corruptionf("snapshot %s: %w", id, err)
+	}
+	meta.Size = s.cipher.PlaintextSize(meta.Size)
 	return meta, r, nil
 }
 
 // OpenState opens a snapshot's state file without verifying it. ReadTable verifies as it reads.
 func (s *Store) OpenState(id string) (io.ReadCloser, error) {
-	f, err := os.Open(filepath.Join(s.dir, id, StateFile))
+	f, err := OpenState(filepath.Join(s.dir, id), s.cipher)
 	if err != nil {
 		return nil, datadir.Corruptionf("snapshot %s: %w", id, err)
 	}
@@ -245,9 +267,10 @@ func (s *Store) verifyMeta(id string) error {
 // fileSink is a snapshot being written.
 type fileSink struct {
 	raft.SnapshotSink
-	store    *Store
-	unsynced int // bytes
-	closed   bool
+	encrypter io.WriteCloser // writes to SnapshotSink
+	store     *Store
+	unsynced  int // bytes
+	closed    bool
 }
 
 // syncBytes is how much of a snapshot is written between syncs. Log appends queue behind each sync,
@@ -258,15 +281,19 @@ const syncBytes = 1 << 20
 // Receiving a snapshot does block Raft's main loop; the transport times out a stalled sender.
 func (s *fileSink) Write(b []byte) (int, error) {
 	failpoint.Reach("during-snapshot-write")
-	n, err := s.SnapshotSink.Write(b)
+	n, err := s.encrypter.Write(b)
 	if s.unsynced += n; err == nil && s.unsynced >= syncBytes {
 		s.unsynced, err = 0, s.sync()
 	}
 	if err != nil {
-		_ = s.Cancel()
-		return n, s.store.failStop.Check(datadir.Corruptionf("write snapshot: %w", err))
+		return n, s.failWrite(err)
 	}
 	return n, nil
+}
+
+func (s *fileSink) failWrite(err error) error {
+	_ = s.Cancel()
+	return s.store.failStop.Check(datadir.Corruptionf("write snapshot: %w", err))
 }
 
 // sync makes the data written so far durable. It reopens the file, which Raft does not expose.
@@ -283,6 +310,9 @@ func (s *fileSink) Close() error {
 	if s.closed {
 		return nil
 	}
+	if err := s.encrypter.Close(); err != nil {
+		return s.failWrite(err)
+	}
 	s.closed = true
 	err := s.publish()
 	if err == nil {
@@ -290,7 +320,7 @@ func (s *fileSink) Close() error {
 		err = s.store.verify(s.ID())
 	}
 	if err == nil {
-		err = s.store.prune()
+		err = s.store.prune(Retained)
 	}
 	if err != nil {
 		return s.store.failStop.Check(datadir.Corruptionf("finish snapshot: %w", err))
@@ -310,16 +340,16 @@ func (s *fileSink) publish() error {
 	return s.store.writeMetaChecksum(s.ID())
 }
 
-// prune removes all but the newest Retained snapshots. Each gets a temporary name first, so that a
+// prune removes all but the newest keep snapshots. Each gets a temporary name first, so that a
 // partly deleted snapshot does not look corrupt after a crash.
-func (s *Store) prune() error {
+func (s *Store) prune(keep int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	metas, err := s.files.List()
 	if err != nil {
 		return err
 	}
-	for _, m := range metas[min(Retained, len(metas)):] {
+	for _, m := range metas[min(keep, len(metas)):] {
 		old := filepath.Join(s.dir, m.ID)
 		if err := os.Rename(old, old+datadir.TempSuffix); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
@@ -33,7 +34,7 @@ func TestWriteErrorRemovesSnapshotAndStopsNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	failing := sink.(*fileSink)
-	failing.SnapshotSink = brokenSink{failing.SnapshotSink}
+	failing.encrypter = brokenSink{failing.SnapshotSink}
 	stop.Arm()
 	ended := make(chan struct{})
 	go func() {
@@ -148,7 +149,7 @@ func (brokenSink) Write([]byte) (int, error) { return 0, errors.New("injected wr
 
 func openTestSnapshots(t *testing.T, dir string, stop *datadir.FailStop) *Store {
 	t.Helper()
-	s, err := OpenStore(dir, stop, hclog.NewNullLogger(), slog.New(slog.DiscardHandler))
+	s, err := OpenStore(dir, encryption.None, stop, hclog.NewNullLogger(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
