@@ -25,6 +25,8 @@ type Peer struct {
 type Admin struct {
 	Listen string `key:"listen" help:"host:port to listen on for health checks and metrics (default: --listen and --client-port + 2)"`
 	Pprof  bool   `key:"pprof" flag:"pprof" help:"serve Go profiles at /debug/pprof/ on the admin port"`
+
+	PublicMetrics bool `key:"public_metrics" flag:"public-metrics" help:"serve /metrics without a credential; otherwise it needs the monitor action"`
 }
 
 // resolveListeners derives the addresses that are not set from Listen, ClientPort and Advertise.

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 )
 
 // Views are read-only queries (HF-9.1, HF-9.2). They may run concurrently with each other. Apply is
@@ -141,39 +139,6 @@ func (t *Table) Lock(namespace, name string) LockView {
 	return LockView{Name: name}
 }
 
-// Locks returns up to limit locks in the subtree of prefix whose names sort after the given one, in
-// name order. more reports whether another page follows.
-func (t *Table) Locks(namespace, prefix, after string, limit int) (locks []LockView, more bool) {
-	ns := t.namespaces[namespace]
-	if ns == nil {
-		return nil, false
-	}
-	entries := 0
-	add := func(l *lock) {
-		v := l.view()
-		locks, entries = append(locks, v), entries+v.entries()
-	}
-	below := ""
-	if prefix != "" {
-		below = prefix + "/"
-		if l := ns.find(prefix); l != nil && after < prefix {
-			add(l)
-		}
-	}
-	for l := range ns.names.ascend(max(below, after), prefix) {
-		switch {
-		case !lockname.InSubtree(l.name, prefix):
-			return locks, false
-		case l.name <= after:
-		case len(locks) == limit || entries >= maxPageEntries:
-			return locks, true
-		default:
-			add(l)
-		}
-	}
-	return locks, false
-}
-
 func (l *lock) view() LockView {
 	v := LockView{Name: l.name, HoldersTotal: l.holders(), Waiters: l.waiterViews(), WaitersTotal: l.queued}
 	for h := range l.eachHold() {
@@ -277,6 +242,11 @@ func (t *Table) SessionOwner(id SessionID) (principal, namespace string, known b
 // Sessions returns up to limit live sessions of a namespace with IDs greater than after, in ID
 // order. more reports whether another page follows.
 func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
+	return t.SessionsOf("", namespace, after, limit)
+}
+
+// SessionsOf is like Sessions for the sessions of one principal. The empty principal matches all.
+func (t *Table) SessionsOf(principal, namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
 	var first []*session
 	last := SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page
 	keepFirst := func() {
@@ -286,7 +256,7 @@ func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions
 		}
 	}
 	for id, s := range t.sessions { // keeps at most about 2*limit candidates
-		if id > after && id < last && s.alive() && s.namespace == namespace {
+		if id > after && id < last && s.alive() && s.namespace == namespace && (principal == "" || s.principal == principal) {
 			if first = append(first, s); len(first)/2 > limit {
 				keepFirst()
 			}

@@ -3,6 +3,8 @@ package rpc
 import (
 	"cmp"
 	"context"
+	"math"
+	"slices"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -31,11 +33,14 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 		return nil, apierror.ToConnect(err)
 	}
 	resp := &v1.ListDeadlocksResponse{}
-	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
-		for _, d := range t.Deadlocks(namespace, size) {
-			resp.Deadlocks = append(resp.Deadlocks, protoconv.Deadlock(&d, t.Time()))
+	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
+		visible := func(step locktable.CycleStep) bool { return t.filter.Visible(step.Name) }
+		for _, d := range t.Deadlocks(namespace, math.MaxInt) { // The table retains only 1,000.
+			if len(resp.Deadlocks) < size && slices.ContainsFunc(d.Cycle, visible) {
+				resp.Deadlocks = append(resp.Deadlocks, protoconv.Deadlock(&d, t.Time()))
+			}
 		}
-		resp.Stamp = protoconv.TableStamp(t)
+		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {
 		return nil, err

@@ -48,7 +48,9 @@ func waitInFlight(t *testing.T, budget *admission.Budget, want int) {
 
 // newTestFilter returns a requestFilter that serves method at "/".
 func newTestFilter(budget *admission.Budget, method http.HandlerFunc) *requestFilter {
-	return &requestFilter{node: panickingNode{}, budget: budget, methods: map[string]http.Handler{"/": method}}
+	return &requestFilter{
+		checkPermission: newTestServices(panickingNode{}).checkPermission,
+		node:            panickingNode{}, budget: budget, methods: map[string]http.Handler{"/": method}}
 }
 
 // HF-10.6: stalled uploads must neither exhaust memory nor lock out newer requests.

@@ -8,9 +8,12 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
@@ -24,6 +27,10 @@ type clusterService struct{ *Services }
 
 // GetStatus returns this node's view of the cluster. It does not need a quorum.
 func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
+	access, err := s.Guard.Authorize(ctx, guard.Requirement{})
+	if err != nil {
+		return nil, apierror.ToConnect(err)
+	}
 	resp := &v1.GetStatusResponse{Cluster: s.router.ClusterRef()}
 	s.Node.View(func(t *locktable.Table) {
 		status := t.Status()
@@ -35,6 +42,9 @@ func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (
 		resp.MemoryFull = status.MemoryFull
 	})
 	s.Members.Status(ctx, resp)
+	if !access.AllowsCluster(policy.Monitor) {
+		return redact.Status(resp), nil
+	}
 	return resp, nil
 }
 
@@ -80,7 +90,7 @@ func (s clusterService) TransferLeadership(
 }
 
 func (s clusterService) routeChange(ctx context.Context, req *peerv1.AdminRequest) (*peerv1.AdminResponse, *v1.Error) {
-	req.Principal = principal(ctx)
+	req.Identity = guard.Forward(ctx)
 	return s.router.RouteMembershipChange(ctx, req)
 }
 
@@ -90,7 +100,7 @@ func (s clusterService) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequ
 	if ref := s.leaderAfter(req.GetAfterTerm()); ref != nil {
 		return &v1.AwaitLeaderResponse{Cluster: ref}, nil
 	}
-	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: principal(ctx)})
+	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: guard.Caller(ctx).Principal})
 	if rejection != nil {
 		return nil, apierror.ToConnect(rejection)
 	}

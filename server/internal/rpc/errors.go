@@ -5,7 +5,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
@@ -32,11 +34,23 @@ func NotLeaderError(nodeID string) error {
 func OutcomeUnknownError(cause error) error { return apierror.Wrap(router.OutcomeUnknownError(cause)) }
 
 // WriteNoCluster rejects a client request, in the protocol it uses, on a node that has no cluster
-// yet.
-func WriteNoCluster(w http.ResponseWriter, r *http.Request, reason string) {
+// yet. The reason may name other nodes, so only an authenticated caller receives it.
+func WriteNoCluster(w http.ResponseWriter, r *http.Request, g *guard.Guard, reason string) {
 	detail := router.NoQuorumError()
-	detail.Message = "this node has no cluster yet: " + reason
+	detail.Message = "this node has no cluster yet"
 	detail.Hint = "the request had no effect; start the other nodes, and check --join and --bootstrap-expect"
+	if required, declared := permissions[r.URL.Path]; declared && !required.public || !g.Enabled() {
+		if _, err := g.Authenticate(r); err == nil {
+			detail.Message += ": " + reason
+		} else if err.GetReason() == apierror.Unauthenticated {
+			detail = err
+		}
+	}
 	w.Header().Set("Connection", "close") // behind a load balancer, the retry may reach another node
-	_ = connect.NewErrorWriter().Write(w, r, apierror.ToConnect(detail))
+	writeError(connect.NewErrorWriter(), w, r, detail)
+}
+
+// writeError responds with an API error in the protocol of the request.
+func writeError(writer *connect.ErrorWriter, w http.ResponseWriter, r *http.Request, detail *v1.Error) {
+	_ = writer.Write(w, r, apierror.ToConnect(detail)) // fails only if the client disconnected
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 
 const (
@@ -27,6 +28,7 @@ const (
 // serviceNames lists the Holdfast services on the client port.
 var serviceNames = []string{
 	holdfastv1connect.AdminServiceName,
+	holdfastv1connect.AuthServiceName,
 	holdfastv1connect.ClusterServiceName,
 	holdfastv1connect.LockServiceName,
 	holdfastv1connect.SessionServiceName,
@@ -38,11 +40,12 @@ func (s *Services) Handler() http.Handler {
 	common, codecs := s.commonOptions(maxBodyBytes), codecOptions(s.decodeLimiter)
 	configured := connect.WithInterceptors(s.Interceptors...)
 	filter := &requestFilter{
-		methods:     map[string]http.Handler{},
-		auxiliary:   http.NewServeMux(),
-		errorWriter: connect.NewErrorWriter(codecs),
-		node:        s.Node,
-		budget:      s.Budget,
+		methods:         map[string]http.Handler{},
+		auxiliary:       http.NewServeMux(),
+		errorWriter:     connect.NewErrorWriter(codecs),
+		checkPermission: s.checkPermission,
+		node:            s.Node,
+		budget:          s.Budget,
 	}
 
 	// Interceptors run in the order listed, after the panic recovery in common.
@@ -57,6 +60,7 @@ func (s *Services) Handler() http.Handler {
 	filter.register(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
 	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
 	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
+	filter.register(holdfastv1connect.NewAuthServiceHandler(authService{s}, options))
 
 	// Separate limiters keep reads of a single lock from queueing behind listings.
 	filter.limitReads(admission.NewLimiter(s.Budget, "lock reads"),
@@ -65,6 +69,8 @@ func (s *Services) Handler() http.Handler {
 	filter.limitReads(admission.NewLimiter(s.Budget, "list requests"),
 		holdfastv1connect.LockServiceListLocksProcedure,
 		holdfastv1connect.SessionServiceListSessionsProcedure,
+		holdfastv1connect.AuthServiceGetPolicyProcedure,
+		holdfastv1connect.AuthServiceListTokensProcedure,
 		holdfastv1connect.AdminServiceListDeadlocksProcedure)
 
 	reflector := grpcreflect.NewStaticReflector(append(slices.Clone(serviceNames), grpchealth.HealthV1ServiceName)...)
@@ -76,9 +82,10 @@ func (s *Services) Handler() http.Handler {
 
 // PeerHandler returns the handler for requests from other nodes.
 func (s *Services) PeerHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle(peerv1connect.NewPeerServiceHandler(peerService{s}, s.commonOptions(maxPeerBodyBytes)))
-	return http.MaxBytesHandler(mux, 2*maxPeerBodyBytes)
+	_, handler := peerv1connect.NewPeerServiceHandler(peerService{s}, s.commonOptions(maxPeerBodyBytes))
+	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(w, r.WithContext(guard.WithRequest(r)))
+	}), 2*maxPeerBodyBytes)
 }
 
 // commonOptions limits the message size, converts panics to INTERNAL errors, and disables

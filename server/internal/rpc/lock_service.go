@@ -10,7 +10,9 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
@@ -52,7 +54,7 @@ func (s lockService) Cancel(ctx context.Context, req *v1.CancelRequest) (*v1.Can
 }
 
 func (s lockService) routeOperation(ctx context.Context, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
-	return s.router.RouteOperation(ctx, principal(ctx), op)
+	return s.router.RouteOperation(ctx, guard.Forward(ctx), op)
 }
 
 func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.GetLockResponse, error) {
@@ -61,10 +63,10 @@ func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.G
 		return nil, apierror.ToConnect(err)
 	}
 	resp := &v1.GetLockResponse{}
-	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+	err := s.readTable(ctx, req.GetStale(), mayRead(namespace, req.GetName()), resp, func(t *tableView) {
 		lock := t.Lock(namespace, req.GetName())
 		resp.Lock = protoconv.Lock(&lock, t.Time())
-		resp.Stamp = protoconv.TableStamp(t)
+		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {
 		return nil, err
@@ -82,13 +84,13 @@ func (s lockService) ListLocks(ctx context.Context, req *v1.ListLocksRequest) (*
 		return nil, apierror.ToConnect(err)
 	}
 	resp, more := &v1.ListLocksResponse{}, false
-	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, req.GetPrefix()), resp, func(t *tableView) {
 		var locks []locktable.LockView
-		locks, more = t.Locks(namespace, req.GetPrefix(), after, size)
+		locks, more = t.LocksIn(namespace, t.filter.Subtrees(req.GetPrefix()), after, size)
 		for i := range locks {
 			resp.Locks = append(resp.Locks, protoconv.Lock(&locks[i], t.Time()))
 		}
-		resp.Stamp = protoconv.TableStamp(t)
+		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {
 		return nil, err
@@ -110,15 +112,21 @@ func (s lockService) ExplainWait(
 	if invalid != nil {
 		return nil, apierror.ToConnect(invalid)
 	}
+	var need guard.Requirement // A request that the caller may not see is reported as not waiting.
+	if req.GetName() != "" {
+		need = mayRead(namespace, req.GetName())
+	}
 	resp := &v1.ExplainWaitResponse{}
-	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+	err := s.readTable(ctx, req.GetStale(), need, resp, func(t *tableView) {
 		var explanation locktable.Explanation
 		if req.GetName() != "" {
 			explanation = t.ExplainLock(namespace, req.GetName(), maxExplainSteps)
 		} else {
-			explanation = t.ExplainRequest(locktable.SessionID(req.GetSessionId()), req.GetRequestId(), maxExplainSteps)
+			session := locktable.SessionID(req.GetSessionId())
+			_, t.filter.Namespace, _ = t.SessionOwner(session)
+			explanation = t.ExplainRequest(session, req.GetRequestId(), maxExplainSteps)
 		}
-		resp.Stamp = protoconv.TableStamp(t)
+		resp.Stamp = protoconv.TableStamp(t.Table)
 		if resp.Waiting = explanation.Waiting; !explanation.Waiting {
 			return
 		}
@@ -146,12 +154,14 @@ func (s lockService) WatchLocks(
 		return s.streamError(ctx, err)
 	}
 	defer sub.Close()
-	return s.runStream(ctx, sub, lockEventSender{s.Services, sub, stream}, s.watchLimiter)
+	sender := lockEventSender{s.Services, req.GetPrefix(), sub, stream}
+	return s.runStream(ctx, mayReadPartOf(namespace, req.GetPrefix()), sub, sender, s.watchLimiter)
 }
 
 // lockEventSender is the eventSender of a WatchLocks stream.
 type lockEventSender struct {
 	*Services
+	prefix string
 	sub    *watch.Subscription
 	stream *connect.ServerStream[v1.WatchLocksResponse]
 }
@@ -166,8 +176,9 @@ func (s lockEventSender) sendHeartbeat() error {
 	return s.stream.Send(progress)
 }
 
-func (s lockEventSender) sendEvent(item *watch.Item) error {
-	if event := protoconv.LockEvent(item); event != nil {
+func (s lockEventSender) sendEvent(item *watch.Item, filter redact.Filter) error {
+	if event := protoconv.LockEvent(item); event != nil && filter.Matches(event, s.prefix) {
+		filter.Response(event)
 		return s.stream.Send(event)
 	}
 	return nil

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -33,14 +35,16 @@ const (
 var encodingHeaders = [...]string{"Content-Encoding", "Connect-Content-Encoding", "Grpc-Encoding"}
 
 // requestFilter is the HTTP middleware in front of the Connect handlers. It charges each request to
-// the memory budget and rejects malformed HTTP requests with an explanation, where Connect would
-// return a bare status code. It never executes an RPC itself.
+// the memory budget, checks its credential and permission, and rejects malformed HTTP requests with an
+// explanation, where Connect would return a bare status code. It never executes an RPC itself.
 type requestFilter struct {
 	methods     map[string]http.Handler // Holdfast methods by URL path
 	auxiliary   *http.ServeMux          // health checks and reflection
 	errorWriter *connect.ErrorWriter
 	node        Node
 	budget      *admission.Budget
+
+	checkPermission func(*http.Request) (context.Context, *v1.Error)
 }
 
 // register adds the methods of the service at path.
@@ -73,7 +77,9 @@ func (f *requestFilter) lookup(r *http.Request) http.Handler {
 	if h := f.methods[r.URL.Path]; h != nil {
 		return h
 	}
-	if h, pattern := f.auxiliary.Handler(r); pattern != "" {
+	// The mux matches any path below a service, but only known paths may become metric labels.
+	_, declared := permissions[r.URL.Path]
+	if h, pattern := f.auxiliary.Handler(r); declared && pattern != "" {
 		return h
 	}
 	return nil
@@ -87,30 +93,40 @@ func (f *requestFilter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	meter := f.budget.Meter(w, r)
 	defer meter.Close()
-	if r.ProtoMajor == 1 {
-		// Replace Body only on a copy. net/http inspects the original Body for unread data, which
-		// it would otherwise parse as the next request.
-		r = r.WithContext(r.Context())
-	}
 	if contentType := r.Header.Get("Content-Type"); contentType == "application/proto" || isEnveloped(contentType) {
-		if handler := f.admit(w, r, meter.Body()); handler != nil {
-			handler.ServeHTTP(meter.Writer(), r)
-		}
+		f.serve(meter.Writer(), r, meter.Body())
 		return
 	}
 	// Connect writes JSON errors without a trailing newline. Add one for terminals.
 	recorder := &failureRecorder{ResponseWriter: meter.Writer()}
-	if handler := f.admit(recorder, r, meter.Body()); handler != nil {
-		handler.ServeHTTP(recorder, r)
-	}
+	f.serve(recorder, r, meter.Body())
 	if recorder.failed {
 		_, _ = io.WriteString(w, "\n") // fails only if the client disconnected
 	}
 }
 
-// admit checks a request, replaces its body with meteredBody and returns its handler. If the
-// request is rejected, admit writes the error response and returns nil.
-func (f *requestFilter) admit(w http.ResponseWriter, r *http.Request, meteredBody io.ReadCloser) http.Handler {
+// serve passes a request to its handler, unless a check fails. It reads the body only after the caller
+// has been authenticated (HF-15.5).
+func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBody io.ReadCloser) {
+	handler := f.admitHeader(w, r)
+	if handler == nil {
+		return
+	}
+	ctx, denied := f.checkPermission(r)
+	if denied != nil {
+		writeError(f.errorWriter, w, r, denied)
+		return
+	}
+	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
+	// would otherwise parse as the next request.
+	if r = r.WithContext(ctx); f.admitBody(w, r, meteredBody) {
+		handler.ServeHTTP(w, r)
+	}
+}
+
+// admitHeader checks the request line and headers, and returns the handler. If the request is
+// rejected, it writes the error response and returns nil.
+func (f *requestFilter) admitHeader(w http.ResponseWriter, r *http.Request) http.Handler {
 	handler := f.lookup(r)
 	if handler == nil {
 		f.reject(w, r, http.StatusNotFound, connect.NewError(connect.CodeUnimplemented,
@@ -140,21 +156,27 @@ func (f *requestFilter) admit(w http.ResponseWriter, r *http.Request, meteredBod
 			return nil
 		}
 	}
+	return handler
+}
+
+// admitBody replaces the body of r with meteredBody. If the body is too large, it writes the error
+// response and returns false.
+func (f *requestFilter) admitBody(w http.ResponseWriter, r *http.Request, meteredBody io.ReadCloser) bool {
 	body := r.Body
 	r.Body = meteredBody
 	if r.ContentLength < 0 {
 		// This bounds a whole reflection stream. Connect limits each of its messages.
 		r.Body = http.MaxBytesReader(w, r.Body, 2*maxBodyBytes)
 	}
-	if r.ContentLength > maxBodyBytes || f.methods[r.URL.Path] != nil && messageTooLarge(r, isEnveloped(contentType)) {
+	if r.ContentLength > maxBodyBytes || f.methods[r.URL.Path] != nil && messageTooLarge(r, isEnveloped(r.Header.Get("Content-Type"))) {
 		r.Body = body // Drained data is discarded, so it is not charged to the budget.
 		drainBody(w, r)
 		w.Header().Set("Connection", "close")
 		f.reject(w, r, http.StatusRequestEntityTooLarge, apierror.ToConnect(
 			apierror.Invalid("body", "too large", fmt.Sprintf("at most %d bytes", maxBodyBytes))))
-		return nil
+		return false
 	}
-	return handler
+	return true
 }
 
 // reject writes an error in the client's protocol. status is ignored for enveloped protocols, which

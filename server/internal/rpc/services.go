@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
@@ -46,7 +47,7 @@ type Observer interface {
 	Streams(delta int)
 }
 
-// Config holds the dependencies of Services. Only Budget and Interceptors are optional.
+// Config holds the dependencies of Services. Only Budget, Guard and Interceptors are optional.
 type Config struct {
 	NodeID   string
 	Node     Node
@@ -59,11 +60,13 @@ type Config struct {
 	Logger   *slog.Logger
 	// Budget bounds the memory spent on clients. The default is unlimited.
 	Budget *admission.Budget
+	// Guard authenticates and authorizes callers. The default allows everything.
+	Guard *guard.Guard
 	// Interceptors wrap every RPC on the client port, including health checks and reflection. The
-	// first is outermost. They do not apply to the peer port.
+	// first is outermost. They run after authentication, and do not apply to the peer port.
 	//
 	// An undecodable Holdfast request reaches them as an empty message and is rejected
-	// afterwards, so an authentication error takes precedence over a decoding error.
+	// afterwards, so their error takes precedence over a decoding error.
 	Interceptors []connect.Interceptor
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
@@ -85,6 +88,9 @@ func New(config Config) *Services {
 	if config.Budget == nil {
 		config.Budget = admission.NewBudget(0)
 	}
+	if config.Guard == nil {
+		config.Guard = guard.New(guard.Config{})
+	}
 	s := &Services{
 		Config: config,
 		router: router.New(router.Config{
@@ -97,6 +103,7 @@ func New(config Config) *Services {
 			Observer: config.Observer,
 			Logger:   config.Logger,
 			Budget:   config.Budget,
+			Guard:    config.Guard,
 			Cluster:  config.Cluster,
 		}),
 		decodeLimiter: admission.NewLimiter(config.Budget, "large requests"),
@@ -117,13 +124,9 @@ func (s *Services) WaitLinearizable(ctx context.Context) error {
 	return nil
 }
 
-// principal returns the identity of the caller. Authentication is not implemented, so every caller
-// is anonymous.
-func principal(context.Context) string { return "" }
-
 // route executes a call on the leader on behalf of the caller.
 func (s *Services) route(ctx context.Context, call *peerv1.Call) (*peerv1.Reply, *v1.Error) {
-	call.Principal = principal(ctx)
+	call.Identity = guard.Forward(ctx)
 	return s.router.RouteToLeader(ctx, call)
 }
 
@@ -149,19 +152,4 @@ func respond[R response](s *Services, resp R, err *v1.Error) (R, error) {
 		protoconv.SetExpiresIn(granted.GetGrant(), granted.GetStamp().GetTimeMs())
 	}
 	return resp, nil
-}
-
-// readTable calls read with the local lock table. The read is linearizable unless stale is true
-// (HF-9.1). read blocks the state machine, so it should do no more than copy data out.
-func (s *Services) readTable(ctx context.Context, stale bool, read func(*locktable.Table)) error {
-	if !stale {
-		if err := s.router.WaitLinearizable(ctx); err != nil {
-			return apierror.ToConnect(err)
-		}
-	}
-	if err := admission.AcquireReadPermit(ctx); err != nil {
-		return apierror.ToConnect(err)
-	}
-	s.Node.View(read)
-	return nil
 }

@@ -12,7 +12,9 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
@@ -48,13 +50,17 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 		return nil, apierror.ToConnect(err)
 	}
 	resp, more := &v1.ListSessionsResponse{}, false
-	err := s.readTable(ctx, req.GetStale(), func(t *locktable.Table) {
+	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
+		principal := "" // all principals
+		if !t.filter.Visible("") {
+			principal = guard.Caller(ctx).Principal
+		}
 		var sessions []locktable.SessionView
-		sessions, more = t.Sessions(namespace, after, size)
+		sessions, more = t.SessionsOf(principal, namespace, after, size)
 		for i := range sessions {
 			resp.Sessions = append(resp.Sessions, protoconv.Session(&sessions[i], t.Time()))
 		}
-		resp.Stamp = protoconv.TableStamp(t)
+		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {
 		return nil, err
@@ -82,7 +88,7 @@ func (s sessionService) Events(
 	}
 	defer sub.Close()
 	// Session events need no limiter: they have no fan-out, and blocked acquires depend on them.
-	return s.runStream(ctx, sub, sessionEventSender{s.Services, id, sub, stream}, nil)
+	return s.runStream(ctx, guard.Requirement{}, sub, sessionEventSender{s.Services, id, sub, stream}, nil)
 }
 
 // sessionEventSender is the eventSender of an Events stream.
@@ -93,23 +99,29 @@ type sessionEventSender struct {
 	stream *connect.ServerStream[v1.EventsResponse]
 }
 
-// sendInitial sends the session's state, or fails if the session is not open.
+// sendInitial sends the session's state. It fails if the session is not open or belongs to another
+// principal, who must not even learn why it ended (HF-15.7).
 func (s sessionEventSender) sendInitial(ctx context.Context) error {
-	if state := s.readState(); state != nil {
-		return s.sendState(state)
+	if s.readState() == nil { // The session may be so new that this node has not applied it yet.
+		ctx, cancel := s.router.WithStop(ctx)
+		defer cancel()
+		if err := s.router.WaitLinearizable(ctx); err != nil {
+			return apierror.ToConnect(err)
+		}
 	}
-	// The session may be so new that this node has not applied it yet.
-	ctx, cancel := s.router.WithStop(ctx)
-	defer cancel()
-	if err := s.router.WaitLinearizable(ctx); err != nil {
+	var state *v1.EventsResponse
+	var err *v1.Error
+	s.Node.View(func(t *locktable.Table) {
+		if owner, _, known := t.SessionOwner(s.id); known && owner != guard.Caller(ctx).Principal {
+			err = s.Guard.Deny(ctx, guard.Requirement{}, protoconv.ForeignSessionMessage(s.id))
+		} else if state = protoconv.SessionState(t, s.id); state == nil {
+			err = protoconv.MissingSessionError(t, s.id)
+		}
+	})
+	if err != nil {
 		return apierror.ToConnect(err)
 	}
-	if state := s.readState(); state != nil {
-		return s.sendState(state)
-	}
-	var err *v1.Error
-	s.Node.View(func(t *locktable.Table) { err = protoconv.MissingSessionError(t, s.id) })
-	return apierror.ToConnect(err)
+	return s.sendState(state)
 }
 
 func (s sessionEventSender) sendHeartbeat() error {
@@ -119,8 +131,10 @@ func (s sessionEventSender) sendHeartbeat() error {
 	return nil // The session has ended, and the subscription is about to deliver that event.
 }
 
-func (s sessionEventSender) sendEvent(item *watch.Item) error {
-	if err := s.stream.Send(protoconv.SessionEvent(item)); err != nil {
+func (s sessionEventSender) sendEvent(item *watch.Item, filter redact.Filter) error {
+	event := protoconv.SessionEvent(item)
+	filter.Response(event)
+	if err := s.stream.Send(event); err != nil {
 		return err
 	}
 	if item.Event.Kind == locktable.EventSessionEnded {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -29,24 +31,31 @@ var (
 type eventSender interface {
 	sendInitial(context.Context) error
 	sendHeartbeat() error
-	// sendEvent returns errEndOfStream after sending the final event.
-	sendEvent(*watch.Item) error
+	// sendEvent sends what filter allows of an event. It returns errEndOfStream after the final event.
+	sendEvent(*watch.Item, redact.Filter) error
 }
 
-// runStream sends events and heartbeats until the client disconnects, the subscription ends, or the
-// node shuts down or loses its leader.
+// runStream sends events and heartbeats until the client disconnects, the subscription ends, the caller
+// no longer meets need (HF-15.10), or the node shuts down or loses its leader.
 //
 // If limiter is not nil, events are encoded under one of its permits. They are buffered and written
 // after the permit is released, so a slow client cannot hold up other streams.
-func (s *Services) runStream(ctx context.Context, sub *watch.Subscription, sender eventSender, limiter *admission.Limiter) error {
+func (s *Services) runStream(
+	ctx context.Context, need guard.Requirement, sub *watch.Subscription, sender eventSender, limiter *admission.Limiter,
+) error {
 	if s.Node.Leaderless() >= router.RequestTimeout {
 		return s.streamError(ctx, errNoLeader)
 	}
-	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: principal(ctx)})
+	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: guard.Caller(ctx).Principal})
 	if rejection != nil {
 		return apierror.ToConnect(rejection)
 	}
 	defer release()
+	if _, err := s.authorize(ctx, need); err != nil {
+		return apierror.ToConnect(err)
+	}
+	ctx, tracker := s.Guard.Track(ctx, need)
+	defer tracker.Close()
 	s.Observer.Streams(1)
 	defer s.Observer.Streams(-1)
 	w := streamWriterFrom(ctx)
@@ -74,7 +83,7 @@ func (s *Services) runStream(ctx context.Context, sub *watch.Subscription, sende
 			err = sender.sendHeartbeat()
 		} else if err == nil {
 			w.startBatch()
-			pending, err = encodeEvents(sub, sender, limiter)
+			pending, err = encodeEvents(sub, sender, tracker, limiter)
 			err = cmp.Or(w.flushBatch(), err)
 		}
 		if err != nil {
@@ -84,18 +93,26 @@ func (s *Services) runStream(ctx context.Context, sub *watch.Subscription, sende
 }
 
 // encodeEvents encodes a bounded number of pending events and releases the caller's permit, if any.
-func encodeEvents(sub *watch.Subscription, sender eventSender, limiter *admission.Limiter) (more bool, err error) {
+func encodeEvents(sub *watch.Subscription, sender eventSender, tracker *guard.Tracker, limiter *admission.Limiter) (more bool, err error) {
 	if limiter != nil {
 		defer limiter.Release()
 	}
-	return sub.Read(sender.sendEvent)
+	return sub.Read(func(item *watch.Item) error {
+		access, withdrawn := tracker.Access() // after reading the event, so the policy is at least as recent
+		if withdrawn != nil {
+			return apierror.Wrap(withdrawn)
+		}
+		return sender.sendEvent(item, redact.Filter{Access: access, Namespace: item.Event.Namespace})
+	})
 }
 
 // streamError converts the cause of a stream's end to the handler's return value.
 func (s *Services) streamError(ctx context.Context, err error) error {
-	switch {
+	switch withdrawn := apierror.Detail(context.Cause(ctx)); {
 	case errors.Is(err, errEndOfStream):
 		return nil
+	case withdrawn != nil:
+		return apierror.ToConnect(withdrawn)
 	case errors.Is(err, watch.ErrMalformedCursor):
 		return apierror.ToConnect(apierror.Invalid("cursor", "invalid cursor", "use a cursor returned by this cluster"))
 	case errors.Is(err, watch.ErrCompacted):

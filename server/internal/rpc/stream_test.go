@@ -17,7 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -56,9 +58,9 @@ type fakeSender struct {
 	event     func(*watch.Item) error
 }
 
-func (s fakeSender) sendInitial(ctx context.Context) error { return s.initial(ctx) }
-func (s fakeSender) sendHeartbeat() error                  { return s.heartbeat() }
-func (s fakeSender) sendEvent(item *watch.Item) error      { return s.event(item) }
+func (s fakeSender) sendInitial(ctx context.Context) error             { return s.initial(ctx) }
+func (s fakeSender) sendHeartbeat() error                              { return s.heartbeat() }
+func (s fakeSender) sendEvent(item *watch.Item, _ redact.Filter) error { return s.event(item) }
 
 // Events from one log entry share a flush, every write has at least 25s, and an idle stream sends a
 // heartbeat every 10s.
@@ -80,7 +82,7 @@ func TestStreamBatchingDeadlinesAndHeartbeats(t *testing.T) {
 		ended := make(chan error)
 		var heartbeats, items atomic.Int64
 		go func() {
-			ended <- s.runStream(ctx, sub, fakeSender{
+			ended <- s.runStream(ctx, guard.Requirement{}, sub, fakeSender{
 				initial:   func(context.Context) error { return nil },
 				heartbeat: func() error { heartbeats.Add(1); return nil },
 				event:     func(*watch.Item) error { items.Add(1); _, err := w.Write([]byte("event")); w.Flush(); return err },
@@ -147,7 +149,7 @@ func TestStreamsEndWithoutQuorum(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 			defer cancel()
 			ctx = context.WithValue(ctx, streamWriterKey{}, &streamWriter{ResponseWriter: &recordingWriter{}})
-			err = s.runStream(ctx, sub, fakeSender{
+			err = s.runStream(ctx, guard.Requirement{}, sub, fakeSender{
 				initial:   func(context.Context) error { started = true; return nil },
 				heartbeat: func() error { return nil },
 			}, nil)
@@ -230,7 +232,7 @@ func TestPanicResetsStreamWriter(t *testing.T) {
 			t.Errorf("recovered %v; still buffering = %v, want false", cause, w.batch != nil)
 		}
 	}()
-	_ = s.runStream(context.WithValue(t.Context(), streamWriterKey{}, w), sub, fakeSender{
+	_ = s.runStream(context.WithValue(t.Context(), streamWriterKey{}, w), guard.Requirement{}, sub, fakeSender{
 		initial: func(context.Context) error { return nil },
 		event:   func(*watch.Item) error { panic("injected") },
 	}, nil)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/pprof"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // adminHandler serves health checks, metrics and profiles. /healthz succeeds even while the node is
@@ -20,20 +22,26 @@ func (s *Server) adminHandler() http.Handler {
 		}
 		_, _ = fmt.Fprintln(w, "ok")
 	})
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if !s.opened.Load() {
-			http.Error(w, s.notReadyReason(), http.StatusServiceUnavailable)
-			return
-		}
-		s.metrics.Handler().ServeHTTP(w, r)
-	})
+	if s.config.PublicMetrics {
+		mux.HandleFunc("GET /metrics", s.serveMetrics)
+	} else {
+		mux.HandleFunc("GET /metrics", s.requireAction(policy.Monitor, s.serveMetrics))
+	}
 	if !s.config.Pprof {
 		return mux
 	}
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("GET /debug/pprof/", s.requireAction(policy.Operate, pprof.Index))
+	mux.HandleFunc("GET /debug/pprof/cmdline", s.requireAction(policy.Operate, pprof.Cmdline))
+	mux.HandleFunc("GET /debug/pprof/profile", s.requireAction(policy.Operate, pprof.Profile))
+	mux.HandleFunc("GET /debug/pprof/symbol", s.requireAction(policy.Operate, pprof.Symbol))
+	mux.HandleFunc("GET /debug/pprof/trace", s.requireAction(policy.Operate, pprof.Trace))
 	return mux
+}
+
+func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	if !s.opened.Load() {
+		http.Error(w, s.notReadyReason(), http.StatusServiceUnavailable)
+		return
+	}
+	s.metrics.Handler().ServeHTTP(w, r)
 }

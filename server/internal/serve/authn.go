@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 )
 
 // openAuthenticator sets s.authenticator if clients must authenticate.
@@ -23,11 +24,9 @@ func (s *Server) openAuthenticator() (err error) {
 	config.KeyCache = keyCache(s.config.Dir)
 	config.IsNodeCertificate = s.config.TLS.NodeIdentities().Match
 	config.Logger = s.log
-	if s.authenticator, err = authn.New(config); err != nil {
-		return err
-	}
-	s.metrics.Registry().MustRegister(s.authenticator.Collectors()...)
-	return nil
+	config.AllowStale = rpc.WorksWithoutQuorum
+	s.authenticator, err = authn.New(config)
+	return err
 }
 
 // tokenStore implements authn.TokenStore without locking the table.
@@ -39,6 +38,9 @@ func (t tokenStore) Token(id string) (authn.StoredToken, bool) {
 }
 
 func (t tokenStore) Sync(ctx context.Context) error {
+	if state := t.server.discovery.Load(); state != nil {
+		return state.waitingFor
+	}
 	select {
 	case <-t.server.openedSignal:
 		return t.server.services.WaitLinearizable(ctx)

@@ -66,6 +66,8 @@ type Config struct {
 	Insecure bool
 	// Pprof serves profiles on the admin port.
 	Pprof bool
+	// PublicMetrics serves /metrics without a credential even if Authenticate is set.
+	PublicMetrics bool
 
 	// Timing holds the Raft timeouts (default: raftnode.LAN).
 	Timing raftnode.Timing

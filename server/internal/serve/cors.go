@@ -23,7 +23,7 @@ func withCORS(origins []string, handler http.Handler) http.Handler {
 		AllowedOrigins: origins,
 		AllowedMethods: connectcors.AllowedMethods(),
 		AllowedHeaders: append(connectcors.AllowedHeaders(), "Authorization", "Traceparent", "Tracestate", "Baggage"),
-		ExposedHeaders: connectcors.ExposedHeaders(),
+		ExposedHeaders: append(connectcors.ExposedHeaders(), "WWW-Authenticate", "Retry-After"),
 		MaxAge:         int(preflightMaxAge.Seconds()),
 	}).Handler(handler)
 }

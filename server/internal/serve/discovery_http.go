@@ -52,7 +52,7 @@ func (s *Server) serveDuringDiscovery() {
 	_, peer := peerv1connect.NewPeerServiceHandler(statelessPeer{server: s}, connect.WithReadMaxBytes(maxDescribeBytes))
 	s.serveHTTP(
 		s.untilOpen((*rpc.Services).Handler, func(w http.ResponseWriter, r *http.Request, state *discoveryState) {
-			rpc.WriteNoCluster(w, r, state.waitingFor.Error())
+			rpc.WriteNoCluster(w, r, s.guard, state.waitingFor.Error())
 		}),
 		s.untilOpen((*rpc.Services).PeerHandler, func(w http.ResponseWriter, r *http.Request, _ *discoveryState) {
 			peer.ServeHTTP(w, r)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 
 // A node joins a cluster in three steps, and resumes at the right step after a restart:
@@ -157,7 +158,8 @@ func (j *joiner) nextStep(ctx context.Context) (done bool, err error) {
 	case j.wasMember && !isMember:
 		return false, nil
 	}
-	request, registration := &peerv1.AdminRequest{}, &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()}
+	request := &peerv1.AdminRequest{Identity: guard.NodeIdentity(j.node.ID())}
+	registration := &v1.AddMemberRequest{NodeId: j.node.ID(), PeerAddress: j.port.Addr()}
 	switch {
 	case !added:
 		request.Call = &peerv1.AdminRequest_AddMember{AddMember: registration}

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -55,6 +56,7 @@ type Server struct {
 	clientTLS, peerTLS *certstore.Store // nil without TLS
 
 	authenticator *authn.Authenticator // nil without authentication
+	guard         *guard.Guard
 
 	clientHTTP, peerHTTP, adminHTTP *http.Server
 	serving                         sync.WaitGroup
@@ -136,6 +138,9 @@ func (s *Server) open(ctx context.Context) error {
 	if err := s.openPeerPort(dir); err != nil {
 		return errors.Join(err, dir.Close())
 	}
+	if err := s.openGuard(); err != nil {
+		return errors.Join(err, dir.Close())
+	}
 	s.peers = newPeers(s.port)
 	restarted := dir.ClusterID() != ""
 	if err := s.findCluster(ctx, dir); err != nil {
@@ -176,9 +181,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.hub = watch.New(watch.Config{})
 	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
 	s.registerTLSMetrics()
-	if err := s.openAuthenticator(); err != nil {
-		return errors.Join(err, dir.Close())
-	}
+	s.registerGuardMetrics()
 	s.observers = &observers{
 		authState: &s.authState,
 		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
@@ -211,6 +214,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Observer: s.metrics,
 		Logger:   s.log,
 		Budget:   s.budget,
+		Guard:    s.guard,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), s.observers.epoch.Load() },
 		Ready:    s.Ready,
 	})

@@ -37,6 +37,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 		Auth:            settings.Auth,
 		Insecure:        settings.Insecure,
 		Pprof:           settings.Admin.Pprof,
+		PublicMetrics:   settings.Admin.PublicMetrics,
 		Timing:          raftnode.LAN,
 		SnapshotBytes:   settings.SnapshotBytes,
 		Trailing:        settings.Trailing,

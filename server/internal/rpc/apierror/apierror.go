@@ -21,6 +21,9 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
+// Challenge is the WWW-Authenticate header of an UNAUTHENTICATED response (RFC 6750).
+const Challenge = `Bearer realm="holdfast"`
+
 // New returns an error with the given reason. args are the operands of the reason's message format
 // in the catalog.
 func New(reason v1.ErrorReason, args ...any) *v1.Error {
@@ -89,6 +92,9 @@ func ToConnect(detail *v1.Error) error {
 	out := connect.NewError(entry.code, errors.New(message))
 	if d, err := connect.NewErrorDetail(detail); err == nil {
 		out.AddDetail(d)
+	}
+	if detail.GetReason() == Unauthenticated {
+		out.Meta().Set("WWW-Authenticate", Challenge)
 	}
 	if after := detail.GetRetryAfter(); after != nil {
 		seconds := math.Ceil(after.AsDuration().Seconds())

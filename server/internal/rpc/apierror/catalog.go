@@ -144,11 +144,13 @@ var catalog = map[v1.ErrorReason]catalogEntry{
 	},
 	PermissionDenied: {
 		code:   connect.CodePermissionDenied,
-		format: "session %d belongs to another principal",
+		format: "%s",
+		hint:   "`holdfast auth whoami` shows your principal and roles",
 	},
 	Unauthenticated: {
 		code:   connect.CodeUnauthenticated,
-		format: "no credentials",
+		format: "%s",
+		hint:   "set HOLDFAST_AUTH_TOKEN, send the header `Authorization: Bearer TOKEN`, or use a client certificate",
 	},
 	Internal: {
 		code:   connect.CodeInternal,

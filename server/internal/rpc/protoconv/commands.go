@@ -11,31 +11,36 @@ import (
 
 // Commands validates a call and returns its lock table commands: one per operation for Execute, and
 // exactly one for any other call. One invalid operation fails the whole call.
-func Commands(call *peerv1.Call) ([]locktable.Command, *v1.Error) {
+func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error) {
 	var command locktable.Command
 	var err *v1.Error
-	principal := call.GetPrincipal()
 	switch c := call.GetCall().(type) {
 	case *peerv1.Call_Execute:
-		return batchCommands(c.Execute, principal)
+		return batchCommands(c.Execute, sender)
 	case *peerv1.Call_Operation:
-		command, err = OperationCommand(c.Operation, principal)
+		command, err = OperationCommand(c.Operation, sender)
 	case *peerv1.Call_Abandon:
 		command = &locktable.Cancel{
-			Caller:    locktable.Caller{Principal: principal},
+			Caller:    sender.caller(),
 			Namespace: c.Abandon.GetNamespace(),
 			Nonce:     c.Abandon.GetNonce(),
 		}
 	case *peerv1.Call_OpenSession:
-		command, err = openSessionCommand(c.OpenSession, principal)
+		command, err = openSessionCommand(c.OpenSession, sender)
 	case *peerv1.Call_RenewSession:
-		command, err = renewSessionCommand(c.RenewSession, principal)
+		command, err = renewSessionCommand(c.RenewSession, sender)
 	case *peerv1.Call_CloseSession:
-		command, err = closeSessionCommand(c.CloseSession, principal)
+		command, err = closeSessionCommand(c.CloseSession, sender)
 	case *peerv1.Call_RevokeGrant:
-		command, err = revokeGrantCommand(c.RevokeGrant)
+		command, err = revokeGrantCommand(c.RevokeGrant, sender)
 	case *peerv1.Call_RevokeSession:
-		command, err = revokeSessionCommand(c.RevokeSession)
+		command, err = revokeSessionCommand(c.RevokeSession, sender)
+	case *peerv1.Call_SetPolicy:
+		command, err = setPolicyCommand(c.SetPolicy, sender)
+	case *peerv1.Call_CreateToken:
+		command, err = createTokenCommand(c.CreateToken, sender)
+	case *peerv1.Call_RevokeToken:
+		command, err = revokeTokenCommand(c.RevokeToken, sender)
 	default:
 		err = apierror.Invalid("call", "missing or unsupported", "")
 	}
@@ -45,12 +50,13 @@ func Commands(call *peerv1.Call) ([]locktable.Command, *v1.Error) {
 	return []locktable.Command{command}, nil
 }
 
-func openSessionCommand(req *v1.OpenSessionRequest, principal string) (locktable.Command, *v1.Error) {
+func openSessionCommand(req *v1.OpenSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
 	var root fieldPath
 	namespace, namespaceErr := ParseNamespace(req.GetNamespace())
 	ttl, ttlErr := root.parseDuration("ttl", req.GetTtl(), defaultTTL)
 	command := &locktable.OpenSession{
-		Principal: principal,
+		Principal: sender.Principal,
+		Groups:    sender.Groups,
 		Namespace: namespace,
 		TTL:       ttl,
 		Metadata:  req.GetMetadata(),
@@ -64,25 +70,29 @@ func openSessionCommand(req *v1.OpenSessionRequest, principal string) (locktable
 	)
 }
 
-func renewSessionCommand(req *v1.RenewSessionRequest, principal string) (locktable.Command, *v1.Error) {
+func renewSessionCommand(req *v1.RenewSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
 	return &locktable.RenewSession{
-		Principal: principal,
+		Principal: sender.Principal,
+		Groups:    sender.Groups,
 		Session:   locktable.SessionID(req.GetSessionId()),
 		Acked:     req.GetAcked(),
 	}, CheckSessionID(req.GetSessionId())
 }
 
-func closeSessionCommand(req *v1.CloseSessionRequest, principal string) (locktable.Command, *v1.Error) {
+func closeSessionCommand(req *v1.CloseSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
 	return &locktable.CloseSession{
-		Principal: principal,
+		Principal: sender.Principal,
+		Groups:    sender.Groups,
 		Session:   locktable.SessionID(req.GetSessionId()),
 		Abandon:   req.GetAbandon(),
 	}, CheckSessionID(req.GetSessionId())
 }
 
-func revokeGrantCommand(req *v1.RevokeGrantRequest) (locktable.Command, *v1.Error) {
+func revokeGrantCommand(req *v1.RevokeGrantRequest, sender Sender) (locktable.Command, *v1.Error) {
 	var root fieldPath
 	command := &locktable.RevokeGrant{
+		Principal: sender.Principal,
+		Groups:    sender.Groups,
 		Grant:     locktable.GrantID(req.GetGrantId()),
 		Session:   locktable.SessionID(req.GetSessionId()),
 		Namespace: req.GetNamespace(),
@@ -96,8 +106,10 @@ func revokeGrantCommand(req *v1.RevokeGrantRequest) (locktable.Command, *v1.Erro
 	)
 }
 
-func revokeSessionCommand(req *v1.RevokeSessionRequest) (locktable.Command, *v1.Error) {
+func revokeSessionCommand(req *v1.RevokeSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
 	command := &locktable.RevokeSession{
+		Principal: sender.Principal,
+		Groups:    sender.Groups,
 		Session:   locktable.SessionID(req.GetSessionId()),
 		Namespace: req.GetNamespace(),
 		Reason:    req.GetReason(),

@@ -50,9 +50,14 @@ func activeCase(message proto.Message, oneof protoreflect.Name) string {
 // applyOne converts a call with one command and pairs the command with a successful result.
 func applyOne(t *testing.T, call *peerv1.Call) Applied {
 	t.Helper()
-	commands, err := Commands(call)
+	sender := Sender{Principal: "token:billing", Groups: []string{"group:ci:jobs"}}
+	commands, err := Commands(call, sender)
 	if err != nil {
 		t.Fatal(err)
+	}
+	// A command that lost its sender would be allowed everything.
+	if principal, groups := commands[0].Sender(); principal != sender.Principal || !slices.Equal(groups, sender.Groups) {
+		t.Errorf("sender = %q %q, want %v", principal, groups, sender)
 	}
 	return Applied{Command: commands[0], Result: &locktable.Result{Outcome: locktable.Done}}
 }
@@ -78,7 +83,7 @@ func TestEveryOperationHasCommandAndResult(t *testing.T) {
 		if activeCase(result, "result") != name || !strings.Contains(result.String(), "test-cluster") {
 			t.Errorf("got %v, want a %s result with the cluster ID", result, name)
 		}
-		if _, err := OperationCommand(&v1.Operation{}, ""); !strings.Contains(err.GetLimit(), name) {
+		if _, err := OperationCommand(&v1.Operation{}, Sender{}); !strings.Contains(err.GetLimit(), name) {
 			t.Errorf("the error for an empty operation does not list %s: %v", name, err)
 		}
 	})
@@ -94,6 +99,9 @@ func TestEveryCallHasCommandAndReply(t *testing.T) {
 		"close_session":  `{"sessionId":1}`,
 		"revoke_grant":   `{"sessionId":1,"grantId":1}`,
 		"revoke_session": `{"sessionId":1}`,
+		"set_policy":     `{"policy":{}}`,
+		"create_token":   `{"id":"0123456789abcdef","name":"billing","hash":"` + strings.Repeat("A", 43) + `"}`,
+		"revoke_token":   `{"id":"0123456789abcdef"}`,
 	}
 	forEachCase(t, &peerv1.Call{}, "call", examples, func(t *testing.T, want string, call *peerv1.Call) {
 		if want == "abandon" {
@@ -111,7 +119,7 @@ func TestEveryCallHasCommandAndReply(t *testing.T) {
 }
 
 func TestUnknownCasesAreErrors(t *testing.T) {
-	if _, err := Commands(&peerv1.Call{}); err.GetReason() != apierror.InvalidArgument {
+	if _, err := Commands(&peerv1.Call{}, Sender{}); err.GetReason() != apierror.InvalidArgument {
 		t.Errorf("Commands: got %v, want INVALID_ARGUMENT", err)
 	}
 	applied := Applied{Command: &locktable.Bootstrap{}, Result: &locktable.Result{}}
@@ -131,7 +139,7 @@ func TestBatchConversionDoesNotAllocatePerOperation(t *testing.T) {
 	result := &locktable.Result{Grant: locktable.GrantInfo{ID: 1, Claims: []locktable.Claim{{Name: "a"}}}}
 	applied := make([]Applied, 200)
 	allocations := testing.AllocsPerRun(10, func() {
-		commands, _ := Commands(call)
+		commands, _ := Commands(call, Sender{})
 		for i, command := range commands {
 			applied[i] = Applied{Command: command, Result: result}
 		}

@@ -13,13 +13,13 @@ import (
 )
 
 // OperationCommand validates an operation that was sent outside a batch and returns its command.
-func OperationCommand(op *v1.Operation, principal string) (locktable.Command, *v1.Error) {
-	builder := commandBuilder{base: locktable.Caller{Principal: principal}}
+func OperationCommand(op *v1.Operation, sender Sender) (locktable.Command, *v1.Error) {
+	builder := commandBuilder{base: sender.caller()}
 	return builder.build(0, op)
 }
 
 // batchCommands returns one command for each operation of an Execute request, in order.
-func batchCommands(req *v1.ExecuteRequest, principal string) ([]locktable.Command, *v1.Error) {
+func batchCommands(req *v1.ExecuteRequest, sender Sender) ([]locktable.Command, *v1.Error) {
 	if err := CheckSessionID(req.GetSessionId()); err != nil {
 		return nil, err
 	}
@@ -34,9 +34,11 @@ func batchCommands(req *v1.ExecuteRequest, principal string) ([]locktable.Comman
 		return nil, apierror.Invalid("operations", fmt.Sprintf("%d bytes", size),
 			fmt.Sprintf("at most %d bytes (%d KiB)", maxExecuteBytes, maxExecuteBytes>>10))
 	}
+	base := sender.caller()
+	base.Session, base.Acked = locktable.SessionID(req.GetSessionId()), req.GetAcked()
 	acquires, releases := countOperations(operations)
 	builder := commandBuilder{
-		base:     locktable.Caller{Principal: principal, Session: locktable.SessionID(req.GetSessionId()), Acked: req.GetAcked()},
+		base:     base,
 		inBatch:  true,
 		acquires: make([]acquireCommandStorage, acquires),
 		releases: make([]locktable.Release, releases),

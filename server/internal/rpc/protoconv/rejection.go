@@ -88,7 +88,7 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 	case locktable.QuotaExceeded:
 		return quotaError(a)
 	case locktable.PermissionDenied:
-		return apierror.New(apierror.PermissionDenied, subject.Session)
+		return apierror.New(apierror.PermissionDenied, ForeignSessionMessage(subject.Session))
 	case locktable.InvalidEpoch:
 		return apierror.Invalid("epoch", "must be greater than the current epoch", "from 1 to 32767")
 	case locktable.InvalidVersion:
@@ -108,6 +108,11 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 	case locktable.NoRejection:
 	}
 	return apierror.Unsupported("rejection", a.Rejection)
+}
+
+// ForeignSessionMessage explains why a caller may not use a session. It does not name the owner.
+func ForeignSessionMessage(id locktable.SessionID) string {
+	return fmt.Sprintf("session %d belongs to another principal", id)
 }
 
 // notHolderError reports a grant that is not held. The session is 0 only for a revocation.

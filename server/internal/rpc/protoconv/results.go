@@ -69,6 +69,12 @@ func Reply(call *peerv1.Call, applied []Applied, cluster *v1.ClusterRef) *peerv1
 		reply.Reply = &peerv1.Reply_RevokeSession{RevokeSession: &v1.RevokeSessionResponse{
 			Stamp: a.stamp(), Cluster: cluster,
 		}}
+	case *peerv1.Call_SetPolicy:
+		reply.Reply = &peerv1.Reply_SetPolicy{SetPolicy: &v1.SetPolicyResponse{Revision: a.Revision}}
+	case *peerv1.Call_CreateToken:
+		reply.Reply = &peerv1.Reply_CreateToken{CreateToken: createdToken(a.Command.(*locktable.CreateToken))}
+	case *peerv1.Call_RevokeToken:
+		reply.Reply = &peerv1.Reply_RevokeToken{RevokeToken: &v1.RevokeTokenResponse{}}
 	default:
 		return ErrorReply(apierror.Unsupported("call", fmt.Sprintf("%T", c)))
 	}

@@ -128,7 +128,10 @@ func (p fieldPath) parseDuration(field string, d *durationpb.Duration, fallback 
 	if d == nil {
 		return fallback.Milliseconds(), nil
 	}
-	allowed := durationRanges[field]
+	return p.parseDurationIn(durationRanges[field], field, d)
+}
+
+func (p fieldPath) parseDurationIn(allowed DurationRange, field string, d *durationpb.Duration) (locktable.Millis, *v1.Error) {
 	switch {
 	case d.GetNanos() <= -1e9 || d.GetNanos() >= 1e9,
 		d.GetSeconds() > 0 && d.GetNanos() < 0, d.GetSeconds() < 0 && d.GetNanos() > 0:

@@ -26,6 +26,7 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 		}
 		out.Holders = append(out.Holders, &v1.Holder{
 			SessionId:       uint64(h.Session),
+			Principal:       h.Principal,
 			Owner:           h.Owner,
 			Mode:            modes[h.Mode],
 			Implied:         h.Implied,
@@ -51,6 +52,7 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 func Waiter(w *locktable.WaiterView, now locktable.Millis) *v1.Waiter {
 	return &v1.Waiter{
 		SessionId: uint64(w.Session),
+		Principal: w.Principal,
 		Owner:     w.Owner,
 		RequestId: w.Request,
 		Mode:      modes[w.Mode],
@@ -88,6 +90,7 @@ func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 func Session(s *locktable.SessionView, now locktable.Millis) *v1.SessionInfo {
 	return &v1.SessionInfo{
 		SessionId: uint64(s.ID),
+		Principal: s.Principal,
 		Namespace: s.Namespace,
 		Metadata:  s.Metadata,
 		Ttl:       toDuration(s.TTL),

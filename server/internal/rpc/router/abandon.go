@@ -20,9 +20,11 @@ import (
 //	unknown   disconnected   cancel the wait   cancel the wait, release any grant
 //	unknown   connected      -                 cancel the wait, release any grant
 //	known     disconnected   -                 release any grant
-func (r *Router) abandonIfUndelivered(ctx context.Context, acquire *locktable.Acquire, generatedNonce bool, err *v1.Error) {
+//
+// If the outcome is unknown, a client whose credential was withdrawn counts as disconnected (HF-15.10).
+func (r *Router) abandonIfUndelivered(ctx context.Context, acquire *locktable.Acquire, generatedNonce, withdrawn bool, err *v1.Error) {
 	disconnected := ctx.Err() != nil
-	mayBePending := err.GetReason() == apierror.OutcomeUnknown && (disconnected || generatedNonce)
+	mayBePending := err.GetReason() == apierror.OutcomeUnknown && (disconnected || withdrawn || generatedNonce)
 	mayBeOrphaned := err == nil && disconnected && generatedNonce
 	if !mayBePending && !mayBeOrphaned {
 		return
@@ -77,8 +79,10 @@ func (r *Router) cancelOrphanedWait(ctx context.Context, acquire *locktable.Acqu
 	r.validateAndExecuteLocal(ctx, abandonCall(acquire))
 }
 
+// abandonCall omits the token ID, because the node must clean up even after a revoked token.
 func abandonCall(acquire *locktable.Acquire) *peerv1.Call {
-	return &peerv1.Call{Principal: acquire.Principal, Call: &peerv1.Call_Abandon{
+	id := &peerv1.Identity{Principal: acquire.Principal, Groups: acquire.Groups}
+	return &peerv1.Call{Identity: id, Call: &peerv1.Call_Abandon{
 		Abandon: &peerv1.Abandon{Namespace: acquire.Namespace, Nonce: acquire.Nonce},
 	}}
 }

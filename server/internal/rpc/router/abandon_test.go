@@ -60,7 +60,7 @@ func TestAcquireIsAbandonedOnDisconnect(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			generatedNonce := nonce == ""
-			_, err := newTestRouter(node).await(ctx, "", &v1.Operation{Operation: &v1.Operation_Acquire{
+			_, err := newTestRouter(node).await(ctx, nil, &v1.Operation{Operation: &v1.Operation_Acquire{
 				Acquire: &v1.AcquireRequest{Name: "a", Nonce: nonce, Wait: durationpb.New(time.Minute)},
 			}})
 			if generatedNonce {
@@ -94,7 +94,7 @@ func TestAcquireIsAbandonedOnUnknownOutcome(t *testing.T) {
 				return apierror.ToConnect(OutcomeUnknownError(nil))
 			}
 			router := newTestRouter(node)
-			_, err := router.await(t.Context(), "", &v1.Operation{Operation: &v1.Operation_Acquire{
+			_, err := router.await(t.Context(), nil, &v1.Operation{Operation: &v1.Operation_Acquire{
 				Acquire: &v1.AcquireRequest{Name: "a", Nonce: nonce},
 			}})
 			if got := err.GetReason(); got != apierror.OutcomeUnknown || time.Now().After(ready) {
@@ -149,7 +149,7 @@ func TestPanicInBackgroundCancelIsContained(t *testing.T) {
 			},
 		}
 		node.SetLeader("n2")
-		_, err := newTestRouter(node).await(t.Context(), "", &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
+		_, err := newTestRouter(node).await(t.Context(), nil, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
 		if err.GetReason() != apierror.OutcomeUnknown {
 			t.Fatal(err)
 		}

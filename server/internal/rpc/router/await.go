@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 )
@@ -29,26 +30,31 @@ func isSessionless(op *v1.Operation) bool {
 
 // await executes an acquire or a conversion on the leader and blocks until its final outcome. If
 // the outcome of a sessionless acquire cannot be delivered, await abandons the acquire.
-func (r *Router) await(ctx context.Context, principal string, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
+func (r *Router) await(ctx context.Context, id *peerv1.Identity, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
 	// A nonce makes a sessionless acquire idempotent, so that it can be retried (HF-4.12).
 	generatedNonce := isSessionless(op) && op.GetAcquire().GetNonce() == ""
 	if generatedNonce {
 		op.GetAcquire().Nonce = rand.Text()
 	}
-	command, err := protoconv.OperationCommand(op, principal)
+	command, err := protoconv.OperationCommand(op, r.sender(id))
 	if err != nil {
 		return nil, err
 	}
 	if hasWaitLimit(op) {
-		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: principal})
+		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: id.GetPrincipal()})
 		if rejection != nil {
 			return nil, rejection
 		}
 		defer release()
 	}
-	result, err := r.awaitWithRetry(ctx, principal, op, command)
+	tracked, tracker := r.Guard.Track(ctx, guard.Requirement{})
+	result, err := r.awaitWithRetry(tracked, id, op, command)
+	withdrawn := tracker.Close()
+	if withdrawn != nil && err.GetReason() == apierror.OutcomeUnknown {
+		err = interruptedError(withdrawn)
+	}
 	if isSessionless(op) {
-		r.abandonIfUndelivered(ctx, command.(*locktable.Acquire), generatedNonce, err)
+		r.abandonIfUndelivered(ctx, command.(*locktable.Acquire), generatedNonce, withdrawn != nil, err)
 	}
 	return result, err
 }
@@ -56,16 +62,16 @@ func (r *Router) await(ctx context.Context, principal string, op *v1.Operation) 
 // awaitWithRetry retries a blocking call across leader changes. The wait queue is replicated, so a
 // retry with the same request ID or nonce reattaches to the original wait and keeps its position.
 func (r *Router) awaitWithRetry(
-	ctx context.Context, principal string, op *v1.Operation, command locktable.Command,
+	ctx context.Context, id *peerv1.Identity, op *v1.Operation, command locktable.Command,
 ) (*v1.OperationResult, *v1.Error) {
 	retry := r.newRetrier(command)
 	for {
 		start := time.Now()
 		var result *v1.OperationResult
 		if r.Proposer.IsLeader() {
-			result = r.awaitLocal(ctx, waiters.Call{Command: command})
+			result = r.awaitLocal(ctx, id, waiters.Call{Command: command})
 		} else {
-			result = r.awaitRemote(ctx, principal, op)
+			result = r.awaitRemote(ctx, id, op)
 		}
 		err := result.GetError()
 		if err == nil {
@@ -82,12 +88,12 @@ func (r *Router) awaitWithRetry(
 }
 
 // awaitRemote forwards a blocking call to the leader. It makes one attempt.
-func (r *Router) awaitRemote(ctx context.Context, principal string, op *v1.Operation) *v1.OperationResult {
+func (r *Router) awaitRemote(ctx context.Context, id *peerv1.Identity, op *v1.Operation) *v1.OperationResult {
 	addr := r.remoteLeaderAddr()
 	if addr == "" {
 		return protoconv.ErrorResult(NoQuorumError())
 	}
-	req := &peerv1.AwaitRequest{Principal: principal}
+	req := &peerv1.AwaitRequest{Identity: id}
 	switch o := op.GetOperation().(type) {
 	case *v1.Operation_Acquire:
 		req.Call = &peerv1.AwaitRequest_Acquire{Acquire: o.Acquire}
@@ -132,19 +138,19 @@ func (r *Router) ServeAwait(ctx context.Context, req *peerv1.AwaitRequest) *peer
 	default:
 		return fail(apierror.Invalid("call", "missing or unsupported", ""))
 	}
-	command, err := protoconv.OperationCommand(op, req.GetPrincipal())
+	r.waitUntilLeaderReady(ctx)
+	command, err := protoconv.OperationCommand(op, r.sender(req.GetIdentity()))
 	if err != nil {
 		return fail(err)
 	}
 	if hasWaitLimit(op) {
-		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: req.GetPrincipal()})
+		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: req.GetIdentity().GetPrincipal()})
 		if rejection != nil {
 			return fail(rejection)
 		}
 		defer release()
 	}
-	r.waitUntilLeaderReady(ctx)
-	outcome := r.awaitLocal(ctx, waiters.Call{Command: command, AwaitRetry: isSessionless(op)})
+	outcome := r.awaitLocal(ctx, req.GetIdentity(), waiters.Call{Command: command, AwaitRetry: isSessionless(op)})
 	switch result := outcome.GetResult().(type) {
 	case *v1.OperationResult_Acquire:
 		return &peerv1.AwaitResponse{Reply: &peerv1.AwaitResponse_Acquire{Acquire: result.Acquire}}
@@ -158,7 +164,10 @@ func (r *Router) ServeAwait(ctx context.Context, req *peerv1.AwaitRequest) *peer
 }
 
 // awaitLocal proposes a command on this node and blocks until its final outcome.
-func (r *Router) awaitLocal(ctx context.Context, call waiters.Call) *v1.OperationResult {
+func (r *Router) awaitLocal(ctx context.Context, id *peerv1.Identity, call waiters.Call) *v1.OperationResult {
+	if err := r.checkSender(ctx, id); err != nil {
+		return protoconv.ErrorResult(err)
+	}
 	r.Observer.Parked(1)
 	defer r.Observer.Parked(-1)
 	outcome, err := r.Waiters.Await(ctx, call)
@@ -170,5 +179,10 @@ func (r *Router) awaitLocal(ctx context.Context, call waiters.Call) *v1.Operatio
 	}
 	applied := protoconv.Applied{Command: call.Command, Result: &outcome.Result, Time: outcome.Time}
 	r.recordOperations(applied)
-	return protoconv.OperationResult(applied, r.localCluster())
+	if err := r.Guard.CheckForwarded(ctx, id); err != nil { // The token was revoked during the wait.
+		return protoconv.ErrorResult(interruptedError(err))
+	}
+	result := protoconv.OperationResult(applied, r.localCluster())
+	r.redact(id, result, applied)
+	return result
 }

@@ -31,7 +31,7 @@ func TestAwaitRetriesAfterBrokenConnection(t *testing.T) {
 			}
 			return nil
 		}
-		_, err := newTestRouter(node).await(t.Context(), "", &v1.Operation{Operation: &v1.Operation_Acquire{
+		_, err := newTestRouter(node).await(t.Context(), nil, &v1.Operation{Operation: &v1.Operation_Acquire{
 			Acquire: &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute)},
 		}})
 		if err != nil || len(nonces) != 2 || nonces[0] == "" || nonces[0] != nonces[1] || len(*cleanup) > 0 {
@@ -59,7 +59,7 @@ func TestAwaitMovesToNewLeader(t *testing.T) {
 		time.AfterFunc(700*time.Millisecond, func() { node.SetLeader("") })
 		time.AfterFunc(time.Second, func() { node.SetLeader("n3") })
 		start := time.Now()
-		_, err := newTestRouter(node).await(t.Context(), "", &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
+		_, err := newTestRouter(node).await(t.Context(), nil, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
 		if elapsed := time.Since(start); err != nil || elapsed > time.Second+oldLeaderGracePeriod {
 			t.Errorf("returned after %v with %v, want success right after the election", elapsed, err)
 		}
@@ -80,7 +80,7 @@ func TestAwaitExtendsDeadlineOnlyWithWaitLimit(t *testing.T) {
 		for wait, limit := range map[time.Duration]time.Duration{0: RequestTimeout, time.Minute: time.Second + RequestTimeout} {
 			node.SetLeader("n2")
 			start := time.Now()
-			_, err := router.await(t.Context(), "", &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{
+			_, err := router.await(t.Context(), nil, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{
 				Name: "a", Wait: durationpb.New(wait),
 			}}})
 			elapsed := time.Since(start)
@@ -97,7 +97,8 @@ func TestAwaitExtendsDeadlineOnlyWithWaitLimit(t *testing.T) {
 // HF-10.6: all followers forward their blocking calls to the leader, so it must apply its own
 // budget.
 func TestServeAwaitReservesBudget(t *testing.T) {
-	router := New(Config{Budget: admission.NewBudget(admission.CallBytes)})
+	router := newTestRouter(&rpctest.Node{})
+	router.Budget = admission.NewBudget(admission.CallBytes)
 	got := router.ServeAwait(t.Context(), &peerv1.AwaitRequest{Call: &peerv1.AwaitRequest_Acquire{
 		Acquire: &v1.AcquireRequest{Name: "a", SessionId: 1, RequestId: 1, Wait: durationpb.New(time.Second)},
 	}})

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 )
 
@@ -22,6 +23,7 @@ type Config struct {
 	Observer Observer
 	Logger   *slog.Logger
 	Budget   *admission.Budget
+	Guard    *guard.Guard
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 }

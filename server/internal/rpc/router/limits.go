@@ -18,5 +18,5 @@ func (r *Router) reserveResponse(ctx context.Context, call *peerv1.Call) *v1.Err
 	if allowance <= smallResponseBytes {
 		return nil
 	}
-	return r.Budget.ReserveBatch(ctx, admission.Tenant{Principal: call.GetPrincipal()}, allowance)
+	return r.Budget.ReserveBatch(ctx, admission.Tenant{Principal: call.GetIdentity().GetPrincipal()}, allowance)
 }

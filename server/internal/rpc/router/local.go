@@ -14,6 +14,9 @@ import (
 // executeLocal proposes the commands of a call on this node, waits until they are applied, and
 // builds the reply. It makes one attempt.
 func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
+	if err := r.checkSender(ctx, call.GetIdentity()); err != nil {
+		return protoconv.ErrorReply(err)
+	}
 	start := time.Now()
 	committed, err := r.Proposer.Submit(ctx, proposer.Batch{Session: proposalQueue(commands[0]), Commands: commands})
 	if err != nil {
@@ -25,7 +28,9 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 		applied[i] = protoconv.Applied{Command: command, Result: &committed.Results[i], Time: committed.TimeOf(i)}
 	}
 	r.recordOperations(applied...)
-	return protoconv.Reply(call, applied, r.localCluster())
+	reply := protoconv.Reply(call, applied, r.localCluster())
+	r.redact(call.GetIdentity(), reply, applied...)
+	return reply
 }
 
 // proposalQueue returns the session that sent a command, which selects its queue in the proposer.
@@ -39,7 +44,7 @@ func proposalQueue(command locktable.Command) locktable.SessionID {
 
 // validateAndExecuteLocal is executeLocal for a call that this node has not validated yet.
 func (r *Router) validateAndExecuteLocal(ctx context.Context, call *peerv1.Call) *peerv1.Reply {
-	commands, err := protoconv.Commands(call)
+	commands, err := protoconv.Commands(call, r.sender(call.GetIdentity()))
 	if err != nil {
 		return protoconv.ErrorReply(err)
 	}
@@ -51,6 +56,9 @@ func (r *Router) validateAndExecuteLocal(ctx context.Context, call *peerv1.Call)
 func (r *Router) ServeForward(ctx context.Context, calls []*peerv1.Call) []*peerv1.Reply {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
+	if r.Guard.Enabled() {
+		r.waitUntilLeaderReady(ctx) // for an up-to-date policy and API tokens
+	}
 	replies := make([]*peerv1.Reply, len(calls))
 	var wg sync.WaitGroup
 	for i, call := range calls {

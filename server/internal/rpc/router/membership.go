@@ -58,6 +58,9 @@ func (r *Router) changeMembershipLocal(ctx context.Context, req *peerv1.AdminReq
 	if !r.Proposer.IsLeader() {
 		return nil, r.notLeaderError()
 	}
+	if err := r.authorizeMembershipChange(ctx, req); err != nil {
+		return nil, err
+	}
 	resp := &peerv1.AdminResponse{}
 	var err error
 	switch call := req.GetCall().(type) {

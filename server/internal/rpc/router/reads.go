@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"sync"
+	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -15,11 +16,22 @@ import (
 func (r *Router) WaitLinearizable(ctx context.Context) *v1.Error {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
+	start := time.Now()
 	index, err := r.reads.readIndex(ctx)
 	if err != nil {
 		return err
 	}
-	return r.waitApplied(ctx, index)
+	if err := r.waitApplied(ctx, index); err != nil {
+		return err
+	}
+	r.syncedAt.Store(&start)
+	return nil
+}
+
+// SyncedWithin reports whether the local lock table is known to lag the leader's by at most d.
+func (r *Router) SyncedWithin(d time.Duration) bool {
+	at := r.syncedAt.Load()
+	return at != nil && time.Since(*at) <= d
 }
 
 // ConfirmLeadership is like WaitLinearizable, but succeeds only if this node was the leader at some

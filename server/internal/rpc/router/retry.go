@@ -86,10 +86,16 @@ func (r *retrier) next(ctx context.Context, err *v1.Error) bool {
 
 // finalError returns the error for the client, given the error of the last attempt.
 func (r *retrier) finalError(last *v1.Error) *v1.Error {
-	if r.unknownOutcome != nil && (isUnavailable(last) || last.GetReason() == apierror.RateLimited) {
+	if r.unknownOutcome != nil && (isUnavailable(last) || isRefusal(last)) {
 		return r.unknownOutcome
 	}
 	return last
+}
+
+// isRefusal reports whether an attempt was turned away regardless of the result of earlier attempts.
+func isRefusal(err *v1.Error) bool {
+	reason := err.GetReason()
+	return reason == apierror.RateLimited || reason == apierror.Unauthenticated || reason == apierror.PermissionDenied
 }
 
 // isUnavailable reports whether an attempt had no effect because no leader accepted it. Such an

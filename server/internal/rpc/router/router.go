@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
@@ -35,6 +36,7 @@ type Router struct {
 	// fill a log entry, and other calls must not share that delay.
 	commands, renewals forwardBatcher
 	reads              readBatcher
+	syncedAt           atomic.Pointer[time.Time] // start of a recent read barrier that this node has applied
 	stopping           context.Context
 	stop               context.CancelCauseFunc
 }
@@ -66,7 +68,7 @@ func (r *Router) WithStop(ctx context.Context) (context.Context, context.CancelF
 // RouteToLeader validates a call and executes it on the leader. For up to RequestTimeout it retries
 // attempts that had no effect and, if the call is idempotent, attempts with an unknown outcome.
 func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.Reply, *v1.Error) {
-	commands, err := protoconv.Commands(call)
+	commands, err := protoconv.Commands(call, r.sender(call.GetIdentity()))
 	if err != nil {
 		return nil, err
 	}
@@ -93,13 +95,13 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 
 // RouteOperation executes an operation that was sent outside a batch. If the operation has a wait
 // limit, RouteOperation blocks until the wait ends. A rejection is returned as the error.
-func (r *Router) RouteOperation(ctx context.Context, principal string, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
+func (r *Router) RouteOperation(ctx context.Context, id *peerv1.Identity, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
 	// A sessionless acquire takes the blocking path even without a wait limit, because that path
 	// cleans up if the client disconnects.
 	if hasWaitLimit(op) || isSessionless(op) {
-		return r.await(ctx, principal, op)
+		return r.await(ctx, id, op)
 	}
-	reply, err := r.RouteToLeader(ctx, &peerv1.Call{Principal: principal, Call: &peerv1.Call_Operation{Operation: op}})
+	reply, err := r.RouteToLeader(ctx, &peerv1.Call{Identity: id, Call: &peerv1.Call_Operation{Operation: op}})
 	if err := cmp.Or(err, reply.GetOperation().GetError()); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 )
 
@@ -24,6 +25,7 @@ func newTestRouter(node *rpctest.Node) *Router {
 		NodeID: "n1", Node: node, Proposer: node, Peers: node,
 		Observer: rpctest.NopObserver{},
 		Logger:   slog.New(slog.DiscardHandler),
+		Guard:    guard.New(guard.Config{}),
 		Budget:   admission.NewBudget(0),
 		Cluster:  func() (string, uint32) { return "c", 0 },
 	})
@@ -79,7 +81,7 @@ func newLeaderlessNode() (*rpctest.Node, map[string]timedRequest) {
 			return err
 		}),
 		"wait": timed(func(ctx context.Context) *v1.Error {
-			_, err := router.await(ctx, "", &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
+			_, err := router.await(ctx, nil, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}})
 			return err
 		}),
 		"read": timed(func(ctx context.Context) *v1.Error {

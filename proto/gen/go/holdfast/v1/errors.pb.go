@@ -136,7 +136,7 @@ const (
 	// Retry: no.
 	// Example: session 7 belongs to another principal.
 	ErrorReason_ERROR_REASON_PERMISSION_DENIED ErrorReason = 50
-	// The caller did not present valid credentials. The server does not authenticate callers yet.
+	// The caller did not present valid credentials. The request had no effect (HF-15.5).
 	// Code: unauthenticated.
 	// Retry: with valid credentials.
 	// Example: no credentials.

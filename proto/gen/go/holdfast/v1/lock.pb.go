@@ -2132,8 +2132,10 @@ type Holder struct {
 	SessionMetadata string `protobuf:"bytes,8,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
 	// IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
 	ParentGrantIds []int64 `protobuf:"varint,9,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Principal that owns the session. Empty if authentication is disabled.
+	Principal     string `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Holder) Reset() {
@@ -2229,6 +2231,13 @@ func (x *Holder) GetParentGrantIds() []int64 {
 	return nil
 }
 
+func (x *Holder) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
 // Waiter describes one queued request on a lock name.
 type Waiter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2253,7 +2262,9 @@ type Waiter struct {
 	// Metadata from the request.
 	Metadata string `protobuf:"bytes,10,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// ID of the grant being converted; 0 for an acquire.
-	Converts      int64 `protobuf:"varint,11,opt,name=converts,proto3" json:"converts,omitempty"`
+	Converts int64 `protobuf:"varint,11,opt,name=converts,proto3" json:"converts,omitempty"`
+	// Principal that owns the session. Empty if authentication is disabled.
+	Principal     string `protobuf:"bytes,12,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2363,6 +2374,13 @@ func (x *Waiter) GetConverts() int64 {
 		return x.Converts
 	}
 	return 0
+}
+
+func (x *Waiter) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 // Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
@@ -3105,7 +3123,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\rwaiters_total\x18\x05 \x01(\rR\fwaitersTotal\x126\n" +
 	"\n" +
 	"tombstones\x18\x06 \x03(\v2\x16.holdfast.v1.TombstoneR\n" +
-	"tombstones\"\xc6\x02\n" +
+	"tombstones\"\xe4\x02\n" +
 	"\x06Holder\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -3116,7 +3134,9 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bmetadata\x18\x06 \x01(\tR\bmetadata\x12+\n" +
 	"\x03age\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03age\x12)\n" +
 	"\x10session_metadata\x18\b \x01(\tR\x0fsessionMetadata\x12(\n" +
-	"\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds\"\x84\x03\n" +
+	"\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds\x12\x1c\n" +
+	"\tprincipal\x18\n" +
+	" \x01(\tR\tprincipal\"\xa2\x03\n" +
 	"\x06Waiter\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -3131,7 +3151,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\twait_left\x18\t \x01(\v2\x19.google.protobuf.DurationR\bwaitLeft\x12\x1a\n" +
 	"\bmetadata\x18\n" +
 	" \x01(\tR\bmetadata\x12\x1a\n" +
-	"\bconverts\x18\v \x01(\x03R\bconverts\"\x87\x01\n" +
+	"\bconverts\x18\v \x01(\x03R\bconverts\x12\x1c\n" +
+	"\tprincipal\x18\f \x01(\tR\tprincipal\"\x87\x01\n" +
 	"\tTombstone\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n" +

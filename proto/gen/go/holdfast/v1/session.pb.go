@@ -641,7 +641,9 @@ type SessionInfo struct {
 	// Number of the session's queued requests.
 	Waiting uint32 `protobuf:"varint,8,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	// True if the session was opened implicitly by an acquire (HF-4.12).
-	Implicit      bool `protobuf:"varint,9,opt,name=implicit,proto3" json:"implicit,omitempty"`
+	Implicit bool `protobuf:"varint,9,opt,name=implicit,proto3" json:"implicit,omitempty"`
+	// Principal that owns the session. Empty if authentication is disabled.
+	Principal     string `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -737,6 +739,13 @@ func (x *SessionInfo) GetImplicit() bool {
 		return x.Implicit
 	}
 	return false
+}
+
+func (x *SessionInfo) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 // EventsRequest selects the session whose events are streamed.
@@ -975,7 +984,7 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\bsessions\x18\x01 \x03(\v2\x18.holdfast.v1.SessionInfoR\bsessions\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xc8\x02\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xe6\x02\n" +
 	"\vSessionInfo\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n" +
@@ -987,7 +996,9 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\x03age\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x16\n" +
 	"\x06grants\x18\a \x01(\rR\x06grants\x12\x18\n" +
 	"\awaiting\x18\b \x01(\rR\awaiting\x12\x1a\n" +
-	"\bimplicit\x18\t \x01(\bR\bimplicit\"F\n" +
+	"\bimplicit\x18\t \x01(\bR\bimplicit\x12\x1c\n" +
+	"\tprincipal\x18\n" +
+	" \x01(\tR\tprincipal\"F\n" +
 	"\rEventsRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +

@@ -370,6 +370,7 @@ func (BlockerKind) EnumDescriptor() ([]byte, []int) {
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
+	// In a response, a name that the caller may not read is replaced by `$redacted` (HF-15.8).
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Lock mode. Default: exclusive.
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
@@ -733,7 +734,8 @@ func (x *Grant) GetExpiresIn() *durationpb.Duration {
 // Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
 type Blocker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lock name on which the conflict occurs.
+	// Lock name on which the conflict occurs. It is `$redacted` if the caller may not read that name,
+	// in which case only `mode` and `kind` are also set (HF-15.8).
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Mode that the blocker holds or requests.
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
@@ -837,7 +839,8 @@ type CycleStep struct {
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Owner key within the session (HF-2.4).
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Lock name on which this owner waits for the next owner in the cycle.
+	// Lock name on which this owner waits for the next owner in the cycle. It is `$redacted` if the
+	// caller may not read that name, in which case only `mode` is also set (HF-15.8).
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// Mode requested on that name.
 	Mode Mode `protobuf:"varint,4,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`

@@ -302,11 +302,76 @@ func (x *Founder) GetPeerAddress() string {
 	return ""
 }
 
+// Identity is a caller that the forwarding node has authenticated. It contains no secret. A leader
+// that authenticates clients rejects a call without one (HF-15.6).
+type Identity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller's principal, or `node:ID` for a node that registers itself as a member.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// All groups of the caller.
+	Groups []string `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// ID of the caller's API token, if it used one. The leader checks that it has not been revoked.
+	TokenId       string `protobuf:"bytes,3,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Identity) Reset() {
+	*x = Identity{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Identity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Identity) ProtoMessage() {}
+
+func (x *Identity) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Identity.ProtoReflect.Descriptor instead.
+func (*Identity) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Identity) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *Identity) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Identity) GetTokenId() string {
+	if x != nil {
+		return x.TokenId
+	}
+	return ""
+}
+
 // Call is one forwarded client call and the identity of its caller.
 type Call struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identity of the client that made the original call.
-	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	Identity *Identity `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// The forwarded request.
 	//
 	// Types that are valid to be assigned to Call:
@@ -319,6 +384,9 @@ type Call struct {
 	//	*Call_RevokeGrant
 	//	*Call_RevokeSession
 	//	*Call_Abandon
+	//	*Call_SetPolicy
+	//	*Call_CreateToken
+	//	*Call_RevokeToken
 	Call          isCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -326,7 +394,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -338,7 +406,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -351,14 +419,14 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *Call) GetPrincipal() string {
+func (x *Call) GetIdentity() *Identity {
 	if x != nil {
-		return x.Principal
+		return x.Identity
 	}
-	return ""
+	return nil
 }
 
 func (x *Call) GetCall() isCall_Call {
@@ -440,6 +508,33 @@ func (x *Call) GetAbandon() *Abandon {
 	return nil
 }
 
+func (x *Call) GetSetPolicy() *v1.SetPolicyRequest {
+	if x != nil {
+		if x, ok := x.Call.(*Call_SetPolicy); ok {
+			return x.SetPolicy
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetCreateToken() *CreateToken {
+	if x != nil {
+		if x, ok := x.Call.(*Call_CreateToken); ok {
+			return x.CreateToken
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetRevokeToken() *v1.RevokeTokenRequest {
+	if x != nil {
+		if x, ok := x.Call.(*Call_RevokeToken); ok {
+			return x.RevokeToken
+		}
+	}
+	return nil
+}
+
 type isCall_Call interface {
 	isCall_Call()
 }
@@ -484,6 +579,21 @@ type Call_Abandon struct {
 	Abandon *Abandon `protobuf:"bytes,9,opt,name=abandon,proto3,oneof"`
 }
 
+type Call_SetPolicy struct {
+	// An AuthService.SetPolicy request.
+	SetPolicy *v1.SetPolicyRequest `protobuf:"bytes,10,opt,name=set_policy,json=setPolicy,proto3,oneof"`
+}
+
+type Call_CreateToken struct {
+	// Stores the token that an AuthService.CreateToken request generated.
+	CreateToken *CreateToken `protobuf:"bytes,11,opt,name=create_token,json=createToken,proto3,oneof"`
+}
+
+type Call_RevokeToken struct {
+	// An AuthService.RevokeToken request.
+	RevokeToken *v1.RevokeTokenRequest `protobuf:"bytes,12,opt,name=revoke_token,json=revokeToken,proto3,oneof"`
+}
+
 func (*Call_Execute) isCall_Call() {}
 
 func (*Call_Operation) isCall_Call() {}
@@ -500,6 +610,94 @@ func (*Call_RevokeSession) isCall_Call() {}
 
 func (*Call_Abandon) isCall_Call() {}
 
+func (*Call_SetPolicy) isCall_Call() {}
+
+func (*Call_CreateToken) isCall_Call() {}
+
+func (*Call_RevokeToken) isCall_Call() {}
+
+// CreateToken describes a new API token. Its secret stays on the node that generated it.
+type CreateToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Public identifier of the token.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Name of the token.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// SHA-256 hash of the secret.
+	Hash []byte `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
+	// Time of creation, in Unix milliseconds.
+	CreateTimeMs int64 `protobuf:"varint,4,opt,name=create_time_ms,json=createTimeMs,proto3" json:"create_time_ms,omitempty"`
+	// Time of expiry, in Unix milliseconds.
+	ExpireTimeMs  int64 `protobuf:"varint,5,opt,name=expire_time_ms,json=expireTimeMs,proto3" json:"expire_time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateToken) Reset() {
+	*x = CreateToken{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateToken) ProtoMessage() {}
+
+func (x *CreateToken) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
+func (*CreateToken) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CreateToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CreateToken) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CreateToken) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *CreateToken) GetCreateTimeMs() int64 {
+	if x != nil {
+		return x.CreateTimeMs
+	}
+	return 0
+}
+
+func (x *CreateToken) GetExpireTimeMs() int64 {
+	if x != nil {
+		return x.ExpireTimeMs
+	}
+	return 0
+}
+
 // Abandon cancels a sessionless acquire whose client has disconnected (HF-4.12). The reply contains
 // a CancelResponse.
 type Abandon struct {
@@ -514,7 +712,7 @@ type Abandon struct {
 
 func (x *Abandon) Reset() {
 	*x = Abandon{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -526,7 +724,7 @@ func (x *Abandon) String() string {
 func (*Abandon) ProtoMessage() {}
 
 func (x *Abandon) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -539,7 +737,7 @@ func (x *Abandon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
 func (*Abandon) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Abandon) GetNamespace() string {
@@ -571,6 +769,9 @@ type Reply struct {
 	//	*Reply_CloseSession
 	//	*Reply_RevokeGrant
 	//	*Reply_RevokeSession
+	//	*Reply_SetPolicy
+	//	*Reply_CreateToken
+	//	*Reply_RevokeToken
 	Reply isReply_Reply `protobuf_oneof:"reply"`
 	// In response to `abandon`, the ID of the implicit session that the acquire opened, if any.
 	AbandonedSessionId uint64 `protobuf:"varint,9,opt,name=abandoned_session_id,json=abandonedSessionId,proto3" json:"abandoned_session_id,omitempty"`
@@ -580,7 +781,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +793,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +806,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Reply) GetReply() isReply_Reply {
@@ -687,6 +888,33 @@ func (x *Reply) GetRevokeSession() *v1.RevokeSessionResponse {
 	return nil
 }
 
+func (x *Reply) GetSetPolicy() *v1.SetPolicyResponse {
+	if x != nil {
+		if x, ok := x.Reply.(*Reply_SetPolicy); ok {
+			return x.SetPolicy
+		}
+	}
+	return nil
+}
+
+func (x *Reply) GetCreateToken() *v1.ApiToken {
+	if x != nil {
+		if x, ok := x.Reply.(*Reply_CreateToken); ok {
+			return x.CreateToken
+		}
+	}
+	return nil
+}
+
+func (x *Reply) GetRevokeToken() *v1.RevokeTokenResponse {
+	if x != nil {
+		if x, ok := x.Reply.(*Reply_RevokeToken); ok {
+			return x.RevokeToken
+		}
+	}
+	return nil
+}
+
 func (x *Reply) GetAbandonedSessionId() uint64 {
 	if x != nil {
 		return x.AbandonedSessionId
@@ -738,6 +966,21 @@ type Reply_RevokeSession struct {
 	RevokeSession *v1.RevokeSessionResponse `protobuf:"bytes,8,opt,name=revoke_session,json=revokeSession,proto3,oneof"`
 }
 
+type Reply_SetPolicy struct {
+	// Response to `set_policy`.
+	SetPolicy *v1.SetPolicyResponse `protobuf:"bytes,10,opt,name=set_policy,json=setPolicy,proto3,oneof"`
+}
+
+type Reply_CreateToken struct {
+	// Response to `create_token`.
+	CreateToken *v1.ApiToken `protobuf:"bytes,11,opt,name=create_token,json=createToken,proto3,oneof"`
+}
+
+type Reply_RevokeToken struct {
+	// Response to `revoke_token`.
+	RevokeToken *v1.RevokeTokenResponse `protobuf:"bytes,12,opt,name=revoke_token,json=revokeToken,proto3,oneof"`
+}
+
 func (*Reply_Error) isReply_Reply() {}
 
 func (*Reply_Execute) isReply_Reply() {}
@@ -754,6 +997,12 @@ func (*Reply_RevokeGrant) isReply_Reply() {}
 
 func (*Reply_RevokeSession) isReply_Reply() {}
 
+func (*Reply_SetPolicy) isReply_Reply() {}
+
+func (*Reply_CreateToken) isReply_Reply() {}
+
+func (*Reply_RevokeToken) isReply_Reply() {}
+
 // ForwardRequest is a batch of forwarded calls.
 type ForwardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -765,7 +1014,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +1026,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +1039,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ForwardRequest) GetCalls() []*Call {
@@ -811,7 +1060,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +1072,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +1085,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ForwardResponse) GetReplies() []*Reply {
@@ -850,7 +1099,7 @@ func (x *ForwardResponse) GetReplies() []*Reply {
 type AwaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identity of the client that made the original call.
-	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	Identity *Identity `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// The forwarded request.
 	//
 	// Types that are valid to be assigned to Call:
@@ -864,7 +1113,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +1125,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,14 +1138,14 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *AwaitRequest) GetPrincipal() string {
+func (x *AwaitRequest) GetIdentity() *Identity {
 	if x != nil {
-		return x.Principal
+		return x.Identity
 	}
-	return ""
+	return nil
 }
 
 func (x *AwaitRequest) GetCall() isAwaitRequest_Call {
@@ -959,7 +1208,7 @@ type AwaitResponse struct {
 
 func (x *AwaitResponse) Reset() {
 	*x = AwaitResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1220,7 @@ func (x *AwaitResponse) String() string {
 func (*AwaitResponse) ProtoMessage() {}
 
 func (x *AwaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1233,7 @@ func (x *AwaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResponse.ProtoReflect.Descriptor instead.
 func (*AwaitResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AwaitResponse) GetReply() isAwaitResponse_Reply {
@@ -1050,7 +1299,7 @@ func (*AwaitResponse_Convert) isAwaitResponse_Reply() {}
 type AdminRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identity of the client that made the original call.
-	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	Identity *Identity `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// The forwarded request.
 	//
 	// Types that are valid to be assigned to Call:
@@ -1067,7 +1316,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1328,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,14 +1341,14 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *AdminRequest) GetPrincipal() string {
+func (x *AdminRequest) GetIdentity() *Identity {
 	if x != nil {
-		return x.Principal
+		return x.Identity
 	}
-	return ""
+	return nil
 }
 
 func (x *AdminRequest) GetCall() isAdminRequest_Call {
@@ -1213,7 +1462,7 @@ type AdminResponse struct {
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1474,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1487,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AdminResponse) GetReply() isAdminResponse_Reply {
@@ -1341,7 +1590,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1602,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1615,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 // StateHashResponse contains a node's recent state hashes.
@@ -1383,7 +1632,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1644,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1657,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StateHashResponse) GetCheckpoints() []*Checkpoint {
@@ -1438,7 +1687,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1699,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1712,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Checkpoint) GetIndex() uint64 {
@@ -1489,7 +1738,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1750,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1763,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 // ReadIndexResponse contains the index that a linearizable read must wait for.
@@ -1528,7 +1777,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1789,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1802,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -1574,7 +1823,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1835,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1848,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -1621,7 +1870,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1882,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1895,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -1660,7 +1909,7 @@ var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
+	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xa3\x04\n" +
@@ -1685,9 +1934,13 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\bfounders\x18\x0e \x03(\v2\x19.holdfast.peer.v1.FounderR\bfounders\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xbe\x04\n" +
-	"\x04Call\x12\x1c\n" +
-	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x127\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"[\n" +
+	"\bIdentity\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
+	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x19\n" +
+	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xa2\x06\n" +
+	"\x04Call\x126\n" +
+	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +
 	"\toperation\x18\x03 \x01(\v2\x16.holdfast.v1.OperationH\x00R\toperation\x12D\n" +
 	"\fopen_session\x18\x04 \x01(\v2\x1f.holdfast.v1.OpenSessionRequestH\x00R\vopenSession\x12G\n" +
@@ -1695,11 +1948,22 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\rclose_session\x18\x06 \x01(\v2 .holdfast.v1.CloseSessionRequestH\x00R\fcloseSession\x12D\n" +
 	"\frevoke_grant\x18\a \x01(\v2\x1f.holdfast.v1.RevokeGrantRequestH\x00R\vrevokeGrant\x12J\n" +
 	"\x0erevoke_session\x18\b \x01(\v2!.holdfast.v1.RevokeSessionRequestH\x00R\rrevokeSession\x125\n" +
-	"\aabandon\x18\t \x01(\v2\x19.holdfast.peer.v1.AbandonH\x00R\aabandonB\x06\n" +
-	"\x04call\"=\n" +
+	"\aabandon\x18\t \x01(\v2\x19.holdfast.peer.v1.AbandonH\x00R\aabandon\x12>\n" +
+	"\n" +
+	"set_policy\x18\n" +
+	" \x01(\v2\x1d.holdfast.v1.SetPolicyRequestH\x00R\tsetPolicy\x12B\n" +
+	"\fcreate_token\x18\v \x01(\v2\x1d.holdfast.peer.v1.CreateTokenH\x00R\vcreateToken\x12D\n" +
+	"\frevoke_token\x18\f \x01(\v2\x1f.holdfast.v1.RevokeTokenRequestH\x00R\vrevokeTokenB\x06\n" +
+	"\x04call\"\x91\x01\n" +
+	"\vCreateToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04hash\x18\x03 \x01(\fR\x04hash\x12$\n" +
+	"\x0ecreate_time_ms\x18\x04 \x01(\x03R\fcreateTimeMs\x12$\n" +
+	"\x0eexpire_time_ms\x18\x05 \x01(\x03R\fexpireTimeMs\"=\n" +
 	"\aAbandon\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
-	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\xd5\x04\n" +
+	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\x99\x06\n" +
 	"\x05Reply\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1c.holdfast.v1.ExecuteResponseH\x00R\aexecute\x12<\n" +
@@ -1708,15 +1972,20 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\rrenew_session\x18\x05 \x01(\v2!.holdfast.v1.RenewSessionResponseH\x00R\frenewSession\x12H\n" +
 	"\rclose_session\x18\x06 \x01(\v2!.holdfast.v1.CloseSessionResponseH\x00R\fcloseSession\x12E\n" +
 	"\frevoke_grant\x18\a \x01(\v2 .holdfast.v1.RevokeGrantResponseH\x00R\vrevokeGrant\x12K\n" +
-	"\x0erevoke_session\x18\b \x01(\v2\".holdfast.v1.RevokeSessionResponseH\x00R\rrevokeSession\x120\n" +
+	"\x0erevoke_session\x18\b \x01(\v2\".holdfast.v1.RevokeSessionResponseH\x00R\rrevokeSession\x12?\n" +
+	"\n" +
+	"set_policy\x18\n" +
+	" \x01(\v2\x1e.holdfast.v1.SetPolicyResponseH\x00R\tsetPolicy\x12:\n" +
+	"\fcreate_token\x18\v \x01(\v2\x15.holdfast.v1.ApiTokenH\x00R\vcreateToken\x12E\n" +
+	"\frevoke_token\x18\f \x01(\v2 .holdfast.v1.RevokeTokenResponseH\x00R\vrevokeToken\x120\n" +
 	"\x14abandoned_session_id\x18\t \x01(\x04R\x12abandonedSessionIdB\a\n" +
 	"\x05reply\">\n" +
 	"\x0eForwardRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.holdfast.peer.v1.CallR\x05calls\"D\n" +
 	"\x0fForwardResponse\x121\n" +
-	"\areplies\x18\x01 \x03(\v2\x17.holdfast.peer.v1.ReplyR\areplies\"\xac\x01\n" +
-	"\fAwaitRequest\x12\x1c\n" +
-	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x127\n" +
+	"\areplies\x18\x01 \x03(\v2\x17.holdfast.peer.v1.ReplyR\areplies\"\xc6\x01\n" +
+	"\fAwaitRequest\x126\n" +
+	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1b.holdfast.v1.AcquireRequestH\x00R\aacquire\x127\n" +
 	"\aconvert\x18\x03 \x01(\v2\x1b.holdfast.v1.ConvertRequestH\x00R\aconvertB\x06\n" +
 	"\x04callJ\x04\b\x04\x10\x05\"\xb8\x01\n" +
@@ -1724,9 +1993,9 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1c.holdfast.v1.AcquireResponseH\x00R\aacquire\x128\n" +
 	"\aconvert\x18\x03 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvertB\a\n" +
-	"\x05reply\"\xa6\x03\n" +
-	"\fAdminRequest\x12\x1c\n" +
-	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12>\n" +
+	"\x05reply\"\xc0\x03\n" +
+	"\fAdminRequest\x126\n" +
+	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x12>\n" +
 	"\n" +
 	"add_member\x18\x02 \x01(\v2\x1d.holdfast.v1.AddMemberRequestH\x00R\taddMember\x12J\n" +
 	"\x0epromote_member\x18\x03 \x01(\v2!.holdfast.v1.PromoteMemberRequestH\x00R\rpromoteMember\x12G\n" +
@@ -1779,110 +2048,126 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*DescribeRequest)(nil),               // 0: holdfast.peer.v1.DescribeRequest
 	(*DescribeResponse)(nil),              // 1: holdfast.peer.v1.DescribeResponse
 	(*Founder)(nil),                       // 2: holdfast.peer.v1.Founder
-	(*Call)(nil),                          // 3: holdfast.peer.v1.Call
-	(*Abandon)(nil),                       // 4: holdfast.peer.v1.Abandon
-	(*Reply)(nil),                         // 5: holdfast.peer.v1.Reply
-	(*ForwardRequest)(nil),                // 6: holdfast.peer.v1.ForwardRequest
-	(*ForwardResponse)(nil),               // 7: holdfast.peer.v1.ForwardResponse
-	(*AwaitRequest)(nil),                  // 8: holdfast.peer.v1.AwaitRequest
-	(*AwaitResponse)(nil),                 // 9: holdfast.peer.v1.AwaitResponse
-	(*AdminRequest)(nil),                  // 10: holdfast.peer.v1.AdminRequest
-	(*AdminResponse)(nil),                 // 11: holdfast.peer.v1.AdminResponse
-	(*StateHashRequest)(nil),              // 12: holdfast.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil),             // 13: holdfast.peer.v1.StateHashResponse
-	(*Checkpoint)(nil),                    // 14: holdfast.peer.v1.Checkpoint
-	(*ReadIndexRequest)(nil),              // 15: holdfast.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),             // 16: holdfast.peer.v1.ReadIndexResponse
-	(*RemovedRequest)(nil),                // 17: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 18: holdfast.peer.v1.RemovedResponse
-	(*v1.ExecuteRequest)(nil),             // 19: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 20: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 21: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 22: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 23: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 24: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 25: holdfast.v1.RevokeSessionRequest
-	(*v1.Error)(nil),                      // 26: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 27: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 28: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 29: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 30: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 31: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 32: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 33: holdfast.v1.RevokeSessionResponse
-	(*v1.AcquireRequest)(nil),             // 34: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 35: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 36: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 37: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 38: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 39: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 40: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 41: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 42: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 43: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 44: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 45: holdfast.v1.TransferLeadershipResponse
+	(*Identity)(nil),                      // 3: holdfast.peer.v1.Identity
+	(*Call)(nil),                          // 4: holdfast.peer.v1.Call
+	(*CreateToken)(nil),                   // 5: holdfast.peer.v1.CreateToken
+	(*Abandon)(nil),                       // 6: holdfast.peer.v1.Abandon
+	(*Reply)(nil),                         // 7: holdfast.peer.v1.Reply
+	(*ForwardRequest)(nil),                // 8: holdfast.peer.v1.ForwardRequest
+	(*ForwardResponse)(nil),               // 9: holdfast.peer.v1.ForwardResponse
+	(*AwaitRequest)(nil),                  // 10: holdfast.peer.v1.AwaitRequest
+	(*AwaitResponse)(nil),                 // 11: holdfast.peer.v1.AwaitResponse
+	(*AdminRequest)(nil),                  // 12: holdfast.peer.v1.AdminRequest
+	(*AdminResponse)(nil),                 // 13: holdfast.peer.v1.AdminResponse
+	(*StateHashRequest)(nil),              // 14: holdfast.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil),             // 15: holdfast.peer.v1.StateHashResponse
+	(*Checkpoint)(nil),                    // 16: holdfast.peer.v1.Checkpoint
+	(*ReadIndexRequest)(nil),              // 17: holdfast.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),             // 18: holdfast.peer.v1.ReadIndexResponse
+	(*RemovedRequest)(nil),                // 19: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 20: holdfast.peer.v1.RemovedResponse
+	(*v1.ExecuteRequest)(nil),             // 21: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 22: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 23: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 24: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 25: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 26: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 27: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 28: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 29: holdfast.v1.RevokeTokenRequest
+	(*v1.Error)(nil),                      // 30: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 31: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 32: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 33: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 34: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 35: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 36: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 37: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 38: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 39: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 40: holdfast.v1.RevokeTokenResponse
+	(*v1.AcquireRequest)(nil),             // 41: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 42: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 43: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 44: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 45: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 46: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 47: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 48: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 49: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 50: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 51: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 52: holdfast.v1.TransferLeadershipResponse
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
-	19, // 1: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	20, // 2: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	21, // 3: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	22, // 4: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	23, // 5: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	24, // 6: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	25, // 7: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
-	4,  // 8: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	26, // 9: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	27, // 10: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	28, // 11: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	29, // 12: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	30, // 13: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	31, // 14: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	32, // 15: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	33, // 16: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	3,  // 17: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	5,  // 18: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	34, // 19: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	35, // 20: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	26, // 21: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	36, // 22: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	37, // 23: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	38, // 24: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	39, // 25: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	40, // 26: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	41, // 27: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	38, // 28: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	26, // 29: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	42, // 30: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	43, // 31: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	44, // 32: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	45, // 33: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	14, // 34: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	0,  // 35: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	6,  // 36: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	8,  // 37: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	10, // 38: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	12, // 39: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	15, // 40: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	17, // 41: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	1,  // 42: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	7,  // 43: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	9,  // 44: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	11, // 45: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	13, // 46: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	16, // 47: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	18, // 48: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	42, // [42:49] is the sub-list for method output_type
-	35, // [35:42] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	3,  // 1: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
+	21, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	22, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	23, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	24, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	25, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	26, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	27, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	6,  // 9: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
+	28, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	5,  // 11: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
+	29, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	30, // 13: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	31, // 14: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	32, // 15: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	33, // 16: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	34, // 17: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	35, // 18: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	36, // 19: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	37, // 20: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	38, // 21: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	39, // 22: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	40, // 23: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	4,  // 24: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	7,  // 25: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	3,  // 26: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	41, // 27: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	42, // 28: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	30, // 29: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	43, // 30: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	44, // 31: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	3,  // 32: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	45, // 33: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	46, // 34: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	47, // 35: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	48, // 36: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	45, // 37: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	30, // 38: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	49, // 39: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	50, // 40: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	51, // 41: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	52, // 42: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	16, // 43: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	0,  // 44: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	8,  // 45: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	10, // 46: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	12, // 47: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	14, // 48: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	17, // 49: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	19, // 50: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	1,  // 51: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	9,  // 52: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	11, // 53: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	13, // 54: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	15, // 55: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	18, // 56: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	20, // 57: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	51, // [51:58] is the sub-list for method output_type
+	44, // [44:51] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -1890,7 +2175,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 	if File_holdfast_peer_v1_peer_proto != nil {
 		return
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[3].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[4].OneofWrappers = []any{
 		(*Call_Execute)(nil),
 		(*Call_Operation)(nil),
 		(*Call_OpenSession)(nil),
@@ -1899,8 +2184,11 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Call_RevokeGrant)(nil),
 		(*Call_RevokeSession)(nil),
 		(*Call_Abandon)(nil),
+		(*Call_SetPolicy)(nil),
+		(*Call_CreateToken)(nil),
+		(*Call_RevokeToken)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[5].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[7].OneofWrappers = []any{
 		(*Reply_Error)(nil),
 		(*Reply_Execute)(nil),
 		(*Reply_Operation)(nil),
@@ -1909,24 +2197,27 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Reply_CloseSession)(nil),
 		(*Reply_RevokeGrant)(nil),
 		(*Reply_RevokeSession)(nil),
+		(*Reply_SetPolicy)(nil),
+		(*Reply_CreateToken)(nil),
+		(*Reply_RevokeToken)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
 		(*AwaitRequest_Acquire)(nil),
 		(*AwaitRequest_Convert)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[9].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
 		(*AwaitResponse_Error)(nil),
 		(*AwaitResponse_Acquire)(nil),
 		(*AwaitResponse_Convert)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[12].OneofWrappers = []any{
 		(*AdminRequest_AddMember)(nil),
 		(*AdminRequest_PromoteMember)(nil),
 		(*AdminRequest_RemoveMember)(nil),
 		(*AdminRequest_TransferLeadership)(nil),
 		(*AdminRequest_MoveMember)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
 		(*AdminResponse_AddMember)(nil),
 		(*AdminResponse_PromoteMember)(nil),
@@ -1939,7 +2230,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -63,7 +63,8 @@ type SessionServiceClient interface {
 	// grants, and grants the freed locks to the next waiters (HF-2.3). It fails with SESSION_EXPIRED
 	// or SESSION_NOT_FOUND if the session has already ended.
 	CloseSession(context.Context, *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error)
-	// ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
+	// ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1). A
+	// caller that may read only part of the namespace sees only its own sessions (HF-15.7).
 	ListSessions(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error)
 	// Events streams the outcomes of a session's queued requests, the loss of its grants, and the end
 	// of the session (HF-9.3). The first message contains the session's state and the starting
@@ -183,7 +184,8 @@ type SessionServiceHandler interface {
 	// grants, and grants the freed locks to the next waiters (HF-2.3). It fails with SESSION_EXPIRED
 	// or SESSION_NOT_FOUND if the session has already ended.
 	CloseSession(context.Context, *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error)
-	// ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
+	// ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1). A
+	// caller that may read only part of the namespace sees only its own sessions (HF-15.7).
 	ListSessions(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error)
 	// Events streams the outcomes of a session's queued requests, the loss of its grants, and the end
 	// of the session (HF-9.3). The first message contains the session's state and the starting

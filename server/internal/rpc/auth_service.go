@@ -1,0 +1,125 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+)
+
+// authService implements holdfast.v1.AuthService. The methods are documented in auth.proto.
+type authService struct{ *Services }
+
+func (s authService) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
+	if !s.Guard.Enabled() {
+		return &v1.WhoAmIResponse{Method: "none"}, nil
+	}
+	access, err := s.authorize(ctx, guard.Requirement{})
+	if err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	id := guard.Caller(ctx)
+	resp := &v1.WhoAmIResponse{
+		Principal: id.Principal, Groups: id.Groups, Method: string(id.Method), Roles: policyproto.RolesToProto(access.Roles()),
+	}
+	if !id.Expiry.IsZero() {
+		resp.ExpireTime = timestamppb.New(id.Expiry)
+	}
+	return resp, nil
+}
+
+func (s authService) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest) (*v1.CheckAccessResponse, error) {
+	action, namespace, invalid := protoconv.ParseCheckAccess(req)
+	if invalid != nil {
+		return nil, apierror.ToConnect(invalid)
+	}
+	caller := guard.Caller(ctx)
+	need, principal, groups := guard.Requirement{}, caller.Principal, caller.Groups
+	if req.GetPrincipal() != "" {
+		need.Action, principal, groups = policy.Admin, req.GetPrincipal(), req.GetGroups()
+	}
+	state, err := s.readAuthState(ctx, need)
+	if err != nil {
+		return nil, err
+	}
+	role := state.Policy.For(principal, groups).AllowedBy(action, namespace, req.GetName())
+	return &v1.CheckAccessResponse{Allowed: role != "", Role: role}, nil
+}
+
+func (s authService) GetPolicy(ctx context.Context, _ *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
+	state, err := s.readAuthState(ctx, guard.Requirement{Action: policy.Audit})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.GetPolicyResponse{Policy: policyproto.ToProto(state.Policy.Document()), Revision: state.Revision}, nil
+}
+
+func (s authService) SetPolicy(ctx context.Context, req *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_SetPolicy{SetPolicy: req}})
+	if err.GetReason() == apierror.OutcomeUnknown {
+		err = &v1.Error{Reason: err.GetReason(), Message: err.GetMessage(), Hint: "run `holdfast policy get` to see the current policy"}
+	}
+	return reply.GetSetPolicy(), apierror.ToConnect(err)
+}
+
+// CreateToken generates the secret on the receiving node. Only its hash goes to the leader (HF-15.11).
+func (s authService) CreateToken(ctx context.Context, req *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {
+	ttl, err := protoconv.ParseTokenTTL(req)
+	if err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	token, now := authn.GenerateToken(), time.Now().UnixMilli()
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_CreateToken{CreateToken: &peerv1.CreateToken{
+		Id: token.ID, Name: req.GetName(), Hash: token.Hash[:], CreateTimeMs: now, ExpireTimeMs: now + ttl,
+	}}})
+	if err.GetReason() == apierror.OutcomeUnknown {
+		err = &v1.Error{Reason: err.GetReason(), Message: err.GetMessage(), Hint: "create another token; nobody has the secret of this one"}
+	}
+	if err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	return &v1.CreateTokenResponse{Token: reply.GetCreateToken(), Secret: token.Secret}, nil
+}
+
+func (s authService) ListTokens(ctx context.Context, req *v1.ListTokensRequest) (*v1.ListTokensResponse, error) {
+	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
+	after, tokenErr := protoconv.ParseAPITokenPageToken(req.GetPageToken())
+	if err := cmp.Or(sizeErr, tokenErr); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	state, err := s.readAuthState(ctx, guard.Requirement{Action: policy.Audit})
+	if err != nil {
+		return nil, err
+	}
+	resp := &v1.ListTokensResponse{}
+	tokens, more := state.Tokens(after, size)
+	for _, token := range tokens {
+		resp.Tokens = append(resp.Tokens, protoconv.APIToken(token))
+	}
+	if more {
+		resp.NextPageToken = protoconv.APITokenPageToken(tokens[len(tokens)-1].ID)
+	}
+	return resp, nil
+}
+
+func (s authService) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_RevokeToken{RevokeToken: req}})
+	return reply.GetRevokeToken(), apierror.ToConnect(err)
+}
+
+// readAuthState is a linearizable read of the policy and the API tokens.
+func (s authService) readAuthState(ctx context.Context, need guard.Requirement) (state *locktable.AuthState, err error) {
+	err = s.readTable(ctx, false, need, nil, func(t *tableView) { state = t.AuthState() })
+	return state, err
+}

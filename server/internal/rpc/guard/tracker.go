@@ -1,0 +1,112 @@
+package guard
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// recheckInterval bounds how long a call outlives a change that is not in the log, such as the expiry
+// of its credential or a new admin token.
+const recheckInterval = time.Second
+
+// Tracker follows the authorization of a stream or a blocked call, which can be withdrawn while the call is
+// in progress (HF-15.10). It is safe for concurrent use.
+type Tracker struct {
+	guard  *Guard
+	need   Requirement
+	expiry time.Time
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	mu      sync.Mutex           // guards the fields below; never held together with Guard.mu
+	checked *locktable.AuthState // access and err are at least as recent as this state
+	access  *policy.Access
+	err     *v1.Error // final once set
+	closed  bool
+}
+
+// Track returns a Tracker for the caller, which must be closed. The returned context is canceled when
+// the caller's credential stops being valid or no longer meets the requirement.
+func (g *Guard) Track(ctx context.Context, need Requirement) (context.Context, *Tracker) {
+	t := &Tracker{guard: g, need: need, expiry: Caller(ctx).Expiry}
+	t.ctx, t.cancel = context.WithCancelCause(ctx)
+	if g.Enabled() {
+		g.mu.Lock()
+		g.trackers[t] = struct{}{}
+		g.mu.Unlock()
+	}
+	return t.ctx, t
+}
+
+// Access returns what the caller may do now, or the error that ended the call. It reflects every
+// applied log entry, so a stream that calls it for each event delivers none that was committed
+// after a withdrawal. It is cheap unless something has changed.
+func (t *Tracker) Access() (*policy.Access, *v1.Error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.checked != t.guard.state() || !t.expiry.IsZero() && !time.Now().Before(t.expiry) {
+		t.recheck()
+	}
+	return t.access, t.err
+}
+
+// Close cancels the call's context. It returns the error that ended the call earlier, if any.
+func (t *Tracker) Close() *v1.Error {
+	t.guard.mu.Lock()
+	delete(t.guard.trackers, t)
+	t.guard.mu.Unlock()
+	t.cancel(nil)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	return t.err
+}
+
+// recheck authenticates and authorizes the caller again. It requires t.mu.
+func (t *Tracker) recheck() {
+	if t.err != nil || t.closed {
+		return
+	}
+	t.checked = t.guard.state()
+	if t.access, t.err = t.guard.reauthorize(t.ctx, t.need); t.err != nil {
+		t.cancel(apierror.Wrap(t.err))
+	}
+}
+
+func (g *Guard) reauthorize(ctx context.Context, need Requirement) (*policy.Access, *v1.Error) {
+	if r := requestFrom(ctx); r != nil && g.Enabled() {
+		if _, err := g.config.Authenticator.Revalidate(r); err != nil {
+			return nil, g.rejectCredential(ctx, Caller(ctx), err)
+		}
+	}
+	return g.Authorize(ctx, need)
+}
+
+// Run rechecks all trackers whenever the policy or tokens change, and once a second, until ctx is done.
+func (g *Guard) Run(ctx context.Context) {
+	for g.Enabled() {
+		_, changed := g.config.State()
+		g.mu.Lock()
+		trackers := slices.Collect(maps.Keys(g.trackers))
+		g.mu.Unlock()
+		for _, t := range trackers {
+			t.mu.Lock()
+			t.recheck()
+			t.mu.Unlock()
+		}
+		select {
+		case <-changed:
+		case <-time.After(recheckInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
