@@ -112,6 +112,8 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 	case "SetLimits":
 		t.Limits = c.Limits
 		return nil, done, nil
+	case "RecordAction":
+		return nil, done, nil
 	case "SetMemoryFull":
 		t.MemoryFull = c.Full
 		return nil, done, nil

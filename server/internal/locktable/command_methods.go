@@ -268,3 +268,15 @@ func (c *RevokeToken) apply(t *Table)     { t.revokeToken(c) }
 func (c *RevokeToken) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.ID)
 }
+
+func (c *RecordAction) Kind() string               { return "record_action" }
+func (c *RecordAction) Subject() Subject           { return Subject{} }
+func (c *RecordAction) Sender() (string, []string) { return c.Principal, nil }
+func (c *RecordAction) Idempotent() bool           { return true } // a repeated record is better than none
+func (c *RecordAction) MinVersion() uint32         { return initialVersion }
+func (c *RecordAction) keepAlive(*Table)           {}
+func (c *RecordAction) apply(t *Table)             { t.succeed() }
+
+func (c *RecordAction) Size() int {
+	return commandOverhead + len(c.Principal) + len(c.Action) + len(c.Target) + len(c.Result) + len(c.Reason)
+}

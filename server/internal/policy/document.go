@@ -15,42 +15,42 @@ const Wildcard = "*"
 // Document is the source of a policy. It mirrors the Policy message in auth.proto, which documents
 // the fields.
 type Document struct {
-	Roles  []Role
-	Quotas []Quota
-	Audit  []AuditRule
+	Roles  []Role      `json:"roles,omitempty"`
+	Quotas []Quota     `json:"quotas,omitempty"`
+	Audit  []AuditRule `json:"audit,omitempty"`
 }
 
 // Role grants actions to principals and groups.
 type Role struct {
-	Name     string
-	Subjects []string
-	Rules    []Rule
+	Name     string   `json:"name,omitempty"`
+	Subjects []string `json:"subjects,omitempty"`
+	Rules    []Rule   `json:"rules,omitempty"`
 }
 
 // Rule allows actions on the subtree of Prefix in Namespace, or on the cluster.
 type Rule struct {
-	Actions   []string // see ParseAction
-	Namespace string
-	Prefix    string
+	Actions   []string `json:"actions,omitempty"` // see ParseAction
+	Namespace string   `json:"namespace,omitempty"`
+	Prefix    string   `json:"prefix,omitempty"`
 }
 
 // Quota limits one namespace or one principal. A limit of 0 means unlimited.
 type Quota struct {
-	Namespace   string
-	Principal   string
-	MaxSessions uint32
-	MaxGrants   uint32 // includes queued acquires
-	MaxWaiters  uint32
-	MaxWatches  uint32 // on each node
-	MaxBytes    uint64
-	Rate        uint32 // operations per second
-	Burst       uint32
+	Namespace   string `json:"namespace,omitempty"`
+	Principal   string `json:"principal,omitempty"`
+	MaxSessions uint32 `json:"max_sessions,omitempty"`
+	MaxGrants   uint32 `json:"max_grants,omitempty"` // includes queued acquires
+	MaxWaiters  uint32 `json:"max_waiters,omitempty"`
+	MaxWatches  uint32 `json:"max_watches,omitempty"` // on each node
+	MaxBytes    uint64 `json:"max_bytes,omitempty"`
+	Rate        uint32 `json:"rate,omitempty"` // operations per second
+	Burst       uint32 `json:"burst,omitempty"`
 }
 
 // AuditRule selects the locks in the subtree of Prefix in Namespace for auditing.
 type AuditRule struct {
-	Namespace string
-	Prefix    string
+	Namespace string `json:"namespace,omitempty"`
+	Prefix    string `json:"prefix,omitempty"`
 }
 
 // Size estimates the encoded size of the document in bytes.

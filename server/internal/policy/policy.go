@@ -156,11 +156,13 @@ func quotaOf(quotas map[string]Quota, name string) Quota {
 	return quotas[Wildcard]
 }
 
-// Audited reports whether an audit rule selects the lock. The empty name is selected only by rules
-// for the whole namespace.
+// Audited reports whether an audit rule selects the lock. A rule also selects the ancestors of its
+// prefix, since locking one locks the whole subtree. The empty name is selected only by rules for the
+// whole namespace.
 func (p *Policy) Audited(namespace, name string) bool {
 	for _, r := range p.document.Audit {
-		if matchesNamespace(r.Namespace, namespace) && lockname.InSubtree(name, r.Prefix) {
+		if matchesNamespace(r.Namespace, namespace) &&
+			(lockname.InSubtree(name, r.Prefix) || name != "" && lockname.InSubtree(r.Prefix, name)) {
 			return true
 		}
 	}

@@ -77,7 +77,7 @@ func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
 			return lingerIfBlocked, false
 		}
 		return immediate, false
-	case *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull,
+	case *locktable.RecordAction, *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull,
 		*locktable.SetPolicy, *locktable.RevokeToken:
 		return immediate, true
 	case *locktable.OpenSession, *locktable.CloseSession, *locktable.Release, *locktable.Convert, *locktable.CreateToken,

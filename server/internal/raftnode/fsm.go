@@ -21,6 +21,9 @@ import (
 type Applied struct {
 	// Proposal is the ID that the proposer assigned to the entry.
 	Proposal uint64
+	// Appended is the leader's wall-clock time when it appended the entry. It is the same on all
+	// nodes, and does not affect the state.
+	Appended time.Time
 	// Commands are the entry's commands, and Effects.Results has one result for each. Both are
 	// valid only until the next entry is applied.
 	Commands []locktable.Command
@@ -41,6 +44,7 @@ type fsm struct {
 	failStop        *datadir.FailStop
 	stopped         <-chan struct{}
 	observer        Observer
+	journal         journal
 	checkpoint      func(index, hash uint64)
 	onApplied       func(bytes int)
 	onConfiguration func(index uint64, c raft.Configuration)
@@ -80,7 +84,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return f.failStop.Check(err)
 	}
 	failpoint.Reach("after-apply")
-	f.observer.Applied(Applied{Proposal: entry.Proposal, Commands: entry.Commands, Effects: effects, SkipBlockers: skipBlockers})
+	applied := Applied{Proposal: entry.Proposal, Appended: l.AppendedAt, Commands: entry.Commands, Effects: effects, SkipBlockers: skipBlockers}
+	f.journal.applied(applied)
+	f.observer.Applied(applied)
 	failpoint.Reach("after-observer")
 	f.applied.advance(l.Index)
 	f.onApplied(len(l.Data) + commandCost*len(entry.Commands))
@@ -113,6 +119,9 @@ func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
 	if f.halted.Load() {
 		return
 	}
+	if f.failStop.Check(f.journal.configured(index, c)) != nil {
+		return
+	}
 	f.onConfiguration(index, c)
 	f.applied.advance(index)
 }
@@ -133,6 +142,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		lock:    &f.mu,
 		pause:   &f.pause,
 		stopped: f.stopped,
+		journal: f.journal,
 	}, nil
 }
 
@@ -155,10 +165,14 @@ func (f *fsm) Restore(src io.ReadCloser) error {
 	f.mu.Lock()
 	f.table, f.index = table, header.Index
 	f.mu.Unlock()
-	f.observer.Applied(Applied{
+	restored := Applied{
 		Restored: true, ClusterID: table.ClusterID(), Epoch: table.Epoch(),
 		Effects: locktable.Effects{Index: header.Index, Time: table.Time(), Auth: table.AuthState()},
-	})
+	}
+	if err := f.journal.restored(restored); err != nil {
+		return f.failStop.Check(err)
+	}
+	f.observer.Applied(restored)
 	failpoint.Reach("after-restore")
 	f.applied.advance(header.Index)
 	return nil

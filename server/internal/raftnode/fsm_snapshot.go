@@ -22,6 +22,7 @@ type fsmSnapshot struct {
 	lock    *sync.RWMutex
 	pause   *maxDuration
 	stopped <-chan struct{}
+	journal journal
 }
 
 // errSnapshotAborted keeps a long snapshot from delaying shutdown. The log still has its entries.
@@ -30,7 +31,10 @@ var errSnapshotAborted = errors.New("snapshot aborted: the node is stopping")
 // Persist implements raft.FSMSnapshot. It blocks Apply only for one chunk at a time.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	failpoint.Reach("before-persist")
-	err := s.write(sink)
+	err := s.journal.sync() // a restart does not replay the entries in the snapshot
+	if err == nil {
+		err = s.write(sink)
+	}
 	if err == nil {
 		err = sink.Close()
 	}

@@ -58,6 +58,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Observer is optional.
 	Observer Observer
+	// Journal is optional.
+	Journal Journal
 	// OnFatal is called once after an unrecoverable error. The default exits the process.
 	OnFatal func(error)
 	// OpenStore replaces the database and the WAL. Tests use it to inject disk faults.
@@ -176,7 +178,7 @@ func newNode(cfg Config) *Node {
 	n.fsm = &fsm{
 		failStop: n.failStop, stopped: n.stopped, observer: n.observer, table: locktable.New(),
 		checkpoint: n.hashes.add, onApplied: n.trigger.addEntry, onConfiguration: n.onConfiguration,
-		beforeInstall: n.truncateForInstall,
+		beforeInstall: n.truncateForInstall, journal: journal{cfg.Journal, n},
 	}
 	return n
 }

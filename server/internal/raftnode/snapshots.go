@@ -28,6 +28,9 @@ type snapshotTrigger struct {
 // cluster would accumulate millions of tiny entries between snapshots.
 const entryCost = 512
 
+// snapshotRetryInterval keeps a lasting failure, such as the journal's, from repeating at every entry.
+const snapshotRetryInterval = time.Second
+
 // commandCost is the fixed cost of applying a command, in bytes.
 const commandCost = 16
 
@@ -65,6 +68,10 @@ func (n *Node) runSnapshots() {
 		}
 		if err := n.Snapshot(context.Background()); err != nil && !errors.Is(err, ErrStopped) {
 			n.log.Warn("failed to take a snapshot", "error", err)
+			select {
+			case <-time.After(snapshotRetryInterval):
+			case <-n.stopped:
+			}
 		}
 	}
 }

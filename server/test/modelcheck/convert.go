@@ -52,6 +52,8 @@ func ToModel(command locktable.Command) model.Command {
 		return model.Command{Kind: "RevokeSession", Session: uint64(c.Session), Namespace: c.Namespace, Reason: c.Reason}
 	case *locktable.SetLimits:
 		return model.Command{Kind: "SetLimits", Limits: model.Limits(c.Limits)}
+	case *locktable.RecordAction:
+		return model.Command{Kind: "RecordAction"}
 	case *locktable.SetMemoryFull:
 		return model.Command{Kind: "SetMemoryFull", Full: c.Full}
 	case *locktable.SetSemantics:

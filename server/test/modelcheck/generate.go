@@ -255,7 +255,8 @@ func (g *generator) command() locktable.Command {
 // limits lowers the quotas, or marks memory as full for a few commands (HF-10.6).
 func (g *generator) limits() locktable.Command {
 	if g.chance(25) {
-		g.enqueue(g.command(), g.command(), g.command(), &locktable.SetMemoryFull{}, &locktable.SetLimits{Limits: locktable.DefaultLimits})
+		g.enqueue(g.command(), g.command(), g.command(), &locktable.RecordAction{},
+			&locktable.SetMemoryFull{}, &locktable.SetLimits{Limits: locktable.DefaultLimits})
 		return &locktable.SetMemoryFull{Full: true}
 	}
 	return &locktable.SetLimits{Limits: locktable.Limits{WaitersPerName: uint32(1 + g.IntN(12)),

@@ -172,6 +172,11 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		return &locktable.SetSemantics{Version: c.SetSemantics.Version}
 	case *logv1.Command_RaiseEpoch:
 		return &locktable.RaiseEpoch{Epoch: c.RaiseEpoch.Epoch}
+	case *logv1.Command_RecordAction:
+		m := c.RecordAction
+		return &locktable.RecordAction{
+			Principal: principal, Action: d.str(m.Action), Target: d.str(m.Target), Result: d.str(m.Result), Reason: d.str(m.Reason),
+		}
 	case *logv1.Command_SetMemoryFull:
 		return &locktable.SetMemoryFull{Full: c.SetMemoryFull.Full}
 	case *logv1.Command_SetPolicy:

@@ -146,6 +146,10 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		m.Command = &logv1.Command_SetSemantics{SetSemantics: &logv1.SetSemantics{Version: c.Version}}
 	case *locktable.RaiseEpoch:
 		m.Command = &logv1.Command_RaiseEpoch{RaiseEpoch: &logv1.RaiseEpoch{Epoch: c.Epoch}}
+	case *locktable.RecordAction:
+		m.Command = &logv1.Command_RecordAction{RecordAction: &logv1.RecordAction{
+			Action: e.str(c.Action), Target: e.str(c.Target), Result: e.str(c.Result), Reason: e.str(c.Reason),
+		}}
 	case *locktable.SetMemoryFull:
 		m.Command = &logv1.Command_SetMemoryFull{SetMemoryFull: &logv1.SetMemoryFull{Full: c.Full}}
 	case *locktable.SetPolicy:

@@ -25,6 +25,11 @@ func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error)
 			Namespace: c.Abandon.GetNamespace(),
 			Nonce:     c.Abandon.GetNonce(),
 		}
+	case *peerv1.Call_RecordAction:
+		r := c.RecordAction
+		command = &locktable.RecordAction{
+			Principal: call.GetPrincipal(), Action: r.GetAction(), Target: r.GetTarget(), Result: r.GetResult(), Reason: r.GetReason(),
+		}
 	case *peerv1.Call_OpenSession:
 		command, err = openSessionCommand(c.OpenSession, sender)
 	case *peerv1.Call_RenewSession:

@@ -94,6 +94,7 @@ func TestEveryCallHasCommandAndReply(t *testing.T) {
 		"execute":        `{"sessionId":1,"operations":[{"acquire":{"name":"a"}}]}`,
 		"operation":      `{"acquire":{"name":"a"}}`,
 		"abandon":        `{"nonce":"n"}`,
+		"record_action":  `{}`,
 		"open_session":   `{}`,
 		"renew_session":  `{"sessionId":1}`,
 		"close_session":  `{"sessionId":1}`,

@@ -45,6 +45,8 @@ func Reply(call *peerv1.Call, applied []Applied, cluster *v1.ClusterRef) *peerv1
 		reply.Reply = &peerv1.Reply_Operation{Operation: OperationResult(a, cluster)}
 		reply.AbandonedSessionId = uint64(a.Session)
 		return reply
+	case *peerv1.Call_RecordAction:
+		reply.Reply = &peerv1.Reply_RecordAction{RecordAction: &peerv1.ActionRecorded{}}
 	case *peerv1.Call_OpenSession:
 		reply.Reply = &peerv1.Reply_OpenSession{OpenSession: &v1.OpenSessionResponse{
 			SessionId: uint64(a.Session),

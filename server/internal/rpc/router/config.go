@@ -26,6 +26,8 @@ type Config struct {
 	Guard    *guard.Guard
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
+	// RecordActions makes Router.Recorded commit audit records.
+	RecordActions bool
 }
 
 // Node is the local Raft node.

@@ -128,6 +128,7 @@ type Command struct {
 	//	*Command_SetPolicy
 	//	*Command_CreateToken
 	//	*Command_RevokeToken
+	//	*Command_RecordAction
 	Command       isCommand_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -346,6 +347,15 @@ func (x *Command) GetRevokeToken() *RevokeToken {
 	return nil
 }
 
+func (x *Command) GetRecordAction() *RecordAction {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RecordAction); ok {
+			return x.RecordAction
+		}
+	}
+	return nil
+}
+
 type isCommand_Command interface {
 	isCommand_Command()
 }
@@ -440,6 +450,11 @@ type Command_RevokeToken struct {
 	RevokeToken *RevokeToken `protobuf:"bytes,19,opt,name=revoke_token,json=revokeToken,proto3,oneof"`
 }
 
+type Command_RecordAction struct {
+	// Record an action in the audit log.
+	RecordAction *RecordAction `protobuf:"bytes,21,opt,name=record_action,json=recordAction,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Command() {}
 
 func (*Command_RenewSession) isCommand_Command() {}
@@ -475,6 +490,8 @@ func (*Command_SetPolicy) isCommand_Command() {}
 func (*Command_CreateToken) isCommand_Command() {}
 
 func (*Command_RevokeToken) isCommand_Command() {}
+
+func (*Command_RecordAction) isCommand_Command() {}
 
 // Bootstrap is the first command in a cluster's log. Duplicates have no effect.
 type Bootstrap struct {
@@ -1928,6 +1945,79 @@ func (x *RevokeToken) GetId() string {
 	return ""
 }
 
+// RecordAction adds an administrative action to the audit log without changing the state (HF-17.1).
+type RecordAction struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the action, such as `member.remove`.
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	// What the action applies to.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// `started`, `done`, `failed` or `unknown`.
+	Result string `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
+	// Cause of a failure.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordAction) Reset() {
+	*x = RecordAction{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordAction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordAction) ProtoMessage() {}
+
+func (x *RecordAction) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
+func (*RecordAction) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RecordAction) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *RecordAction) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *RecordAction) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *RecordAction) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_holdfast_log_v1_log_proto protoreflect.FileDescriptor
 
 const file_holdfast_log_v1_log_proto_rawDesc = "" +
@@ -1937,7 +2027,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x11semantics_version\x18\x01 \x01(\rR\x10semanticsVersion\x12\x19\n" +
 	"\bstamp_ms\x18\x02 \x01(\x03R\astampMs\x124\n" +
 	"\bcommands\x18\x03 \x03(\v2\x18.holdfast.log.v1.CommandR\bcommands\x12\x1a\n" +
-	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xc9\t\n" +
+	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\x8f\n" +
+	"\n" +
 	"\aCommand\x12!\n" +
 	"\tprincipal\x18\x01 \x01(\tH\x01R\tprincipal\x88\x01\x01\x12\x16\n" +
 	"\x06groups\x18\x14 \x03(\tR\x06groups\x12A\n" +
@@ -1962,7 +2053,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"set_policy\x18\x11 \x01(\v2\x1a.holdfast.log.v1.SetPolicyH\x00R\tsetPolicy\x12A\n" +
 	"\fcreate_token\x18\x12 \x01(\v2\x1c.holdfast.log.v1.CreateTokenH\x00R\vcreateToken\x12A\n" +
-	"\frevoke_token\x18\x13 \x01(\v2\x1c.holdfast.log.v1.RevokeTokenH\x00R\vrevokeTokenB\t\n" +
+	"\frevoke_token\x18\x13 \x01(\v2\x1c.holdfast.log.v1.RevokeTokenH\x00R\vrevokeToken\x12D\n" +
+	"\rrecord_action\x18\x15 \x01(\v2\x1d.holdfast.log.v1.RecordActionH\x00R\frecordActionB\t\n" +
 	"\acommandB\f\n" +
 	"\n" +
 	"_principal\"K\n" +
@@ -2083,7 +2175,12 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\rcreated_at_ms\x18\x04 \x01(\x03R\vcreatedAtMs\x12\"\n" +
 	"\rexpires_at_ms\x18\x05 \x01(\x03R\vexpiresAtMs\"\x1d\n" +
 	"\vRevokeToken\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02idBEZCgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1;logv1b\x06proto3"
+	"\x02id\x18\x01 \x01(\tR\x02id\"n\n" +
+	"\fRecordAction\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
+	"\x06result\x18\x03 \x01(\tR\x06result\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reasonBEZCgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1;logv1b\x06proto3"
 
 var (
 	file_holdfast_log_v1_log_proto_rawDescOnce sync.Once
@@ -2097,7 +2194,7 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*Entry)(nil),         // 0: holdfast.log.v1.Entry
 	(*Command)(nil),       // 1: holdfast.log.v1.Command
@@ -2121,6 +2218,7 @@ var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*SetPolicy)(nil),     // 19: holdfast.log.v1.SetPolicy
 	(*CreateToken)(nil),   // 20: holdfast.log.v1.CreateToken
 	(*RevokeToken)(nil),   // 21: holdfast.log.v1.RevokeToken
+	(*RecordAction)(nil),  // 22: holdfast.log.v1.RecordAction
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -2142,14 +2240,15 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	19, // 16: holdfast.log.v1.Command.set_policy:type_name -> holdfast.log.v1.SetPolicy
 	20, // 17: holdfast.log.v1.Command.create_token:type_name -> holdfast.log.v1.CreateToken
 	21, // 18: holdfast.log.v1.Command.revoke_token:type_name -> holdfast.log.v1.RevokeToken
-	3,  // 19: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	8,  // 20: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	8,  // 21: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	22, // 19: holdfast.log.v1.Command.record_action:type_name -> holdfast.log.v1.RecordAction
+	3,  // 20: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
+	8,  // 21: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	8,  // 22: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -2176,6 +2275,7 @@ func file_holdfast_log_v1_log_proto_init() {
 		(*Command_SetPolicy)(nil),
 		(*Command_CreateToken)(nil),
 		(*Command_RevokeToken)(nil),
+		(*Command_RecordAction)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2183,7 +2283,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -387,6 +387,7 @@ type Call struct {
 	//	*Call_SetPolicy
 	//	*Call_CreateToken
 	//	*Call_RevokeToken
+	//	*Call_RecordAction
 	Call          isCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -535,6 +536,15 @@ func (x *Call) GetRevokeToken() *v1.RevokeTokenRequest {
 	return nil
 }
 
+func (x *Call) GetRecordAction() *RecordAction {
+	if x != nil {
+		if x, ok := x.Call.(*Call_RecordAction); ok {
+			return x.RecordAction
+		}
+	}
+	return nil
+}
+
 type isCall_Call interface {
 	isCall_Call()
 }
@@ -594,6 +604,11 @@ type Call_RevokeToken struct {
 	RevokeToken *v1.RevokeTokenRequest `protobuf:"bytes,12,opt,name=revoke_token,json=revokeToken,proto3,oneof"`
 }
 
+type Call_RecordAction struct {
+	// Records an action in the audit log.
+	RecordAction *RecordAction `protobuf:"bytes,13,opt,name=record_action,json=recordAction,proto3,oneof"`
+}
+
 func (*Call_Execute) isCall_Call() {}
 
 func (*Call_Operation) isCall_Call() {}
@@ -615,6 +630,8 @@ func (*Call_SetPolicy) isCall_Call() {}
 func (*Call_CreateToken) isCall_Call() {}
 
 func (*Call_RevokeToken) isCall_Call() {}
+
+func (*Call_RecordAction) isCall_Call() {}
 
 // CreateToken describes a new API token. Its secret stays on the node that generated it.
 type CreateToken struct {
@@ -772,6 +789,7 @@ type Reply struct {
 	//	*Reply_SetPolicy
 	//	*Reply_CreateToken
 	//	*Reply_RevokeToken
+	//	*Reply_RecordAction
 	Reply isReply_Reply `protobuf_oneof:"reply"`
 	// In response to `abandon`, the ID of the implicit session that the acquire opened, if any.
 	AbandonedSessionId uint64 `protobuf:"varint,9,opt,name=abandoned_session_id,json=abandonedSessionId,proto3" json:"abandoned_session_id,omitempty"`
@@ -915,6 +933,15 @@ func (x *Reply) GetRevokeToken() *v1.RevokeTokenResponse {
 	return nil
 }
 
+func (x *Reply) GetRecordAction() *ActionRecorded {
+	if x != nil {
+		if x, ok := x.Reply.(*Reply_RecordAction); ok {
+			return x.RecordAction
+		}
+	}
+	return nil
+}
+
 func (x *Reply) GetAbandonedSessionId() uint64 {
 	if x != nil {
 		return x.AbandonedSessionId
@@ -981,6 +1008,11 @@ type Reply_RevokeToken struct {
 	RevokeToken *v1.RevokeTokenResponse `protobuf:"bytes,12,opt,name=revoke_token,json=revokeToken,proto3,oneof"`
 }
 
+type Reply_RecordAction struct {
+	// Response to `record_action`.
+	RecordAction *ActionRecorded `protobuf:"bytes,13,opt,name=record_action,json=recordAction,proto3,oneof"`
+}
+
 func (*Reply_Error) isReply_Reply() {}
 
 func (*Reply_Execute) isReply_Reply() {}
@@ -1002,6 +1034,8 @@ func (*Reply_SetPolicy) isReply_Reply() {}
 func (*Reply_CreateToken) isReply_Reply() {}
 
 func (*Reply_RevokeToken) isReply_Reply() {}
+
+func (*Reply_RecordAction) isReply_Reply() {}
 
 // ForwardRequest is a batch of forwarded calls.
 type ForwardRequest struct {
@@ -1905,6 +1939,116 @@ func (x *RemovedResponse) GetRemoved() bool {
 	return false
 }
 
+// RecordAction adds an administrative action to the audit log without changing the state (HF-17.1).
+type RecordAction struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the action, such as `member.remove`.
+	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
+	// What the action applies to.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// `started`, `done`, `failed` or `unknown`.
+	Result string `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
+	// Cause of a failure.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordAction) Reset() {
+	*x = RecordAction{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordAction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordAction) ProtoMessage() {}
+
+func (x *RecordAction) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
+func (*RecordAction) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RecordAction) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *RecordAction) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *RecordAction) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *RecordAction) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// ActionRecorded confirms that a RecordAction is committed.
+type ActionRecorded struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActionRecorded) Reset() {
+	*x = ActionRecorded{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActionRecorded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActionRecorded) ProtoMessage() {}
+
+func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActionRecorded.ProtoReflect.Descriptor instead.
+func (*ActionRecorded) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+}
+
 var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
@@ -1938,7 +2082,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\bIdentity\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x19\n" +
-	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xa2\x06\n" +
+	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xe9\x06\n" +
 	"\x04Call\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +
@@ -1953,7 +2097,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"set_policy\x18\n" +
 	" \x01(\v2\x1d.holdfast.v1.SetPolicyRequestH\x00R\tsetPolicy\x12B\n" +
 	"\fcreate_token\x18\v \x01(\v2\x1d.holdfast.peer.v1.CreateTokenH\x00R\vcreateToken\x12D\n" +
-	"\frevoke_token\x18\f \x01(\v2\x1f.holdfast.v1.RevokeTokenRequestH\x00R\vrevokeTokenB\x06\n" +
+	"\frevoke_token\x18\f \x01(\v2\x1f.holdfast.v1.RevokeTokenRequestH\x00R\vrevokeToken\x12E\n" +
+	"\rrecord_action\x18\r \x01(\v2\x1e.holdfast.peer.v1.RecordActionH\x00R\frecordActionB\x06\n" +
 	"\x04call\"\x91\x01\n" +
 	"\vCreateToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1963,7 +2108,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eexpire_time_ms\x18\x05 \x01(\x03R\fexpireTimeMs\"=\n" +
 	"\aAbandon\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
-	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\x99\x06\n" +
+	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\xe2\x06\n" +
 	"\x05Reply\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1c.holdfast.v1.ExecuteResponseH\x00R\aexecute\x12<\n" +
@@ -1977,7 +2122,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"set_policy\x18\n" +
 	" \x01(\v2\x1e.holdfast.v1.SetPolicyResponseH\x00R\tsetPolicy\x12:\n" +
 	"\fcreate_token\x18\v \x01(\v2\x15.holdfast.v1.ApiTokenH\x00R\vcreateToken\x12E\n" +
-	"\frevoke_token\x18\f \x01(\v2 .holdfast.v1.RevokeTokenResponseH\x00R\vrevokeToken\x120\n" +
+	"\frevoke_token\x18\f \x01(\v2 .holdfast.v1.RevokeTokenResponseH\x00R\vrevokeToken\x12G\n" +
+	"\rrecord_action\x18\r \x01(\v2 .holdfast.peer.v1.ActionRecordedH\x00R\frecordAction\x120\n" +
 	"\x14abandoned_session_id\x18\t \x01(\x04R\x12abandonedSessionIdB\a\n" +
 	"\x05reply\">\n" +
 	"\x0eForwardRequest\x12,\n" +
@@ -2026,7 +2172,13 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eRemovedRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"+\n" +
 	"\x0fRemovedResponse\x12\x18\n" +
-	"\aremoved\x18\x01 \x01(\bR\aremoved2\xc0\x04\n" +
+	"\aremoved\x18\x01 \x01(\bR\aremoved\"n\n" +
+	"\fRecordAction\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
+	"\x06result\x18\x03 \x01(\tR\x06result\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x10\n" +
+	"\x0eActionRecorded2\xc0\x04\n" +
 	"\vPeerService\x12Q\n" +
 	"\bDescribe\x12!.holdfast.peer.v1.DescribeRequest\x1a\".holdfast.peer.v1.DescribeResponse\x12N\n" +
 	"\aForward\x12 .holdfast.peer.v1.ForwardRequest\x1a!.holdfast.peer.v1.ForwardResponse\x12H\n" +
@@ -2048,7 +2200,7 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*DescribeRequest)(nil),               // 0: holdfast.peer.v1.DescribeRequest
 	(*DescribeResponse)(nil),              // 1: holdfast.peer.v1.DescribeResponse
@@ -2071,103 +2223,107 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*ReadIndexResponse)(nil),             // 18: holdfast.peer.v1.ReadIndexResponse
 	(*RemovedRequest)(nil),                // 19: holdfast.peer.v1.RemovedRequest
 	(*RemovedResponse)(nil),               // 20: holdfast.peer.v1.RemovedResponse
-	(*v1.ExecuteRequest)(nil),             // 21: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 22: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 23: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 24: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 25: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 26: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 27: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 28: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 29: holdfast.v1.RevokeTokenRequest
-	(*v1.Error)(nil),                      // 30: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 31: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 32: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 33: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 34: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 35: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 36: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 37: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 38: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 39: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 40: holdfast.v1.RevokeTokenResponse
-	(*v1.AcquireRequest)(nil),             // 41: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 42: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 43: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 44: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 45: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 46: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 47: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 48: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 49: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 50: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 51: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 52: holdfast.v1.TransferLeadershipResponse
+	(*RecordAction)(nil),                  // 21: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 22: holdfast.peer.v1.ActionRecorded
+	(*v1.ExecuteRequest)(nil),             // 23: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 24: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 25: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 26: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 27: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 28: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 29: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 30: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 31: holdfast.v1.RevokeTokenRequest
+	(*v1.Error)(nil),                      // 32: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 33: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 34: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 35: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 36: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 37: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 38: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 39: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 40: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 41: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 42: holdfast.v1.RevokeTokenResponse
+	(*v1.AcquireRequest)(nil),             // 43: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 44: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 45: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 46: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 47: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 48: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 49: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 50: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 51: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 52: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 53: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 54: holdfast.v1.TransferLeadershipResponse
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
 	3,  // 1: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	21, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	22, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	23, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	24, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	25, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	26, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	27, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	23, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	24, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	25, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	26, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	27, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	28, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	29, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
 	6,  // 9: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	28, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	30, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
 	5,  // 11: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	29, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	30, // 13: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	31, // 14: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	32, // 15: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	33, // 16: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	34, // 17: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	35, // 18: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	36, // 19: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	37, // 20: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	38, // 21: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	39, // 22: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	40, // 23: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	4,  // 24: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	7,  // 25: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	3,  // 26: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	41, // 27: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	42, // 28: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	30, // 29: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	43, // 30: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	44, // 31: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	3,  // 32: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	45, // 33: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	46, // 34: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	47, // 35: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	48, // 36: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	45, // 37: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	30, // 38: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	49, // 39: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	50, // 40: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	51, // 41: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	52, // 42: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	16, // 43: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	0,  // 44: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	8,  // 45: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	10, // 46: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	12, // 47: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	14, // 48: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	17, // 49: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	19, // 50: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	1,  // 51: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	9,  // 52: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	11, // 53: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	13, // 54: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	15, // 55: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	18, // 56: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	20, // 57: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	51, // [51:58] is the sub-list for method output_type
-	44, // [44:51] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	31, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	21, // 13: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	32, // 14: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	33, // 15: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	34, // 16: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	35, // 17: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	36, // 18: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	37, // 19: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	38, // 20: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	39, // 21: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	40, // 22: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	41, // 23: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	42, // 24: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	22, // 25: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	4,  // 26: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	7,  // 27: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	3,  // 28: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	43, // 29: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	44, // 30: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	32, // 31: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	45, // 32: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	46, // 33: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	3,  // 34: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	47, // 35: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	48, // 36: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	49, // 37: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	50, // 38: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	47, // 39: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	32, // 40: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	51, // 41: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	52, // 42: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	53, // 43: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	54, // 44: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	16, // 45: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	0,  // 46: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	8,  // 47: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	10, // 48: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	12, // 49: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	14, // 50: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	17, // 51: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	19, // 52: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	1,  // 53: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	9,  // 54: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	11, // 55: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	13, // 56: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	15, // 57: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	18, // 58: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	20, // 59: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	53, // [53:60] is the sub-list for method output_type
+	46, // [46:53] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -2187,6 +2343,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Call_SetPolicy)(nil),
 		(*Call_CreateToken)(nil),
 		(*Call_RevokeToken)(nil),
+		(*Call_RecordAction)(nil),
 	}
 	file_holdfast_peer_v1_peer_proto_msgTypes[7].OneofWrappers = []any{
 		(*Reply_Error)(nil),
@@ -2200,6 +2357,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Reply_SetPolicy)(nil),
 		(*Reply_CreateToken)(nil),
 		(*Reply_RevokeToken)(nil),
+		(*Reply_RecordAction)(nil),
 	}
 	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
 		(*AwaitRequest_Acquire)(nil),
@@ -2230,7 +2388,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,169 @@
+package activity
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// object is a JSON object. Its encoding is deterministic, because encoding/json sorts the keys.
+type object = map[string]any
+
+// command adds the record of a command, if it needs one. events are those at its offset.
+func (d *Deriver) command(c locktable.Command, result *locktable.Result, events []locktable.Event) {
+	category, ok := d.classify(c, result)
+	if !ok {
+		return
+	}
+	principal, _ := c.Sender()
+	subject := c.Subject()
+	r := d.add(category, principal, cmp.Or(result.Namespace, subject.Namespace))
+	r.Session, r.Request, r.Grant = uint64(cmp.Or(result.Session, subject.Session)), subject.Request, uint64(subject.Grant)
+	r.Locks, r.Token = d.toLocks(claimsOf(c, result)...), uint64(result.Grant.Token)
+	r.Result = ResultName(result)
+	if isDenied(result) {
+		r.Result = PermissionDenied
+	}
+	d.describeCommand(r, c, result, events)
+}
+
+func isDenied(r *locktable.Result) bool {
+	return r.Rejection == locktable.AccessDenied || r.Rejection == locktable.PermissionDenied
+}
+
+// classify returns the category of a command's record. ok is false if it has none.
+func (d *Deriver) classify(c locktable.Command, result *locktable.Result) (category Category, ok bool) {
+	if isDenied(result) {
+		return Denials, true
+	}
+	failed := result.Outcome == locktable.Rejected || result.Outcome == locktable.Held
+	switch c.(type) {
+	case *locktable.Acquire, *locktable.Convert:
+		ok = failed
+	case *locktable.Release:
+		ok = failed || result.Grant.Depth > 0
+	case *locktable.OpenSession:
+		ok = true
+	case *locktable.RenewSession, *locktable.Renew, *locktable.Cancel, *locktable.CloseSession:
+	case *locktable.RevokeGrant, *locktable.RevokeSession:
+		if failed { // a tenant can repeat these at will, so they must not displace administrative records
+			return Denials, true
+		}
+		return Admin, true
+	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken, *locktable.RecordAction, *locktable.Bootstrap,
+		*locktable.SetLimits, *locktable.SetSemantics, *locktable.RaiseEpoch, *locktable.SetMemoryFull:
+		return Admin, true
+	}
+	return Locks, ok && d.selects(result.Namespace, claimsOf(c, result))
+}
+
+// claimsOf returns the locks that a command or its result names.
+func claimsOf(command locktable.Command, result *locktable.Result) []locktable.Claim {
+	if c, ok := command.(*locktable.Acquire); ok {
+		return c.Claims
+	}
+	if c, ok := command.(*locktable.Convert); ok && cmp.Or(c.Name, result.Name) != "" {
+		return []locktable.Claim{{Name: cmp.Or(c.Name, result.Name), Mode: c.Mode}}
+	}
+	return result.Grant.Claims
+}
+
+// describeCommand fills in the fields that depend on the type of command. It must never copy a
+// token's hash, a nonce or the session key.
+func (d *Deriver) describeCommand(r *Record, command locktable.Command, result *locktable.Result, events []locktable.Event) {
+	switch c := command.(type) {
+	case *locktable.Acquire:
+		r.Action, r.Owner = actionAcquire, c.Owner
+	case *locktable.Convert:
+		r.Action = actionConvert
+	case *locktable.Release:
+		r.Action, r.Depth = actionRelease, result.Grant.Depth
+	case *locktable.Renew:
+		r.Action = "lock.renew"
+	case *locktable.Cancel:
+		r.Action = "lock.cancel"
+	case *locktable.OpenSession:
+		r.Action = "session.open"
+		if result.Outcome == locktable.Done {
+			r.Details = Details(object{"ttl_ms": c.TTL, "metadata": c.Metadata})
+		}
+	case *locktable.RenewSession:
+		r.Action = "session.renew"
+	case *locktable.CloseSession:
+		r.Action = "session.close"
+	case *locktable.RevokeGrant:
+		r.Action, r.Reason, r.Target = "lock.revoke", c.Reason, principalOf(result.Session, events)
+	case *locktable.RevokeSession:
+		r.Action, r.Reason, r.Target = "session.revoke", c.Reason, principalOf(result.Session, events)
+	case *locktable.SetPolicy:
+		r.Action, r.Reason = "policy.set", result.Detail
+		if result.Outcome == locktable.Done {
+			r.Details = Details(d.setPolicy(c.Policy, result.Revision))
+		}
+	case *locktable.CreateToken:
+		r.Action, r.Target = "token.create", c.ID
+		r.Details = Details(object{"name": c.Name, "expire_time": time.UnixMilli(c.ExpiresAt).UTC().Format(time.RFC3339)})
+	case *locktable.RevokeToken:
+		r.Action, r.Target = "token.revoke", c.ID
+	case *locktable.RecordAction:
+		r.Action, r.Target, r.Result, r.Reason = c.Action, c.Target, c.Result, c.Reason
+	case *locktable.Bootstrap:
+		r.Action, r.Target = "cluster.bootstrap", c.ClusterID
+	case *locktable.SetLimits:
+		r.Action, r.Details = "cluster.set_limits", Details(object{
+			"waiters_per_name": c.Limits.WaitersPerName, "grants_per_session": c.Limits.GrantsPerSession,
+			"sessions_per_principal": c.Limits.SessionsPerPrincipal,
+		})
+	case *locktable.SetSemantics:
+		r.Action, r.Details = "cluster.set_semantics", Details(object{"version": c.Version})
+	case *locktable.RaiseEpoch:
+		r.Action, r.Details = "cluster.raise_epoch", Details(object{"epoch": c.Epoch})
+	case *locktable.SetMemoryFull:
+		r.Action, r.Details = "cluster.set_memory_full", Details(object{"full": c.Full})
+	}
+}
+
+// principalOf returns the principal of a session that appears in the events, or "".
+func principalOf(session locktable.SessionID, events []locktable.Event) string {
+	for i := range events {
+		if events[i].Session == session {
+			return events[i].Principal
+		}
+	}
+	return ""
+}
+
+// policyChange is the details of a policy record. A modified role appears on both sides.
+type policyChange struct {
+	Revision uint64          `json:"revision"`
+	Added    policy.Document `json:"added,omitzero"`
+	Removed  policy.Document `json:"removed,omitzero"`
+}
+
+// setPolicy applies a document to the rest of the entry, and describes the change. The effects
+// cannot supply the policy, because they have only the last one of an entry.
+func (d *Deriver) setPolicy(next policy.Document, revision uint64) policyChange {
+	previous := d.policy.Document()
+	d.policy, _ = policy.Compile(next) // the table has accepted the document
+	return policyChange{revision, difference(next, previous), difference(previous, next)}
+}
+
+// difference returns the entries of a that are not in b.
+func difference(a, b policy.Document) policy.Document {
+	return policy.Document{Roles: without(a.Roles, b.Roles), Quotas: without(a.Quotas, b.Quotas), Audit: without(a.Audit, b.Audit)}
+}
+
+func without[T any](a, b []T) (rest []T) {
+	excluded := make(map[string]bool, len(b))
+	for _, v := range b {
+		excluded[string(Details(v))] = true
+	}
+	for _, v := range a {
+		if !excluded[string(Details(v))] {
+			rest = append(rest, v)
+		}
+	}
+	return rest
+}

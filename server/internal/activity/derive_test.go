@@ -1,0 +1,169 @@
+package activity
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+var (
+	admins  = []string{policy.AdminGroup}
+	workers = policy.Role{Name: "workers", Subjects: []string{"token:*"}, Rules: []policy.Rule{
+		{Actions: []string{"lock"}, Namespace: "default", Prefix: "pay"},
+	}}
+)
+
+// script applies entries to a real table. It has the sessions a and b, and audits pay/eu.
+type script struct {
+	*testing.T
+	table   *lt.Table
+	deriver *Deriver
+	now     lt.Millis
+	results []lt.Result
+	records []Record
+	a, b    lt.Caller
+}
+
+func newScript(t *testing.T) *script {
+	s := &script{T: t, table: lt.New(), deriver: NewDeriver((*policy.Policy).Audited)}
+	s.apply(&lt.Bootstrap{ClusterID: "c", SessionKey: 1}, setPolicy("pay/eu", workers),
+		&lt.OpenSession{Principal: "token:a", Namespace: "default", TTL: 1000},
+		&lt.OpenSession{Principal: "token:b", Namespace: "default", TTL: 9000},
+	).want("admin cluster.bootstrap done c", "admin cert:ops policy.set done")
+	s.a = lt.Caller{Principal: "token:a", Session: s.results[2].Session}
+	s.b = lt.Caller{Principal: "token:b", Session: s.results[3].Session}
+	return s
+}
+
+func setPolicy(audited string, roles ...policy.Role) *lt.SetPolicy {
+	return &lt.SetPolicy{Principal: "cert:ops", Groups: admins, Policy: policy.Document{
+		Roles: roles, Audit: []policy.AuditRule{{Namespace: "default", Prefix: audited}},
+	}}
+}
+
+func acquire(c lt.Caller, name string, wait lt.Millis) *lt.Acquire {
+	return &lt.Acquire{Caller: c, Claims: []lt.Claim{{Name: name, Mode: lt.X}}, WaitLimit: wait}
+}
+
+func (s *script) apply(commands ...lt.Command) *script {
+	effects := s.table.Apply(lt.Batch{Index: s.table.Index() + 1, Stamp: s.now, Commands: commands})
+	s.results, s.records = effects.Results, s.deriver.Derive(time.Unix(7, 0), commands, &effects)
+	return s
+}
+
+func (s *script) want(want ...string) {
+	s.Helper()
+	var got []string
+	for _, r := range s.records {
+		words := strings.Fields(fmt.Sprintln(r.Category, r.Principal, r.Action, r.Result, r.Target))
+		for _, l := range r.Locks {
+			words = append(words, l.Name)
+		}
+		got = append(got, strings.Join(words, " "))
+	}
+	if !slices.Equal(got, want) {
+		s.Errorf("got records\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+// HF-17.1
+func TestLifeOfALock(t *testing.T) {
+	s := newScript(t)
+	s.apply(acquire(s.a, "pay/eu", 0), acquire(s.a, "pay/europe", 0)).want("locks token:a lock.acquire granted pay/eu")
+	grant := s.results[0].Grant.ID
+	s.apply(acquire(s.a, "pay/eu", 0), &lt.Release{Caller: s.a, Grant: grant}, &lt.Renew{Caller: s.a, Grant: grant}).want(
+		"locks token:a lock.acquire granted pay/eu", "locks token:a lock.release done pay/eu")
+	s.apply(&lt.Convert{Caller: s.a, Grant: grant, Mode: lt.S}).want("locks token:a lock.convert granted pay/eu")
+	s.apply(acquire(s.b, "pay", 0), acquire(s.b, "pay/eu/1", 5000)).want(
+		"locks token:b lock.acquire held pay", "locks token:b lock.acquire queued pay/eu/1")
+	s.now = 1000
+	s.apply().want("locks token:a lock.end session_expired pay/eu", "locks token:b lock.acquire granted pay/eu/1")
+	s.apply(&lt.RevokeGrant{Principal: "cert:ops", Groups: admins, Grant: lt.GrantID(s.records[1].Grant)}).want(
+		"locks token:b lock.end revoked pay/eu/1", "admin cert:ops lock.revoke done token:b pay/eu/1")
+}
+
+// HF-17.1
+func TestDeadlock(t *testing.T) {
+	s := newScript(t)
+	s.apply(acquire(s.a, "pay/eu", 0), acquire(s.b, "pay/us", 0), acquire(s.a, "pay/us", 500))
+	s.apply(acquire(s.b, "pay/eu", 500)).want("locks token:b lock.acquire queued pay/eu",
+		"locks lock.deadlock aborted pay/us pay/eu", "locks token:b lock.acquire deadlock_victim pay/eu")
+}
+
+// HF-17.1
+func TestRetriesAddNoRecords(t *testing.T) {
+	s := newScript(t)
+	commands := []lt.Command{}
+	for i, c := range []*lt.Acquire{acquire(s.a, "pay/eu", 0), acquire(s.b, "pay/eu", 0), acquire(s.b, "pay/eu", 9), acquire(s.b, "hr", 0)} {
+		c.Request = uint64(i + 1)
+		commands = append(commands, c)
+	}
+	if s.apply(commands...); len(s.records) != 4 {
+		t.Errorf("got %d records, want 4", len(s.records))
+	}
+	s.apply(commands...).want()
+}
+
+// HF-17.2
+func TestDenialsAreAlwaysRecorded(t *testing.T) {
+	s := newScript(t)
+	s.apply(acquire(s.a, "hr", 0), &lt.CloseSession{Principal: "token:a", Session: s.b.Session}, &lt.SetPolicy{Principal: "token:a"}).want(
+		"denials token:a lock.acquire permission_denied hr", "denials token:a session.close permission_denied",
+		"denials token:a policy.set permission_denied")
+	s.apply(acquire(s.a, "pay/us", 0), acquire(s.b, "pay/us", 500), setPolicy("pay/eu")).want(
+		"denials token:b lock.acquire permission_denied pay/us", "admin cert:ops policy.set done")
+}
+
+// HF-17.1
+func TestPolicyAppliesFromItsPositionInTheEntry(t *testing.T) {
+	s := newScript(t)
+	s.apply(acquire(s.a, "pay/us/1", 0), setPolicy("pay/us", workers), acquire(s.a, "pay/us/2", 0),
+		setPolicy("pay/eu", workers), acquire(s.a, "pay/us/3", 0),
+	).want("admin cert:ops policy.set done", "locks token:a lock.acquire granted pay/us/2", "admin cert:ops policy.set done")
+	want := `{"revision":2,"added":{"audit":[{"namespace":"default","prefix":"pay/us"}]},` +
+		`"removed":{"audit":[{"namespace":"default","prefix":"pay/eu"}]}}`
+	if got := string(s.records[0].Details); got != want {
+		t.Errorf("got details %s, want %s", got, want)
+	}
+}
+
+// HF-17.1
+func TestTokenRecordOmitsTheHash(t *testing.T) {
+	s := newScript(t)
+	s.apply(&lt.CreateToken{Principal: "cert:ops", Groups: admins, ID: "id", Name: "billing", Hash: [32]byte{1}, ExpiresAt: 9000})
+	want := `,"time":"1970-01-01T00:00:07Z","index":2,"ordinal":1,"principal":"cert:ops","action":"token.create","result":"done",` +
+		`"target":"id","details":{"expire_time":"1970-01-01T00:00:09Z","name":"billing"}`
+	if got := string(s.records[0].AppendMembers(nil)); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestEncodingMatchesStructTagsAndProto(t *testing.T) {
+	for _, text := range []string{"plain", `","action":"forged`, "line\nbreak", `back\slash`, "größe", "\xff"} {
+		r := Record{Time: time.Unix(1, 5000).UTC(), Locks: []Lock{{text, "X"}, {Name: text}}, Details: Details(object{"k": text})}
+		for _, field := range reflect.ValueOf(&r).Elem().Fields() {
+			if field.Kind() == reflect.String {
+				field.SetString(text)
+			} else if field.CanUint() {
+				field.SetUint(7)
+			}
+		}
+		got := "{" + string(r.AppendMembers(nil))[1:] + "}"
+		if want, _ := json.Marshal(r); got != string(want) {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+		if err := protojson.Unmarshal([]byte(got), &v1.AuditRecord{}); err != nil {
+			t.Errorf("%s is not an AuditRecord: %v", got, err)
+		}
+	}
+}

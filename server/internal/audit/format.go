@@ -1,0 +1,148 @@
+package audit
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// Every line has the form
+//
+//	{"seq":N,MEMBERS,"hash":"HASH"}
+//
+// where MEMBERS are those of a record, or the single member "checkpoint". HASH is the SHA-256 of
+// the previous line's HASH, in hexadecimal, followed by this line up to the end of MEMBERS.
+const (
+	seqPrefix        = `{"seq":`
+	checkpointPrefix = `,"checkpoint":`
+	hashPrefix       = `,"hash":"`
+	lineSuffix       = "\"}\n"
+	hashLen          = 2 * sha256.Size
+	trailerLen       = len(hashPrefix) + hashLen + len(lineSuffix)
+
+	// maxLineBytes bounds what readers buffer. It is far above the largest record, a policy change.
+	maxLineBytes = 32 << 20
+)
+
+// link is the end of a hash chain.
+type link struct {
+	seq  uint64
+	hash [hashLen]byte
+}
+
+// next returns the link after a line, given that line without its trailer.
+func (l link) next(body []byte) link {
+	h := sha256.New()
+	h.Write(l.hash[:])
+	h.Write(body)
+	var sum [sha256.Size]byte
+	hex.Encode(l.hash[:], h.Sum(sum[:0]))
+	l.seq++
+	return l
+}
+
+// appendLine appends a line with the given members to b, and advances l past it.
+func (l *link) appendLine(b, members []byte) []byte {
+	start := len(b)
+	b = append(strconv.AppendUint(append(b, seqPrefix...), l.seq+1, 10), members...)
+	*l = l.next(b[start:])
+	return append(append(append(b, hashPrefix...), l.hash[:]...), lineSuffix...)
+}
+
+// line is a parsed line. Its slices refer to the input.
+type line struct {
+	link
+	raw, body, members []byte
+	checkpoint         *Checkpoint // nil for a record
+}
+
+var errMalformed = errors.New("the line is malformed or incomplete")
+
+// parseLine splits a line, which includes its newline. It does not check the hash.
+func parseLine(raw []byte) (line, error) {
+	end := len(raw) - trailerLen
+	if end < len(seqPrefix) || !bytes.HasPrefix(raw, []byte(seqPrefix)) ||
+		!bytes.HasPrefix(raw[end:], []byte(hashPrefix)) || !bytes.HasSuffix(raw, []byte(lineSuffix)) {
+		return line{}, errMalformed
+	}
+	comma := bytes.IndexByte(raw, ',')
+	l := line{raw: raw, body: raw[:end], members: raw[comma:end]}
+	copy(l.hash[:], raw[end+len(hashPrefix):])
+	var err error
+	if l.seq, err = strconv.ParseUint(string(raw[len(seqPrefix):comma]), 10, 64); err != nil {
+		return line{}, errMalformed
+	}
+	if encoded, ok := bytes.CutPrefix(l.members, []byte(checkpointPrefix)); ok {
+		// No later signature covers the last line, so it must not carry anything but signed values.
+		l.checkpoint = &Checkpoint{}
+		if json.Unmarshal(encoded, l.checkpoint) != nil || l.checkpoint.String() != string(encoded) {
+			return line{}, errMalformed
+		}
+	}
+	return l, nil
+}
+
+// Checkpoint is a node's signed statement about one of its chains (HF-17.4).
+type Checkpoint struct {
+	Cluster  string    `json:"cluster"`
+	Node     string    `json:"node"`
+	Category string    `json:"category"`
+	Time     time.Time `json:"time"`
+	// Seq and Hash identify the line before the checkpoint, and thereby all earlier lines.
+	Seq  uint64 `json:"seq"`
+	Hash string `json:"hash"`
+	// Index is the last Raft index that those lines account for, by records or by a gap.
+	Index uint64 `json:"index"`
+	// Bytes is the size of those lines, including the ones that retention has removed.
+	Bytes int64 `json:"bytes"`
+	// FirstSeq is the first line that retention has not removed.
+	FirstSeq  uint64            `json:"first_seq"`
+	Key       ed25519.PublicKey `json:"key"`
+	Signature []byte            `json:"signature,omitempty"`
+}
+
+// String returns the checkpoint as compact JSON.
+func (c Checkpoint) String() string {
+	b, _ := json.Marshal(c) // fails only for a time that RFC 3339 cannot express
+	return string(b)
+}
+
+// message returns the bytes that are signed.
+func (c Checkpoint) message() []byte {
+	c.Signature = nil
+	return []byte("holdfast audit checkpoint v1\n" + c.String())
+}
+
+func (c Checkpoint) signedBy(key ed25519.PublicKey) bool {
+	return len(key) == ed25519.PublicKeySize && key.Equal(c.Key) && ed25519.Verify(key, c.message(), c.Signature)
+}
+
+// link returns the end of the chain that c signs.
+func (c Checkpoint) link() link {
+	l := link{seq: c.Seq}
+	copy(l.hash[:], c.Hash)
+	return l
+}
+
+// ParseCheckpoints reads a nonempty sequence of exported checkpoints and checks that each matches
+// its own signature.
+func ParseCheckpoints(data []byte) ([]Checkpoint, error) {
+	var all []Checkpoint
+	for d := json.NewDecoder(bytes.NewReader(data)); len(all) == 0 || d.More(); {
+		var c Checkpoint
+		if err := d.Decode(&c); err != nil {
+			return nil, fmt.Errorf("checkpoint %d: %w", len(all)+1, err)
+		}
+		if !c.signedBy(c.Key) {
+			return nil, fmt.Errorf("checkpoint %d: invalid signature", len(all)+1)
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}

@@ -1,0 +1,186 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/xhit/go-str2duration/v2"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+const (
+	auditPageSize = 1000
+	// maxAuditDetails is the number of characters of a record's details that a table shows.
+	maxAuditDetails = 100
+)
+
+func newAuditCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "audit",
+		Short: "Read and verify the audit log",
+		Long: `Every node with authentication records administrative actions, denied requests, and
+operations on the locks that the policy selects. See docs/guides/audit.md.`,
+		Example: `  holdfast audit list
+  holdfast audit verify /var/lib/holdfast/audit --public-key audit.pub`,
+	}
+	helpOnly(cmd)
+	cmd.AddCommand(newAuditListCommand(a), newAuditCheckpointCommand(a), newAuditVerifyCommand(a))
+	return cmd
+}
+
+func newAuditListCommand(a *app) *cobra.Command {
+	req := &holdfastv1.ListAuditRecordsRequest{}
+	var limit uint32
+	cmd := &cobra.Command{
+		Use:   "list [admin|denials|locks]",
+		Short: "List audit records, newest first",
+		Long: `List the records of one category (default: admin) from the first node that responds.
+Failed authentications and denied reads are recorded only by the node that rejected them.
+All namespaces are listed unless --namespace is on the command line. With --output json,
+each record is printed in full on its own line.`,
+		Example: `  holdfast audit list --action policy
+  holdfast audit list denials --since 1h
+  holdfast audit list locks --prefix payments --principal token:billing`,
+		ValidArgs: []string{"admin", "denials", "locks"},
+		Args:      cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if limit == 0 {
+				return usageError("for example --limit 1000", "--limit must be at least 1")
+			}
+			if cmd.Flags().Changed("namespace") { // HOLDFAST_NAMESPACE would silently hide records
+				req.Namespace = a.namespace
+			}
+			req.Category = strings.Join(args, "")
+			return a.listAuditRecords(cmd.Context(), req, limit)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&req.Principal, "principal", "", "only records of this principal")
+	flags.StringVar(&req.Action, "action", "", "only this action, such as token.create, or group of actions, such as token")
+	flags.StringVar(&req.Result, "result", "", "only this result, such as granted")
+	flags.StringVar(&req.Prefix, "prefix", "", "only locks at or below this name")
+	flags.Func("since", "only records from this `time` on, in RFC 3339 or as an age such as 2h", setTime(&req.StartTime))
+	flags.Func("until", "only records before this `time`, in the same form", setTime(&req.EndTime))
+	flags.Uint32Var(&limit, "limit", 100, "maximum number of records")
+	return cmd
+}
+
+func setTime(to **timestamppb.Timestamp) func(string) error {
+	return func(s string) error {
+		t, err := time.Parse(time.RFC3339, s)
+		if age, ageErr := str2duration.ParseDuration(s); ageErr == nil && age >= 0 {
+			t = time.Now().Add(-age)
+		} else if err != nil {
+			return errors.New("must be a time such as 2027-01-02T15:04:05Z or an age such as 2h")
+		}
+		*to = timestamppb.New(t)
+		return nil
+	}
+}
+
+func (a *app) listAuditRecords(ctx context.Context, req *holdfastv1.ListAuditRecordsRequest, limit uint32) error {
+	var rows [][]string
+	for more := true; more; more = limit > 0 && req.PageToken != "" {
+		req.PageSize = min(limit, auditPageSize)
+		var responder *nodeClient
+		page, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListAuditRecordsResponse, error) {
+			responder = n
+			return n.audit.ListAuditRecords(ctx, req)
+		})
+		if err != nil {
+			return err
+		}
+		a.rpc.nodes = []*nodeClient{responder} // only it accepts the page token
+		req.PageToken, limit = page.GetNextPageToken(), limit-min(limit, uint32(len(page.GetRecords())))
+		for _, r := range page.GetRecords() {
+			if a.format != outputJSON {
+				rows = append(rows, auditRow(r))
+			} else if err := printJSON(a.stdout, r); err != nil {
+				return err
+			}
+		}
+	}
+	if req.PageToken != "" {
+		fmt.Fprintln(a.stderr, "stopped at --limit; there may be older records")
+	}
+	if a.format == outputJSON {
+		return nil
+	}
+	t := newTable(a.stdout, "TIME", "PRINCIPAL", "ACTION", "RESULT", "NAMESPACE", "LOCKS", "DETAILS")
+	for _, row := range rows {
+		t.row(row...)
+	}
+	return t.flush()
+}
+
+func auditRow(r *holdfastv1.AuditRecord) []string {
+	var when string
+	if r.GetTime() != nil {
+		when = r.GetTime().AsTime().Format(time.RFC3339)
+	}
+	var locks, details []string
+	for _, l := range r.GetLocks() {
+		locks = append(locks, strings.TrimSpace(l.GetName()+" "+l.GetMode()))
+	}
+	add := func(present bool, format string, value any) {
+		if present {
+			details = append(details, fmt.Sprintf(format, value))
+		}
+	}
+	add(r.GetTarget() != "", "%s", r.GetTarget())
+	add(r.GetFencingToken() != 0, "token=%d", r.GetFencingToken())
+	add(r.GetRemote() != "", "from=%s", r.GetRemote())
+	add(r.GetCount() > 1, "count=%d", r.GetCount())
+	add(r.GetReason() != "", "%q", r.GetReason())
+	if extra, err := marshalJSON(r.GetDetails()); err == nil && r.GetDetails() != nil {
+		text := []rune(string(extra))
+		if len(text) > maxAuditDetails {
+			text = append(text[:maxAuditDetails], []rune("...")...)
+		}
+		details = append(details, string(text))
+	}
+	return []string{when, r.GetPrincipal(), r.GetAction(), r.GetResult(), r.GetNamespace(), strings.Join(locks, ", "), strings.Join(details, " ")}
+}
+
+func newAuditCheckpointCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "checkpoint",
+		Short: "Export signed checkpoints of the audit log",
+		Long: `Print the latest checkpoints of every node in --endpoints as JSON Lines. Store them where
+the nodes cannot change them. 'holdfast audit verify' then detects if a log was truncated
+or rewritten up to this point. If a node fails, the other nodes' checkpoints are still printed.`,
+		Example: `  holdfast audit checkpoint >> checkpoints.jsonl`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := a.client()
+			if err != nil {
+				return err
+			}
+			var failure error
+			for _, node := range slices.Clone(c.nodes) {
+				c.nodes = []*nodeClient{node}
+				res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, _ *nodeClient) (*holdfastv1.GetAuditCheckpointsResponse, error) {
+					return node.audit.GetAuditCheckpoints(ctx, &holdfastv1.GetAuditCheckpointsRequest{})
+				})
+				if errors.Is(err, context.Canceled) {
+					return err
+				}
+				if err != nil {
+					fmt.Fprintf(a.stderr, "no checkpoints from %s\n", node.url)
+					failure = err
+				}
+				for _, checkpoint := range res.GetCheckpoints() {
+					fmt.Fprintln(a.stdout, printable(checkpoint))
+				}
+			}
+			return failure
+		},
+	}
+}

@@ -1,0 +1,86 @@
+package serve
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+)
+
+// openAudit opens the audit log. It returns nil if the log is disabled.
+func (s *Server) openAudit(dir *datadir.Dir) (raftnode.Journal, error) {
+	settings := s.config.Audit
+	if settings == nil {
+		return nil, nil
+	}
+	key, err := s.auditKey()
+	if err != nil {
+		return nil, fmt.Errorf("audit key: %w", err)
+	}
+	log, err := audit.Open(audit.Config{
+		Dir: settings.Directory(s.config.Dir), ClusterID: dir.ClusterID(), NodeID: dir.NodeID(), Key: key,
+		MaxBytes: settings.MaxSizeMiB << 20, MaxAge: settings.MaxAge, Logger: s.log, OnFatal: s.fail,
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.audit.Store(log)
+	s.metrics.Registry().MustRegister(log.Collectors()...)
+	return auditJournal{log, activity.NewDeriver((*policy.Policy).Audited)}, nil
+}
+
+func (s *Server) auditKey() (ed25519.PrivateKey, error) {
+	if path := s.config.Audit.KeyFile; path != "" {
+		return audit.ReadPrivateKey(path)
+	}
+	return audit.EnsureKey(s.config.Dir)
+}
+
+// closeAudit must run after the Raft node has stopped applying entries.
+func (s *Server) closeAudit() error {
+	if log := s.audit.Load(); log != nil {
+		return log.Close()
+	}
+	return nil
+}
+
+// auditDenial records a denial that was made outside the lock table (HF-17.2).
+func (s *Server) auditDenial(d guard.Denial) {
+	if log := s.audit.Load(); log != nil {
+		log.Deny(audit.Denial{
+			Unauthenticated: d.Reason == v1.ErrorReason_ERROR_REASON_UNAUTHENTICATED,
+			Principal:       d.Identity.Principal, Method: d.Method, Remote: d.RemoteAddr,
+			Namespace: d.Namespace, Name: d.Name, Reason: d.Message,
+		})
+	}
+}
+
+// auditJournal implements raftnode.Journal by deriving records and appending them to the audit log.
+type auditJournal struct {
+	*audit.Log
+	deriver *activity.Deriver
+}
+
+func (j auditJournal) Applied(a raftnode.Applied) {
+	if a.Restored {
+		j.deriver.Restore(a.Effects.Auth.Policy)
+		j.Skip(a.Effects.Index)
+		return
+	}
+	j.Append(a.Effects.Index, j.deriver.Derive(a.Appended, a.Commands, &a.Effects))
+}
+
+func (j auditJournal) Configured(index uint64, appended time.Time, members []raftnode.Member) {
+	described := make([]activity.Member, len(members))
+	for i, m := range members {
+		described[i] = activity.Member{ID: m.ID, Address: m.Address, Voter: m.Voter}
+	}
+	j.Append(index, []activity.Record{activity.Membership(appended, index, described)})
+}
