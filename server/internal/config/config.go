@@ -53,6 +53,7 @@ type Config struct {
 	Log    Log    `key:"log" help:"the server log, which is written to stderr"`
 	TLS    TLS    `key:"tls" help:"TLS on all three ports"`
 	Auth   Auth   `key:"auth" help:"authentication of clients"`
+	Audit  Audit  `key:"audit" help:"the audit log"`
 
 	Encryption Encryption `key:"encryption" help:"encryption at rest"`
 }
@@ -92,6 +93,9 @@ func (c *Config) Validate() error {
 		return err
 	}
 	if err := c.validateAuth(); err != nil {
+		return err
+	}
+	if err := c.validateAuditKey(); err != nil {
 		return err
 	}
 	return eachSection(c, validator.Validate)

@@ -28,6 +28,7 @@ const (
 // serviceNames lists the Holdfast services on the client port.
 var serviceNames = []string{
 	holdfastv1connect.AdminServiceName,
+	holdfastv1connect.AuditServiceName,
 	holdfastv1connect.AuthServiceName,
 	holdfastv1connect.ClusterServiceName,
 	holdfastv1connect.LockServiceName,
@@ -59,6 +60,7 @@ func (s *Services) Handler() http.Handler {
 	filter.register(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
 	filter.register(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
 	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
+	filter.register(holdfastv1connect.NewAuditServiceHandler(auditService{s}, options))
 	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
 	filter.register(holdfastv1connect.NewAuthServiceHandler(authService{s}, options))
 
@@ -72,6 +74,9 @@ func (s *Services) Handler() http.Handler {
 		holdfastv1connect.AuthServiceGetPolicyProcedure,
 		holdfastv1connect.AuthServiceListTokensProcedure,
 		holdfastv1connect.AdminServiceListDeadlocksProcedure)
+	filter.limitReads(admission.NewLimiter(s.Budget, "audit requests"),
+		holdfastv1connect.AuditServiceListAuditRecordsProcedure,
+		holdfastv1connect.AuditServiceGetAuditCheckpointsProcedure)
 
 	reflector := grpcreflect.NewStaticReflector(append(slices.Clone(serviceNames), grpchealth.HealthV1ServiceName)...)
 	filter.auxiliary.Handle(grpchealth.NewHandler(healthService{s}, common, configured))

@@ -63,6 +63,9 @@ var permissions = map[string]permission{
 	api.ClusterServiceRemoveMemberProcedure:       {action: policy.Operate},
 	api.ClusterServiceTransferLeadershipProcedure: {action: policy.Operate},
 
+	api.AuditServiceListAuditRecordsProcedure:    {action: policy.Audit},
+	api.AuditServiceGetAuditCheckpointsProcedure: {action: policy.Audit},
+
 	api.AuthServiceWhoAmIProcedure:      checkedByHandler,
 	api.AuthServiceCheckAccessProcedure: checkedByHandler,
 	api.AuthServiceGetPolicyProcedure:   {action: policy.Audit},

@@ -9,6 +9,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -70,6 +71,10 @@ type Config struct {
 	Interceptors []connect.Interceptor
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
+	// Audit is nil if the audit log is disabled.
+	Audit *audit.Log
+	// RecordActions commits a record of each administrative action that is not a command (HF-17.1).
+	RecordActions bool
 	// Ready reports whether the node knows a leader and has caught up with it.
 	Ready func() bool
 }
@@ -105,6 +110,8 @@ func New(config Config) *Services {
 			Budget:   config.Budget,
 			Guard:    config.Guard,
 			Cluster:  config.Cluster,
+
+			RecordActions: config.RecordActions,
 		}),
 		decodeLimiter: admission.NewLimiter(config.Budget, "large requests"),
 		watchLimiter:  admission.NewLimiter(config.Budget, "watch events"),

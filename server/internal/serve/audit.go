@@ -17,8 +17,13 @@ import (
 // openAudit opens the audit log. It returns nil if the log is disabled.
 func (s *Server) openAudit(dir *datadir.Dir) (raftnode.Journal, error) {
 	settings := s.config.Audit
-	if settings == nil {
+	if settings == nil || dir.ClusterID() == "" && !s.config.Bootstrap { // raftnode.Open rejects the latter
 		return nil, nil
+	}
+	if s.config.Bootstrap { // creates the cluster ID, which checkpoints contain
+		if err := dir.Bootstrap(); err != nil {
+			return nil, err
+		}
 	}
 	key, err := s.auditKey()
 	if err != nil {

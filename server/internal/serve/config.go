@@ -64,6 +64,8 @@ type Config struct {
 	Auth config.Auth
 	// Insecure allows non-loopback listeners without TLS and authentication (HF-13.2).
 	Insecure bool
+	// Audit configures the audit log. It is nil if there is none.
+	Audit *config.Audit
 	// Pprof serves profiles on the admin port.
 	Pprof bool
 	// PublicMetrics serves /metrics without a credential even if Authenticate is set.

@@ -31,6 +31,7 @@ func (s *Server) registerGuardMetrics() {
 // onDenied receives every denial that is made outside the lock table. It must not block, and can run
 // before the node is open.
 func (s *Server) onDenied(d guard.Denial) {
+	s.auditDenial(d)
 	s.log.Debug("request denied", "principal", d.Identity.Principal, "remote", d.RemoteAddr, "method", d.Method, "reason", d.Reason)
 }
 

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -52,6 +53,7 @@ type Server struct {
 	peers                         *peers
 	budget                        *admission.Budget
 	services                      *rpc.Services
+	audit                         atomic.Pointer[audit.Log] // nil until Raft opens, or if disabled
 
 	clientTLS, peerTLS *certstore.Store // nil without TLS
 
@@ -186,6 +188,10 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		authState: &s.authState,
 		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
 	}
+	journal, err := s.openAudit(dir)
+	if err != nil {
+		return errors.Join(err, dir.Close())
+	}
 	node, err := raftnode.Open(raftnode.Config{
 		Dir:           dir,
 		Streams:       s.port.Raft(),
@@ -195,6 +201,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Trailing:      s.config.Trailing,
 		Logger:        s.log,
 		Observer:      s.observers,
+		Journal:       journal,
 		OnFatal:       s.fail,
 	})
 	if err != nil {
@@ -217,6 +224,9 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Guard:    s.guard,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), s.observers.epoch.Load() },
 		Ready:    s.Ready,
+
+		Audit:         s.audit.Load(),
+		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log
 	})
 	return nil
 }

@@ -42,6 +42,9 @@ func NewConfig(settings *config.Config) (Config, error) {
 		SnapshotBytes:   settings.SnapshotBytes,
 		Trailing:        settings.Trailing,
 	}
+	if settings.AuditEnabled() {
+		c.Audit = &settings.Audit
+	}
 	if settings.Timing == "wan" {
 		c.Timing = raftnode.WAN
 	}

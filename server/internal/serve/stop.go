@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -114,7 +115,7 @@ func (s *Server) close(err error) {
 	if s.peers != nil {
 		s.peers.close()
 	}
-	s.stopErr = err
+	s.stopErr = cmp.Or(err, s.closeAudit())
 	close(s.stopped)
 }
 

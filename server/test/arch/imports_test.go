@@ -29,6 +29,8 @@ var layers = [][]string{
 	{"internal/config"},
 	{"internal/rpc"},
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
+	{"internal/audit"},
+	{"internal/activity"},
 	{"internal/raftnode"},
 	{"internal/peerport"},
 	{"internal/certstore", "internal/pki"},

@@ -61,6 +61,33 @@ func (r *Router) changeMembershipLocal(ctx context.Context, req *peerv1.AdminReq
 	if err := r.authorizeMembershipChange(ctx, req); err != nil {
 		return nil, err
 	}
+	var resp *peerv1.AdminResponse
+	action, target := describeMembershipChange(req)
+	err := r.Recorded(ctx, req.GetIdentity().GetPrincipal(), action, target, func() (err *v1.Error) {
+		resp, err = r.changeMembership(ctx, req)
+		return err
+	})
+	return resp, err
+}
+
+// describeMembershipChange returns the action and target for the audit log.
+func describeMembershipChange(req *peerv1.AdminRequest) (action, target string) {
+	switch call := req.GetCall().(type) {
+	case *peerv1.AdminRequest_AddMember:
+		return "member.add", call.AddMember.GetNodeId()
+	case *peerv1.AdminRequest_MoveMember:
+		return "member.move", call.MoveMember.GetNodeId()
+	case *peerv1.AdminRequest_PromoteMember:
+		return "member.promote", call.PromoteMember.GetNodeId()
+	case *peerv1.AdminRequest_RemoveMember:
+		return "member.remove", call.RemoveMember.GetNodeId()
+	case *peerv1.AdminRequest_TransferLeadership:
+		return "leader.transfer", call.TransferLeadership.GetNodeId()
+	}
+	return "member.unknown", ""
+}
+
+func (r *Router) changeMembership(ctx context.Context, req *peerv1.AdminRequest) (*peerv1.AdminResponse, *v1.Error) {
 	resp := &peerv1.AdminResponse{}
 	var err error
 	switch call := req.GetCall().(type) {

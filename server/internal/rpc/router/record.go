@@ -18,7 +18,7 @@ func (r *Router) Recorded(ctx context.Context, principal, action, target string,
 		return run()
 	}
 	record := func(ctx context.Context, result, reason string) *v1.Error {
-		_, err := r.RouteToLeader(ctx, &peerv1.Call{Principal: principal, Call: &peerv1.Call_RecordAction{
+		_, err := r.RouteToLeader(ctx, &peerv1.Call{Identity: &peerv1.Identity{Principal: principal}, Call: &peerv1.Call_RecordAction{
 			RecordAction: &peerv1.RecordAction{Action: action, Target: target, Result: result, Reason: strings.ToValidUTF8(reason, "?")},
 		}})
 		return err
