@@ -33,7 +33,10 @@ func (t *Table) acquireSessionless(c *Acquire) {
 		t.retrySessionless(n, digest)
 		return
 	}
-	if !t.requireLock(&c.Caller, c.Namespace, c.Claims) || !t.checkSessionQuota(c.Principal) {
+	// Check the grant's quotas too, so that such a rejection does not leave an ended session behind.
+	need := c.usage(t.expandClaims(c.Claims))
+	need.add(Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, "", c.Nonce)})
+	if !t.requireLock(&c.Caller, c.Namespace, c.Claims) || !t.checkOpenQuotas(c.Namespace, c.Principal, need) {
 		return
 	}
 	s := t.newSession(c.Principal, c.Namespace, c.TTL, "", c.Nonce)
@@ -101,6 +104,10 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 	if limit := t.effectiveLimits().GrantsPerSession; s.grants.Len+uint32(s.queuedAcquires) >= limit {
 		t.reject(QuotaExceeded)
 		t.result.Limit = limit
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		return
+	}
+	if s.tenant.isLimited() && !t.checkQuotas(&s.tenant, c.usage(claims)) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
@@ -202,7 +209,7 @@ func (r *request) initNamedClaims(named []Claim) {
 
 // grantOrQueue inserts a new acquire or upgrade into the wait order and applies the grant rule at
 // that position (HF-4.3). If the request is grantable, it calls grant. Otherwise the request waits,
-// unless its wait limit is 0 or a queue is full.
+// unless its wait limit is 0, a queue is full or a quota is reached.
 func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	t.enqueue(r)
 	if r.isGrantable() {
@@ -219,7 +226,7 @@ func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	case wait == 0:
 		t.result.Outcome = Held
 		_, t.result.Blockers, t.result.BlockersTotal = r.blockers()
-	case !t.rejectIfQueueFull(r):
+	case !t.rejectIfQueueFull(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
 		t.startWait(r)
 		return
 	}
@@ -263,8 +270,10 @@ func (t *Table) attachWait(r *request) {
 		return
 	}
 	t.waiterCount++
+	s.tenant.charge(Usage{Waiters: 1, Bytes: r.bytes()})
 	if r.converts == 0 {
 		s.queuedAcquires++
+		s.tenant.charge(Usage{Grants: 1})
 	}
 	r.owner.addWait(r)
 	r.ns.addChild(r)

@@ -47,6 +47,7 @@ func (t *Table) installPolicy(p *policy.Policy, revision uint64) {
 	t.store.add(t.policy)
 	t.auth = &AuthState{p, revision, t.auth.tokens}
 	t.cachedAccess = senderAccess{}
+	t.updateQuotas()
 }
 
 // abortDeniedWaits ends the waits that the policy does not allow, in order of arrival (HF-15.3). All

@@ -51,6 +51,7 @@ func (t *Table) cancelByNonce(c *Cancel) {
 		}
 		t.nonces[n.nonceKey] = n
 		t.cancelledNonces.push(n)
+		t.chargeByName(n.namespace, n.principal, n.bytes())
 		t.store.add(n)
 		t.result.Outcome = Cancelled
 	case n.session == 0:

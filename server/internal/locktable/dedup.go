@@ -57,6 +57,7 @@ func (t *Table) replay(entry *dedupEntry) {
 	r := t.result
 	r.First, r.Outcome, r.Rejection = entry.firstIndex, entry.outcome, entry.rejection
 	r.Ended, r.Detail = entry.ended, entry.detail()
+	r.Quota = entry.quota()
 	if entry.grantID == 0 {
 		return
 	}
@@ -89,11 +90,18 @@ func (entry *dedupEntry) detail() string {
 	return ""
 }
 
-// setDetails stores the token and the revocation reason. It allocates only if one of them differs
-// from the default.
-func (entry *dedupEntry) setDetails(token Token, detail string) {
-	if token != Token(entry.grantID) || detail != "" {
-		entry.details = &dedupDetails{token, strings.Clone(detail)}
+func (entry *dedupEntry) quota() QuotaLimit {
+	if entry.details != nil {
+		return entry.details.quota
+	}
+	return QuotaLimit{}
+}
+
+// setDetails stores the rarely used fields. It allocates only if one of them differs from the
+// default.
+func (entry *dedupEntry) setDetails(token Token, detail string, quota QuotaLimit) {
+	if token != Token(entry.grantID) || detail != "" || quota.Resource != NoResource {
+		entry.details = &dedupDetails{token, strings.Clone(detail), quota}
 	}
 }
 
@@ -105,14 +113,13 @@ func (t *Table) recordResult(s *session, c *Caller, digest uint64, kind dedupKin
 	t.addDedupEntry(s, c.Request, digest, kind, t.result)
 }
 
-// addDedupEntry caches a result. If the session's cache is full, it evicts the oldest entry and
-// raises the floor to that ID.
+// addDedupEntry caches a result. This may evict an older one, even from another session.
 func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind, r *Result) {
 	entry := t.store.newDedupEntry()
 	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
 	entry.outcome, entry.rejection, entry.ended = r.Outcome, r.Rejection, r.Ended
 	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
-	entry.setDetails(r.Grant.Token, r.Detail)
+	entry.setDetails(r.Grant.Token, r.Detail, r.Quota)
 	if s.dedup.Last != 0 {
 		entry.seq = t.store.dedup.At(s.dedup.Last).seq + 1
 	}
@@ -123,12 +130,7 @@ func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind
 	}
 	t.attachDedupEntry(s, entry)
 	t.store.register(entry.header())
-	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
-		oldest := t.store.dedup.At(s.dedup.First)
-		t.store.touch(s.header())
-		s.floor = max(s.floor, oldest.request)
-		t.dropDedupEntry(s, oldest)
-	}
+	t.limitResults(s)
 }
 
 // attachDedupEntry adds an entry to its session's list and to the index.
@@ -139,6 +141,12 @@ func (t *Table) attachDedupEntry(s *session, entry *dedupEntry) {
 	s.maxDedupID = max(s.maxDedupID, entry.request)
 	s.dedup.PushBack(dedupRef(entry.slot), &entry.links, t.dedupLinks(s.dedup.Last))
 	t.dedupIndex.Add(dedupHash(s, entry.request), entry.slot)
+	s.tenant.charge(Usage{Results: 1, Bytes: entry.bytes()})
+	if s.dedup.Len == 1 {
+		for _, a := range &s.tenant {
+			t.addToPool(a, s)
+		}
+	}
 }
 
 func (t *Table) dedupLinks(n dedupRef) *list.ChainLinks[dedupRef] { return &t.store.dedup.At(n).links }
@@ -172,6 +180,7 @@ func (t *Table) dropDedupEntry(s *session, entry *dedupEntry) {
 	grant := entry.grant
 	s.dedup.Remove(&entry.links, t.dedupLinks(entry.links.Prev), t.dedupLinks(entry.links.Next))
 	t.dedupIndex.Remove(dedupHash(s, entry.request), entry.slot)
+	s.tenant.charge(Usage{Results: -1, Bytes: -entry.bytes()})
 	t.store.dropDedupEntry(entry)
 	if grant != 0 {
 		g := t.store.grants.At(grant)
@@ -231,6 +240,9 @@ func (t *Table) purgeEndedSessions() {
 }
 
 func (t *Table) dropDedupEntries(s *session) {
+	for _, a := range &s.tenant {
+		a.removeFromPool(s)
+	}
 	for entry := range t.eachDedupEntry(s) {
 		t.dropDedupEntry(s, entry)
 	}

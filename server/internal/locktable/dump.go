@@ -81,6 +81,7 @@ func (t *Table) Dump() string {
 	if g.memoryFull {
 		b.WriteString("memory full\n")
 	}
+	t.dumpAuth(&b)
 	for _, s := range t.sessionsByID() {
 		t.dumpSession(&b, s)
 	}
@@ -116,6 +117,19 @@ func (t *Table) Dump() string {
 	return b.String()
 }
 
+func (t *Table) dumpAuth(b *strings.Builder) {
+	if t.policy != nil {
+		d := t.policy.document
+		fmt.Fprintf(b, "policy revision=%d roles=%v quotas=%v audit=%v\n", t.policy.revision, d.Roles, d.Quotas, d.Audit)
+	}
+	for _, token := range t.auth.tokens {
+		fmt.Fprintf(b, "token %s name=%s by=%q from=%d until=%d\n", token.ID, token.Name, token.CreatedBy, token.CreatedAt, token.ExpiresAt)
+	}
+	for _, token := range t.revokedTokens.all() {
+		fmt.Fprintf(b, "token %s revoked\n", token.ID)
+	}
+}
+
 func (t *Table) dumpSession(b *strings.Builder, s *session) {
 	fmt.Fprintf(b, "session s%d in %s principal=%q ttl=%d", s.id, s.namespace, s.principal, s.ttl)
 	if s.implicit {
@@ -142,9 +156,9 @@ func (t *Table) dumpSession(b *strings.Builder, s *session) {
 func (r *request) dump() string {
 	overtakers := slices.Clone(r.overtakers)
 	slices.SortFunc(overtakers, Index.compare)
-	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v",
+	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v groups=%v",
 		formatOwner(r.session.id, r.ownerKey), r.id, r.named, r.converts, r.deadline, r.priority, r.pureConversion, r.starved,
-		overtakers)
+		overtakers, r.groups)
 }
 
 func (i Index) compare(j Index) int {

@@ -91,7 +91,8 @@ func (t *Table) NextDeadline() (at Millis, ok bool) {
 	switch {
 	case len(t.deadlines) > 0:
 		return t.deadlines[0].at, true
-	case t.globals.memoryFull: // time must advance so that ended sessions are evicted
+	case t.globals.memoryFull, t.hasByteQuota && t.endedSessions.len()+t.cancelledNonces.len() > 0:
+		// Time must advance so that ended sessions are evicted.
 		return t.globals.time + endedSessionRetention, true
 	}
 	return 0, false

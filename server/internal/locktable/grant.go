@@ -84,6 +84,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	t.grantIndex.Add(grantHash(g.id), g.slot)
 	t.grantCount++
 	s := g.session()
+	s.tenant.charge(Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
 	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
 	g.owner.updateBranching()
@@ -158,6 +159,7 @@ func (t *Table) setEnding(g *grant, reason EndReason, detail string) {
 // setDetail stores the operator's reason for a revocation.
 func (g *grant) setDetail(detail string) {
 	if detail != g.detail {
+		g.session().tenant.chargeBytes(int64(len(detail) - len(g.detail)))
 		g.mutableExtras().detail = detail
 	}
 }
@@ -189,6 +191,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	t.stopTimers(g)
 	t.grantIndex.Remove(grantHash(g.id), g.slot)
 	t.grantCount--
+	s.tenant.charge(Usage{Grants: -1})
 	s.grants.Remove(&g.links, t.grantLinks(g.links.Prev), t.grantLinks(g.links.Next))
 	if g.LockDelay > 0 && reason.unclean() {
 		t.addTombstone(g)
@@ -205,6 +208,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 // freeIfUnreferenced frees an ended grant once no deduplication entry refers to it.
 func (t *Table) freeIfUnreferenced(g *grant) {
 	if g.ended != NotEnded && g.refs == 0 {
+		g.session().tenant.chargeBytes(-g.bytes())
 		t.store.dropGrant(g)
 	}
 }

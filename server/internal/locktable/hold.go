@@ -221,6 +221,7 @@ func (t *Table) newHoldGroup(l *lock, o *owner, only holdRef) ownerHoldsRef {
 // dropHold removes a hold from its lock and frees it. The caller must unlink it from the grant.
 func (t *Table) dropHold(n holdRef, h *hold, o *owner) {
 	l := t.lockOf(h)
+	o.session.tenant.chargeBytes(-holdBytes(l.name))
 	if l.inflated() {
 		t.unlinkHold(n, h, o, l)
 	} else {

@@ -13,6 +13,7 @@ import (
 func (t *Table) CheckInvariants() error {
 	for _, check := range []func() error{
 		t.checkHash, t.checkSessions, t.checkGrants, t.checkLocks, t.checkOrder, t.checkGraph, t.checkTimers,
+		t.checkPolicy, t.checkTokens, t.checkAccounts,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -64,20 +65,17 @@ func (t *Table) checkHash() error {
 	return nil
 }
 
-// checkSessions verifies session deadlines, counts, owners and deduplication entries (HF-2.3,
+// checkSessions verifies session deadlines, owners and deduplication entries (HF-2.3,
 // HF-7.2).
 func (t *Table) checkSessions() error {
-	live, entries, owners := map[string]uint32{}, uint32(0), 0
+	entries, owners := uint32(0), 0
 	next := t.NthSessionID(t.globals.sessionsOpened + 1)
 	for _, s := range t.sessionsByID() {
 		if s.id == next {
 			return fmt.Errorf("session ID %d would be assigned again", s.id)
 		}
-		if s.alive() {
-			live[s.principal]++
-			if s.deadline <= t.globals.time {
-				return fmt.Errorf("session %d is alive past its deadline %d at time %d", s.id, s.deadline, t.globals.time)
-			}
+		if s.alive() && s.deadline <= t.globals.time {
+			return fmt.Errorf("session %d is alive past its deadline %d at time %d", s.id, s.deadline, t.globals.time)
 		}
 		if err := t.checkDedup(s); err != nil {
 			return fmt.Errorf("session %d: %w", s.id, err)
@@ -100,11 +98,6 @@ func (t *Table) checkSessions() error {
 	}
 	if w := &noWaits; w.requests != nil || w.targetGen != 0 || w.branchingPos != 0 || w.visited || w.isSuspect {
 		return fmt.Errorf("shared noWaits was modified: %v", noWaits)
-	}
-	for principal, n := range t.sessionCounts {
-		if live[principal] != n {
-			return fmt.Errorf("principal %q has a session count of %d, want %d", principal, n, live[principal])
-		}
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ func (t *Table) effectiveLimits() Limits {
 
 // checkSessionQuota rejects the command and returns false if the principal may not open another
 // session (HF-12).
-func (t *Table) checkSessionQuota(principal string) bool {
-	if limit := t.effectiveLimits().SessionsPerPrincipal; t.sessionCounts[principal] >= limit {
+func (t *Table) checkSessionQuota(principal *account) bool {
+	if limit := t.effectiveLimits().SessionsPerPrincipal; principal.Sessions >= int64(limit) {
 		t.reject(QuotaExceeded)
 		t.result.Limit = limit
 		return false

@@ -13,7 +13,8 @@ type tombstonesByGrant = btree.Map[GrantID, *tombstone]
 // addTombstone blocks the claims of a grant that ended uncleanly until its lock delay expires
 // (HF-4.11).
 func (t *Table) addTombstone(g *grant) {
-	ts := &tombstone{grant: g.id, namespace: g.session().namespace, deadline: t.globals.time + g.LockDelay}
+	s := g.session()
+	ts := &tombstone{grant: g.id, namespace: s.namespace, principal: s.principal, deadline: t.globals.time + g.LockDelay}
 	for held := range g.eachHold() {
 		ts.claims = append(ts.claims, Claim{t.lockOf(held).name, held.mode})
 	}
@@ -23,6 +24,7 @@ func (t *Table) addTombstone(g *grant) {
 
 func (t *Table) attachTombstone(ts *tombstone) {
 	t.tombstones[ts.grant] = ts
+	t.chargeByName(ts.namespace, ts.principal, ts.bytes())
 	ts.ns = t.ensureNamespace(ts.namespace)
 	for _, c := range ts.claims {
 		l := ts.ns.ensureLock(c.Name)
@@ -41,6 +43,7 @@ func (t *Table) attachTombstone(ts *tombstone) {
 
 func (t *Table) dropTombstone(ts *tombstone) {
 	delete(t.tombstones, ts.grant)
+	t.chargeByName(ts.namespace, ts.principal, -ts.bytes())
 	for _, c := range ts.claims {
 		l := ts.ns.find(c.Name)
 		if l.tombstones.Delete(ts.grant); l.tombstones.Len() == 0 {

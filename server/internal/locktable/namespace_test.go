@@ -14,7 +14,7 @@ func TestEmptyNamespacesAreRemoved(t *testing.T) {
 	}
 	for i := range 100 {
 		apply(&Acquire{
-			Caller: Caller{Principal: "p"}, Namespace: fmt.Sprintf("tenant-%d", i), TTL: 1000,
+			Namespace: fmt.Sprintf("tenant-%d", i), TTL: 1000,
 			Claims:       []Claim{{"a/b", X}},
 			GrantOptions: GrantOptions{LockDelay: 60_000},
 		})

@@ -32,7 +32,7 @@ const (
 	LastClaim                   // the conversion would drop the grant's last claim
 	NoSuchClaim                 // the grant has no named claim on that name
 	QueueFull                   // Result.Name already has Result.Limit waiters
-	QuotaExceeded               // the grant or session quota, Result.Limit, is reached
+	QuotaExceeded               // Result.Quota is reached or, if that is zero, the grant or session limit Result.Limit
 	PermissionDenied            // the session belongs to another principal
 	InvalidEpoch                // the epoch does not increase or exceeds 15 bits
 	InvalidVersion              // the semantics version is unsupported or not active
@@ -100,7 +100,8 @@ type Result struct {
 	Limit uint32 // set for QueueFull and QuotaExceeded
 	Floor uint64 // set for StaleRequest
 
-	Revision uint64 // revision of the policy after a SetPolicy
+	Quota    QuotaLimit // set for QuotaExceeded if the limit is part of the policy, even in a replay
+	Revision uint64     // revision of the policy after a SetPolicy
 }
 
 // BlockerKind distinguishes holders, tombstones and waiters.

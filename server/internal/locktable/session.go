@@ -31,7 +31,8 @@ func (t *Table) openSession(c *OpenSession) {
 		}
 		return
 	}
-	if !t.requireNamespace(c, c.Namespace) || !t.checkSessionQuota(c.Principal) {
+	need := Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, c.Metadata, c.Nonce)}
+	if !t.requireNamespace(c, c.Namespace) || !t.checkOpenQuotas(c.Namespace, c.Principal, need) {
 		return
 	}
 	s := t.newSession(c.Principal, c.Namespace, c.TTL, c.Metadata, c.Nonce)
@@ -63,8 +64,10 @@ func (t *Table) attachSession(s *session) {
 	s.waits.LinksOf = func(r *request) *list.Links[*request] { return &r.sessionLinks }
 	s.timer = timer{kind: sessionTimer, id: Index{Entry: uint64(s.id)}}
 	t.sessions[s.id] = s
+	s.tenant = t.ensureTenant(s.namespace, s.principal)
+	s.tenant.chargeBytes(s.bytes())
 	if s.alive() {
-		t.sessionCounts[s.principal]++
+		s.tenant.charge(Usage{Sessions: 1})
 	}
 }
 
@@ -188,10 +191,7 @@ func (t *Table) endSession(s *session, reason EndReason, detail string) {
 	t.store.touch(s.header())
 	s.ended, s.detail, s.endedAt = reason, detail, t.globals.time
 	t.deadlines.remove(&s.timer)
-	t.sessionCounts[s.principal]--
-	if t.sessionCounts[s.principal] == 0 {
-		delete(t.sessionCounts, s.principal)
-	}
+	s.tenant.charge(Usage{Sessions: -1, Bytes: int64(len(detail))})
 	outcome := SessionEnded
 	if reason == RevokedByOperator {
 		outcome = Revoked
@@ -254,6 +254,7 @@ func (t *Table) evictEnded() {
 		}
 		delete(t.sessions, s.id)
 		t.store.drop(s)
+		t.chargeByName(s.namespace, s.principal, -s.bytes())
 		s.ns.sessions--
 		s.ns.removeIfEmpty()
 	}
@@ -263,6 +264,7 @@ func (t *Table) evictEnded() {
 	}
 	for t.cancelledNonces.len() > 0 && (t.cancelledNonces.all()[0].expiresAt <= t.globals.time || t.cancelledNonces.len() > limit) {
 		n := t.cancelledNonces.pop()
+		t.chargeByName(n.namespace, n.principal, -n.bytes())
 		delete(t.nonces, n.nonceKey)
 		t.store.drop(n)
 	}

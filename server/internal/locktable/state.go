@@ -50,6 +50,8 @@ type session struct {
 
 	// Derived.
 	ns             *namespace
+	tenant         tenant
+	poolIndex      [scopeCount]uint64   // poolItem.index in the pool of each account, or 0
 	owners         hashindex.Table      // registered owners by key
 	dedup          list.Chain[dedupRef] // in completion order
 	minDedupID     uint64               // lower bound on the request IDs in dedup
@@ -73,7 +75,7 @@ type dedupEntry struct {
 	digest     uint64
 	firstIndex uint64 // Raft index of the original result
 	grantID    GrantID
-	details    *dedupDetails // nil if the token equals grantID and there is no detail
+	details    *dedupDetails // nil if the token equals grantID and the other details are zero
 	kind       dedupKind
 	outcome    Outcome
 	rejection  Rejection
@@ -88,6 +90,7 @@ type dedupEntry struct {
 type dedupDetails struct {
 	token  Token
 	detail string
+	quota  QuotaLimit
 }
 
 // dedupKind tells Cancel what kind of command created an entry.
@@ -226,6 +229,7 @@ type tombstone struct {
 	entityHeader
 	grant     GrantID
 	namespace string
+	principal string  // of the grant
 	claims    []Claim // including implied claims; sorted by name
 	deadline  Millis
 	expired   bool // its removal is in the backlog

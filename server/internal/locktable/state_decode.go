@@ -81,6 +81,14 @@ func (d *decoder) parents() (ids []GrantID) {
 	return ids
 }
 
+func (d *decoder) quotaLimit() (q QuotaLimit) {
+	if d.extension(extQuota) {
+		q = QuotaLimit{QuotaScope(d.uint()), Resource(d.uint()), d.uint()}
+		d.failed = d.failed || q.Scope >= scopeCount || q.Resource == NoResource || q.Resource > ResourceBytes
+	}
+	return q
+}
+
 func (d *decoder) steps() []CycleStep {
 	steps := make([]CycleStep, d.size())
 	for i := range steps {
@@ -134,7 +142,7 @@ func (entry *dedupEntry) decode(d *decoder) SessionID {
 	token := Token(d.int())
 	entry.firstIndex = d.uint()
 	entry.ended = EndReason(d.uint())
-	entry.setDetails(token, d.string())
+	entry.setDetails(token, d.string(), d.quotaLimit())
 	return sessionID
 }
 
@@ -211,6 +219,9 @@ func (ts *tombstone) decode(d *decoder) {
 	ts.claims = d.claims()
 	ts.deadline = d.int()
 	ts.expired = d.bool()
+	if d.extension(extPrincipal) {
+		ts.principal = d.string()
+	}
 }
 
 func (n *nonce) decode(d *decoder) {

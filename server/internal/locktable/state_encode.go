@@ -157,6 +157,11 @@ func (entry *dedupEntry) encode(to []byte) []byte {
 	e.uint(entry.firstIndex)
 	e.uint(uint64(entry.ended))
 	e.string(entry.detail())
+	if quota := entry.quota(); e.extension(extQuota, quota != QuotaLimit{}) {
+		e.uint(uint64(quota.Scope))
+		e.uint(uint64(quota.Resource))
+		e.uint(quota.Max)
+	}
 	return e
 }
 
@@ -220,6 +225,9 @@ func (ts *tombstone) encode(to []byte) []byte {
 	e.claims(ts.claims)
 	e.int(ts.deadline)
 	e.bool(ts.expired)
+	if e.extension(extPrincipal, ts.principal != "") {
+		e.string(ts.principal)
+	}
 	return e
 }
 

@@ -35,6 +35,8 @@ const (
 	extParents
 	extMemoryFull // has no value
 	extGroups
+	extPrincipal
+	extQuota
 
 	firstUnknownTag
 )

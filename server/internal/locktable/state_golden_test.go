@@ -10,24 +10,28 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 var recordNames = map[recordKind]string{
 	recordGlobals: "globals", recordSession: "session", recordDedup: "dedup", recordGrant: "grant",
 	recordRequest: "request", recordTombstone: "tombstone", recordNonce: "nonce", recordBacklog: "backlog",
-	recordReport: "report",
+	recordReport: "report", recordPolicy: "policy", recordToken: "token",
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
-var goldenTuning = Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 100, RetainedSessions: 100}
+var goldenTuning = Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 100, RetainedSessions: 100, Tokens: 10}
 
 // replayGoldenLog applies a log of semantics version 1. The resulting state has every record kind,
-// extension and request digest of that version.
+// extension and request digest of that version, except for those of replayGoldenAuthLog.
 func replayGoldenLog(t *testing.T) *Table {
 	t.Helper()
 	table := NewWithTuning(goldenTuning)
 	apply := func(want Outcome, c Command) Result {
 		t.Helper()
+		// This log has no policy, so its principal is given access outside the replicated state.
+		table.cachedAccess = senderAccess{principal: "alice", access: table.auth.Policy.For("", nil)}
 		batch := Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: 1, Commands: []Command{c}}
 		r := table.Apply(batch).Results[0]
 		if r.Outcome != want {
@@ -91,6 +95,51 @@ func replayGoldenLog(t *testing.T) *Table {
 	return table
 }
 
+// replayGoldenAuthLog is like replayGoldenLog for the policy, API tokens and quotas.
+func replayGoldenAuthLog(t *testing.T) *Table {
+	t.Helper()
+	f := &fixture{Table: NewWithTuning(goldenTuning)}
+	const principal = "oidc:corp:billing"
+	groups := []string{"group:corp:finance", "group:corp:jobs"}
+	allow := func(prefix string) *SetPolicy {
+		return &SetPolicy{Policy: policy.Document{
+			Roles: []policy.Role{{Name: "jobs", Subjects: []string{"token:*", groups[1]}, Rules: []policy.Rule{
+				{Actions: []string{"lock", "revoke"}, Namespace: "prod", Prefix: prefix}, {Actions: []string{"monitor"}},
+			}}},
+			Quotas: []policy.Quota{
+				{Namespace: "*", MaxSessions: 4, MaxGrants: 9, MaxWaiters: 5, MaxWatches: 6, MaxBytes: 1 << 40, Rate: 7, Burst: 8},
+				{Principal: principal, MaxWaiters: 3},
+			},
+			Audit: []policy.AuditRule{{Namespace: "prod", Prefix: "a"}},
+		}}
+	}
+	acquire := func(name string) *Acquire {
+		return &Acquire{
+			Caller: Caller{Principal: principal, Groups: groups, Session: 1, Request: f.index},
+			Owner:  fmt.Sprint(f.index), Claims: []Claim{{name, X}}, WaitLimit: day, GrantOptions: GrantOptions{LockDelay: 3000},
+		}
+	}
+	for _, id := range []string{"t1", "t2"} {
+		f.mustApply(t, &CreateToken{
+			Principal: policy.AdminPrincipal, ID: id, Name: "billing", Hash: [32]byte{1, 31: 2}, CreatedAt: 1e12, ExpiresAt: 2e12,
+		}, Done)
+	}
+	f.mustApply(t, &RevokeToken{ID: "t1"}, Done)
+	f.mustApply(t, allow(""), Done)
+	f.mustApply(t, &OpenSession{Principal: principal, Groups: groups, Namespace: "prod", TTL: day}, Done)
+
+	// Three waiters behind a tombstone, and one that exceeds the quota.
+	f.mustApply(t, &RevokeGrant{Grant: f.mustApply(t, acquire("a"), Granted).Grant.ID}, Done)
+	for _, name := range []string{"a/x", "a/y", "a/z"} {
+		f.mustApply(t, acquire(name), Queued)
+	}
+	f.mustApply(t, acquire("a"), Rejected)
+
+	// Two waits lose access, of which one stays in the backlog, and an acquire is denied.
+	f.apply([]Command{allow("a/x"), acquire("b")})
+	return f.Table
+}
+
 // formatGolden returns the state hash and the sorted records of a snapshot, in hexadecimal.
 func formatGolden(t *testing.T, table *Table) string {
 	t.Helper()
@@ -124,18 +173,25 @@ func restoreRecords(records [][]byte) (*Table, error) {
 // HF-10.5, HF-10.7: every build must restore this snapshot and reproduce it from the log. A failure
 // means that a change would break upgrades. Do not edit the golden file; see state_extension.go.
 func TestGoldenSnapshot(t *testing.T) {
-	data, err := os.ReadFile("testdata/snapshot_v1.golden")
+	all := checkGolden(t, "testdata/snapshot_v1.golden", replayGoldenLog(t)) +
+		checkGolden(t, "testdata/snapshot_v1_auth.golden", replayGoldenAuthLog(t))
+	for _, name := range recordNames {
+		if !strings.Contains(all, "\n"+name+" ") {
+			t.Errorf("no golden snapshot has a %s record", name)
+		}
+	}
+}
+
+// checkGolden compares a table with a golden file, restores the file, and returns its text.
+func checkGolden(t *testing.T, path string, replayed *Table) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := string(data)
-	if got := formatGolden(t, replayGoldenLog(t)); got != want {
+	if got := formatGolden(t, replayed); got != want {
 		t.Fatalf("replaying the log produced a different state:\n%s", got)
-	}
-	for _, name := range recordNames {
-		if !strings.Contains(want, "\n"+name+" ") {
-			t.Errorf("golden snapshot has no %s record", name)
-		}
 	}
 
 	var records [][]byte
@@ -156,6 +212,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	if got := formatGolden(t, restored); got != want {
 		t.Errorf("restoring the snapshot produced a different state:\n%s", got)
 	}
+	return want
 }
 
 // HF-10.7: data from a newer build is neither ignored nor reported as corruption.
@@ -167,10 +224,12 @@ func TestRestoreRejectsNewerSnapshots(t *testing.T) {
 		}
 	}
 	table := replayGoldenLog(t)
-	for i, record := range recordsOf(t, table) {
-		records := recordsOf(t, table)
-		records[i] = append(record, byte(firstUnknownTag), 1)
-		check("unknown extension in "+recordNames[recordKind(record[0])], records)
+	for _, source := range []*Table{table, replayGoldenAuthLog(t)} {
+		for i, record := range recordsOf(t, source) {
+			records := recordsOf(t, source)
+			records[i] = append(record, byte(firstUnknownTag), 1)
+			check("unknown extension in "+recordNames[recordKind(record[0])], records)
+		}
 	}
 	check("unknown record kind", append(recordsOf(t, table), []byte{200}))
 	table.globals.version = MaxSemanticsVersion + 1

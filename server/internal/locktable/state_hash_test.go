@@ -14,7 +14,7 @@ var derivedFields = map[string][]string{
 	"globals": {},
 	"session": {
 		"ns", "owners", "dedup", "minDedupID", "maxDedupID", "waitsByID",
-		"waits", "grants", "timer", "queuedAcquires", "endItem",
+		"waits", "grants", "timer", "queuedAcquires", "endItem", "tenant", "poolIndex",
 	},
 	"dedupEntry":     {"grant", "links"},
 	"grant":          {"holds", "refs", "links"},
@@ -31,7 +31,7 @@ func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
 		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{}},
 		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{}}, &request{session: &session{}},
-		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{},
+		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{}, &storedPolicy{}, &storedToken{},
 	} {
 		v := reflect.ValueOf(e).Elem()
 		name := v.Type().Name()

@@ -299,6 +299,7 @@ func (l *loader) linkGrant(g *loadedGrant, endedGrants map[GrantID]*grant) {
 	if g.ended != NotEnded {
 		g.owner = s.newOwner(g.ownerKey)
 		endedGrants[g.id] = g.grant
+		s.tenant.chargeBytes(g.bytes())
 		return
 	}
 	g.owner = s.ensureOwner(g.ownerKey)
@@ -400,6 +401,7 @@ func (l *loader) buildNonces() {
 		l.t.store.add(n)
 		if n.session == 0 {
 			l.t.cancelledNonces.push(n)
+			l.t.chargeByName(n.namespace, n.principal, n.bytes())
 		}
 	}
 }

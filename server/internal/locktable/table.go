@@ -20,10 +20,15 @@ type Tuning struct {
 	DedupEntries     int // cached results per session (HF-7.2)
 	RetainedSessions int // limit on ended sessions, and on cancelled nonces (HF-2.3)
 	Tokens           int // limit on API tokens, and on retained revoked tokens (HF-15.4)
+	ReservedResults  int // cached results that a tenant may have when it is out of bytes or memory (HF-16.2)
+	MaxResults       int // cached results per principal; 0 disables this limit and the previous one
 }
 
 // DefaultTuning has the values that the specification prescribes.
-var DefaultTuning = Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000, Tokens: 10_000}
+var DefaultTuning = Tuning{
+	BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000,
+	Tokens: 10_000, ReservedResults: 1 << 14, MaxResults: 1 << 20,
+}
 
 // Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
 // exclusive access, while views and simple accessors may run concurrently with each other.
@@ -42,7 +47,7 @@ type Table struct {
 	holds           slab.Slab[holdRef, hold]
 	holdGroups      slab.Slab[ownerHoldsRef, ownerHolds]
 	owners          slab.Slab[ownerRef, *owner]
-	sessionCounts   map[string]uint32 // live sessions per principal
+	accounts        [scopeCount]map[string]*account // by namespace, and by principal
 	deadlines       timerHeap
 	purgeQueue      fifo[*session] // ended sessions that still have deduplication entries
 	endedSessions   fifo[*session] // in eviction order
@@ -54,6 +59,7 @@ type Table struct {
 	tokens        map[string]*storedToken // by ID; includes retained revoked tokens
 	revokedTokens fifo[*storedToken]      // in eviction order
 	auth          *AuthState              // derived from policy and tokens; replaced whenever they change
+	hasByteQuota  bool                    // the policy limits the bytes of some tenant
 
 	lockIndex  hashindex.Index // by namespace and name
 	grantIndex hashindex.Index // by ID; excludes ended grants
@@ -100,14 +106,14 @@ func NewWithTuning(tuning Tuning) *Table {
 
 func newTable(tuning Tuning) *Table {
 	t := &Table{
-		tuning:        tuning,
-		sessions:      map[SessionID]*session{},
-		nonces:        map[nonceKey]*nonce{},
-		tombstones:    map[GrantID]*tombstone{},
-		namespaces:    map[string]*namespace{},
-		sessionCounts: map[string]uint32{},
-		tokens:        map[string]*storedToken{},
-		auth:          NewAuthState(),
+		tuning:     tuning,
+		sessions:   map[SessionID]*session{},
+		nonces:     map[nonceKey]*nonce{},
+		tombstones: map[GrantID]*tombstone{},
+		namespaces: map[string]*namespace{},
+		accounts:   [scopeCount]map[string]*account{{}, {}},
+		tokens:     map[string]*storedToken{},
+		auth:       NewAuthState(),
 	}
 	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
 	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }

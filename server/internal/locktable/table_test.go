@@ -7,12 +7,13 @@ import (
 	"unsafe"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // A command's strings may point into its log entry, so retaining a short name could pin megabytes.
 func TestApplyCopiesCommandStrings(t *testing.T) {
 	table := New()
-	text := []byte("principal,namespace,metadata,nonce,owner,a/b,granted,cluster,queue,reason")
+	text := []byte("system:admin,namespace,metadata,nonce,owner,a/b,granted,cluster,queue,reason,system:admins,token:id,lock")
 	at := 0
 	next := func() string { // returns the next word, aliasing text
 		start := at
@@ -32,11 +33,27 @@ func TestApplyCopiesCommandStrings(t *testing.T) {
 	queue := &Acquire{Caller: caller, Owner: next(), Claims: acquire.Claims, WaitLimit: 1, GrantOptions: GrantOptions{Metadata: principal}}
 	cancel := &Cancel{Caller: Caller{Principal: principal}, Namespace: namespace, Nonce: cluster}
 	reason := next()
+	queue.Groups = []string{next()}
+	subject, action := next(), next()
+	document := policy.Document{
+		Roles: []policy.Role{{
+			Name: owner, Subjects: []string{subject},
+			Rules: []policy.Rule{{Actions: []string{action}, Namespace: namespace, Prefix: name}},
+		}},
+		Quotas: []policy.Quota{{Namespace: namespace}, {Principal: subject}},
+		Audit:  []policy.AuditRule{{Namespace: namespace, Prefix: name}},
+	}
 	effects := table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
 		&Bootstrap{ClusterID: cluster}, open, acquire, queue, cancel,
 		&Acquire{Caller: caller, Owner: "2", Claims: []Claim{{"c", X}}},
 		&RevokeGrant{Grant: 2, Reason: reason},
+		&SetPolicy{Policy: document}, &CreateToken{Principal: principal, ID: owner, Name: reason},
 	}})
+	for i, r := range effects.Results {
+		if r.Outcome == Rejected {
+			t.Fatalf("command %d returned %+v", i, r)
+		}
+	}
 	events := fmt.Sprint(effects.Events)
 	dump, hash := table.Dump()+table.String(), table.Hash()
 	for i := range text {

@@ -23,7 +23,10 @@ var rejections = map[locktable.Rejection]string{
 	locktable.LastClaim: "last claim", locktable.NoSuchClaim: "no such claim",
 	locktable.QueueFull: "queue full", locktable.QuotaExceeded: "quota exceeded",
 	locktable.PermissionDenied: "permission denied", locktable.InvalidEpoch: "invalid epoch",
-	locktable.InvalidVersion: "invalid version",
+	locktable.InvalidVersion: "invalid version", locktable.AccessDenied: "access denied",
+	locktable.InvalidPolicy: "invalid policy", locktable.RevisionMismatch: "revision mismatch",
+	locktable.TokenExists: "token exists", locktable.TokenNotFound: "token not found",
+	locktable.TooManyTokens: "too many tokens",
 }
 
 var reasons = map[locktable.EndReason]string{
@@ -61,6 +64,8 @@ func formatDone(c locktable.Command, r locktable.Result) string {
 	switch c.(type) { //nolint:gochecksumtype // other commands print "done"
 	case *locktable.OpenSession:
 		return fmt.Sprintf("opened s%d for %s until %s", r.Session, formatMillis(r.TTL), formatMillis(r.SessionDeadline))
+	case *locktable.SetPolicy:
+		return fmt.Sprint("revision ", r.Revision)
 	case *locktable.RenewSession:
 		return "renewed until " + formatMillis(r.SessionDeadline)
 	case *locktable.Renew:
@@ -109,13 +114,20 @@ func formatDeadlines(g locktable.GrantInfo) string {
 }
 
 func formatLimit(r locktable.Result) string {
+	if q := r.Quota; q.Resource != locktable.NoResource {
+		return fmt.Sprintf(" (%d %s per %s)", q.Max, q.Resource, q.Scope)
+	}
 	if r.First != 0 {
 		return "" // replays omit these fields (HF-7.2)
 	}
 	switch r.Rejection {
 	case locktable.QueueFull:
 		return fmt.Sprintf(" (%d wait for %s)", r.Limit, r.Name)
-	case locktable.QuotaExceeded:
+	case locktable.AccessDenied:
+		if r.Name != "" {
+			return " to " + r.Name
+		}
+	case locktable.QuotaExceeded, locktable.TooManyTokens:
 		return fmt.Sprintf(" (limit %d)", r.Limit)
 	case locktable.StaleRequest:
 		return fmt.Sprintf(" (floor %d)", r.Floor)
@@ -126,6 +138,9 @@ func formatLimit(r locktable.Result) string {
 func formatEnd(reason locktable.EndReason, detail string) string {
 	if reason == locktable.NotEnded && detail == "" {
 		return ""
+	}
+	if reason == locktable.NotEnded {
+		return " (" + detail + ")"
 	}
 	s := nameOf(reasons, reason)
 	if detail != "" {

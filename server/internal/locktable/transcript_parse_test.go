@@ -116,17 +116,20 @@ func (s *script) read(in *inputLine) locktable.Command {
 	switch in.verb {
 	case "open":
 		in.next() // the session name is only documentation
+		principal, groups := s.sender(in, 0)
 		return &locktable.OpenSession{
-			Principal: in.text("principal", "alice"), Namespace: in.text("ns", locktable.DefaultNamespace),
+			Principal: principal, Groups: groups, Namespace: in.text("ns", locktable.DefaultNamespace),
 			TTL: cmp.Or(in.millis("ttl"), 30_000), Metadata: in.text("meta", ""), Nonce: in.text("nonce", ""),
 		}
 	case "renew":
 		id := s.session(in, in.next())
-		return &locktable.RenewSession{Principal: s.principal(in, id), Session: id, Acked: uint64(in.number("acked", 0))}
+		principal, groups := s.sender(in, id)
+		return &locktable.RenewSession{Principal: principal, Groups: groups, Session: id, Acked: uint64(in.number("acked", 0))}
 	case "close":
 		id := s.session(in, in.next())
+		principal, groups := s.sender(in, id)
 		return &locktable.CloseSession{
-			Principal: s.principal(in, id), Session: id, Abandon: in.flag("abandon"),
+			Principal: principal, Groups: groups, Session: id, Abandon: in.flag("abandon"),
 		}
 	case "acquire":
 		return s.acquire(in)
@@ -145,12 +148,6 @@ func (s *script) read(in *inputLine) locktable.Command {
 			c.Namespace, c.Nonce = in.text("ns", locktable.DefaultNamespace), in.text("nonce", "")
 		}
 		return c
-	case "revoke":
-		return &locktable.RevokeGrant{
-			Grant: grant(in), Session: locktable.SessionID(in.number("session", 0)), Namespace: in.text("ns", ""), Reason: in.rest(),
-		}
-	case "revoke-session":
-		return &locktable.RevokeSession{Session: s.session(in, in.next()), Namespace: in.text("ns", ""), Reason: in.rest()}
 	case "limits":
 		d := locktable.DefaultLimits
 		return &locktable.SetLimits{Limits: locktable.Limits{
@@ -165,7 +162,7 @@ func (s *script) read(in *inputLine) locktable.Command {
 	case "epoch":
 		return &locktable.RaiseEpoch{Epoch: uint32(in.parseInt(in.next()))}
 	}
-	return nil
+	return s.adminCommand(in)
 }
 
 func (s *script) acquire(in *inputLine) locktable.Command {
@@ -217,7 +214,7 @@ func (s *script) caller(in *inputLine) (locktable.Caller, string) {
 	if sender != "-" {
 		c.Session = s.session(in, sender)
 	}
-	c.Principal = s.principal(in, c.Session)
+	c.Principal, c.Groups = s.sender(in, c.Session)
 	return c, owner
 }
 
@@ -235,8 +232,8 @@ func (s *script) session(in *inputLine, word string) locktable.SessionID {
 	return id
 }
 
-func (s *script) principal(in *inputLine, id locktable.SessionID) string {
-	return in.text("principal", cmp.Or(s.principals[id], "alice"))
+func (s *script) sender(in *inputLine, id locktable.SessionID) (principal string, groups []string) {
+	return in.sender(cmp.Or(s.principals[id], "alice"))
 }
 
 // grant reads "#7", or "#2.7" for epoch 2.

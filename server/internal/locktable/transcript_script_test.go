@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // script interprets one transcript.
@@ -19,8 +20,9 @@ type script struct {
 	index      uint64           // index of the last entry
 	opened     locktable.SessionID
 	principals map[locktable.SessionID]string
-	deadlines  bool // print the session deadline with each result
-	quiet      bool // skip mode.afterEntry, to speed up bulk setup
+	deadlines  bool            // print the session deadline with each result
+	quiet      bool            // skip mode.afterEntry, to speed up bulk setup
+	draft      policy.Document // for the next policy command
 	checker    effectChecker
 }
 
@@ -161,6 +163,11 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 		s.tuning.PassLimit = int(in.number("pass-limit", int64(s.tuning.PassLimit)))
 		s.tuning.DedupEntries = int(in.number("dedup-entries", int64(s.tuning.DedupEntries)))
 		s.tuning.RetainedSessions = int(in.number("retained-sessions", int64(s.tuning.RetainedSessions)))
+		s.tuning.Tokens = int(in.number("tokens", int64(s.tuning.Tokens)))
+		s.tuning.ReservedResults = int(in.number("reserved-results", int64(s.tuning.ReservedResults)))
+		s.tuning.MaxResults = int(in.number("max-results", int64(s.tuning.MaxResults)))
+	case "allow", "quota", "usage", "tokens":
+		out = s.authDirective(in)
 	case "show":
 		s.deadlines = in.next() == "deadlines"
 	case "print":
@@ -214,7 +221,7 @@ func (s *script) ensureTable() *locktable.Table {
 func (s *script) open(number locktable.SessionID) error {
 	for s.opened < number {
 		c := &locktable.OpenSession{
-			Principal: "alice", Namespace: locktable.DefaultNamespace, TTL: 30_000,
+			Principal: "alice", Groups: adminGroups, Namespace: locktable.DefaultNamespace, TTL: 30_000,
 		}
 		if _, err := s.apply(s.clock, []locktable.Command{c}); err != nil {
 			return err
@@ -252,7 +259,7 @@ func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]
 	for i, r := range effects.Results {
 		if r.Session > s.opened && r.Outcome != locktable.Rejected {
 			s.opened = r.Session
-			s.principals[r.Session] = principal(commands[i])
+			s.principals[r.Session], _ = commands[i].Sender()
 		}
 		line := formatResult(commands[i], r)
 		if s.deadlines && r.Session != 0 {
@@ -269,14 +276,4 @@ func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]
 		out = append(out, "backlog left")
 	}
 	return out, nil
-}
-
-func principal(c locktable.Command) string {
-	switch c := c.(type) { //nolint:gochecksumtype // only these commands open sessions
-	case *locktable.OpenSession:
-		return c.Principal
-	case *locktable.Acquire:
-		return c.Principal
-	}
-	return ""
 }

@@ -33,8 +33,8 @@ type Status struct {
 // Status returns the table's counters and settings.
 func (t *Table) Status() Status {
 	sessions := 0
-	for _, n := range t.sessionCounts {
-		sessions += int(n)
+	for _, a := range t.accounts[PrincipalScope] {
+		sessions += int(a.Sessions)
 	}
 	return Status{
 		ClusterID: t.globals.clusterID, Index: t.globals.index, Time: t.globals.time, Epoch: t.globals.epoch,

@@ -16,8 +16,10 @@ func (t *Table) detachWait(r *request) {
 	t.dequeue(r)
 	t.deadlines.remove(&r.timer)
 	t.waiterCount--
+	r.session.tenant.charge(Usage{Waiters: -1, Bytes: -r.bytes()})
 	if r.converts == 0 {
 		r.session.queuedAcquires--
+		r.session.tenant.charge(Usage{Grants: -1})
 	}
 	r.owner.removeWait(r)
 	r.ns.removeChild(r)

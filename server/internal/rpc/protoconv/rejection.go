@@ -145,6 +145,9 @@ func withLimit(detail *v1.Error, a Applied, scope, resource string) *v1.Error {
 }
 
 func quotaError(a Applied) *v1.Error {
+	if a.Quota.Resource != locktable.NoResource {
+		return policyQuotaError(a)
+	}
 	scope, resource := "the principal", "sessions" // A command without a session was opening one.
 	if session := a.Command.Subject().Session; session != 0 {
 		scope, resource = fmt.Sprintf("session %d", session), "grants"

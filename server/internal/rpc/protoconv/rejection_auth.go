@@ -52,3 +52,16 @@ func tooManyTokensError(a Applied) *v1.Error {
 	detail.Hint = "revoke unused tokens"
 	return detail
 }
+
+// policyQuotaError reports a limit of a namespace's or principal's quota (HF-16.1).
+func policyQuotaError(a Applied) *v1.Error {
+	q, name := a.Quota, a.Namespace
+	if q.Scope == locktable.PrincipalScope {
+		principal, _ := a.Command.Sender()
+		name = cmp.Or(principal, "(anonymous)")
+	}
+	detail := apierror.New(apierror.QuotaExceeded, fmt.Sprintf("%s %s", q.Scope, name), q.Max, q.Resource)
+	detail.Limit = fmt.Sprintf("at most %d %s", q.Max, q.Resource)
+	detail.Hint = fmt.Sprintf("retry once fewer %[1]s are in use, or ask an administrator to raise max_%[1]s in the policy", q.Resource)
+	return detail
+}

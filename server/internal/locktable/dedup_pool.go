@@ -1,0 +1,90 @@
+package locktable
+
+import "github.com/tidwall/btree"
+
+// Limits on the unacknowledged results of a namespace or principal (HF-16.2).
+//
+// Rejecting commands cannot bound these results, because renewals and releases must succeed and a
+// rejection is itself a result. Once an account has too many, each new result therefore evicts the
+// account's oldest one, in whichever session that is. Clients that acknowledge their results have
+// only recent ones, so they are affected last.
+//
+// An account's pool orders its sessions by their oldest result. To keep commands cheap, a session is
+// inserted with its first result and is moved only when an eviction finds it to be out of place.
+
+// poolItem is a session in a pool.
+type poolItem struct {
+	index   uint64 // lower bound on the firstIndex of the session's entries
+	session *session
+}
+
+func (a poolItem) less(b poolItem) bool {
+	return a.index < b.index || a.index == b.index && a.session.id < b.session.id
+}
+
+// addToPool inserts a session that has entries, unless it is in the pool already.
+func (t *Table) addToPool(a *account, s *session) {
+	if s.poolIndex[a.scope] != 0 {
+		return
+	}
+	if a.pool == nil {
+		a.pool = btree.NewBTreeGOptions(poolItem.less, btree.Options{NoLocks: true})
+	}
+	s.poolIndex[a.scope] = t.store.dedup.At(s.dedup.First).firstIndex
+	a.pool.Set(poolItem{s.poolIndex[a.scope], s})
+}
+
+func (a *account) removeFromPool(s *session) {
+	if a.pool != nil {
+		a.pool.Delete(poolItem{s.poolIndex[a.scope], s})
+		s.poolIndex[a.scope] = 0
+	}
+}
+
+// limitResults makes room for the result that a session has just stored.
+func (t *Table) limitResults(s *session) {
+	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
+		t.evictOldestEntry(s)
+		return
+	}
+	for _, a := range &s.tenant {
+		if t.hasTooManyResults(a) {
+			t.evictOldestEntry(t.oldestInPool(a))
+		}
+	}
+}
+
+func (t *Table) hasTooManyResults(a *account) bool {
+	if a.Results <= int64(t.tuning.ReservedResults) || t.tuning.MaxResults == 0 {
+		return false
+	}
+	if limit := a.quota.MaxBytes; limit > 0 && uint64(a.Bytes) > limit {
+		return true
+	}
+	// Without a quota only principals are limited, because a client can use any number of namespaces.
+	return a.scope == PrincipalScope && (t.globals.memoryFull || a.Results > int64(t.tuning.MaxResults))
+}
+
+// oldestInPool returns the session with the account's oldest result. Among results of the same
+// batch, it prefers the lowest session ID. The account must have a result.
+func (t *Table) oldestInPool(a *account) *session {
+	for {
+		first, _ := a.pool.Min()
+		s := first.session
+		if s.dedup.Len > 0 && t.store.dedup.At(s.dedup.First).firstIndex == first.index {
+			return s
+		}
+		a.removeFromPool(s)
+		if s.dedup.Len > 0 {
+			t.addToPool(a, s)
+		}
+	}
+}
+
+// evictOldestEntry drops a session's oldest entry and raises the floor to its ID (HF-7.2).
+func (t *Table) evictOldestEntry(s *session) {
+	oldest := t.store.dedup.At(s.dedup.First)
+	t.store.touch(s.header())
+	s.floor = max(s.floor, oldest.request)
+	t.dropDedupEntry(s, oldest)
+}

@@ -1,0 +1,158 @@
+package locktable
+
+import (
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// Usage is the state that counts toward the quotas of a namespace or principal (HF-16.1, HF-16.2).
+type Usage struct {
+	Sessions int64 // live sessions
+	Grants   int64 // includes ending grants and queued acquires
+	Waiters  int64 // queued acquires and upgrades
+	Results  int64 // deduplication entries
+	Bytes    int64
+}
+
+// Usage returns the usage of a namespace or principal.
+func (t *Table) Usage(scope QuotaScope, name string) Usage {
+	if a := t.accounts[scope][name]; a != nil {
+		return a.Usage
+	}
+	return Usage{}
+}
+
+// account tracks the usage of one namespace or principal, whether or not it has a quota. It is
+// derived state, and exists as long as Bytes is positive.
+type account struct {
+	Usage
+	limited bool // quota is not zero
+	scope   QuotaScope
+	name    string
+	quota   policy.Quota
+	pool    *btree.BTreeG[poolItem] // see dedup_pool.go; allocated on first use
+}
+
+// tenant is the pair of accounts that an entity is charged to, indexed by QuotaScope.
+type tenant [scopeCount]*account
+
+// ensureTenant creates the accounts if necessary. The caller must charge them or call removeIfUnused.
+func (t *Table) ensureTenant(namespace, principal string) tenant {
+	return tenant{t.ensureAccount(NamespaceScope, namespace), t.ensureAccount(PrincipalScope, principal)}
+}
+
+func (t *Table) ensureAccount(scope QuotaScope, name string) *account {
+	a := t.accounts[scope][name]
+	if a == nil {
+		a = &account{scope: scope, name: strings.Clone(name)}
+		a.setQuota(t.auth.Policy)
+		t.accounts[scope][a.name] = a
+	}
+	return a
+}
+
+func (t *Table) removeIfUnused(tn tenant) {
+	for _, a := range tn {
+		if a.Bytes == 0 {
+			delete(t.accounts[a.scope], a.name)
+		}
+	}
+}
+
+// charge adds to the usage of both accounts. Negative values refund an earlier charge.
+func (tn *tenant) charge(delta Usage) {
+	tn[NamespaceScope].add(delta)
+	tn[PrincipalScope].add(delta)
+}
+
+// chargeBytes is a cheaper form of charge.
+func (tn *tenant) chargeBytes(delta int64) {
+	tn[NamespaceScope].Bytes += delta
+	tn[PrincipalScope].Bytes += delta
+}
+
+// chargeByName is chargeBytes for an entity that may be the tenant's only one.
+func (t *Table) chargeByName(namespace, principal string, delta int64) {
+	tn := t.ensureTenant(namespace, principal)
+	tn.chargeBytes(delta)
+	t.removeIfUnused(tn)
+}
+
+func (u *Usage) add(delta Usage) {
+	u.Sessions += delta.Sessions
+	u.Grants += delta.Grants
+	u.Waiters += delta.Waiters
+	u.Results += delta.Results
+	u.Bytes += delta.Bytes
+}
+
+// Sizes in bytes, not counting strings (HF-16.2). They approximate the memory that is used, but are
+// part of the semantics, so they must not follow changes to the data structures.
+//
+// A waiter is larger than the grant and result that replace it, and a tombstone is no larger than
+// its grant. Those transitions therefore need no quota check.
+const (
+	sessionSize    = 1024
+	grantSize      = 256
+	holdSize       = 256 // for each name and ancestor of a grant or tombstone
+	waiterSize     = 768
+	queueEntrySize = 512 // for each name and ancestor of a waiter
+	parentSize     = 8
+	resultSize     = 128
+	tombstoneSize  = 256
+	nonceSize      = 256 // only for a cancelled nonce; other nonces are part of their session
+)
+
+func sessionBytes(namespace, principal, metadata, nonce string) int64 {
+	return int64(sessionSize + len(namespace) + len(principal) + len(metadata) + len(nonce))
+}
+
+func (s *session) bytes() int64 {
+	return sessionBytes(s.namespace, s.principal, s.metadata, s.nonce) + int64(len(s.detail))
+}
+
+func grantBytes(owner, metadata string, parents int) int64 {
+	return int64(grantSize + len(owner) + len(metadata) + parentSize*parents)
+}
+
+// bytes excludes the holds, because an ended grant is retained without them.
+func (g *grant) bytes() int64 {
+	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail))
+}
+
+func holdBytes(name string) int64 { return int64(holdSize + len(name)) }
+
+func claimBytes(expanded []Claim) (n int64) {
+	for _, c := range expanded {
+		n += holdBytes(c.Name)
+	}
+	return n
+}
+
+// usage returns what the acquire needs for a new grant.
+func (c *Acquire) usage(expanded []Claim) Usage {
+	return Usage{Grants: 1, Bytes: grantBytes(c.Owner, c.Metadata, len(c.Parents)) + claimBytes(expanded)}
+}
+
+// bytes is valid while the request is queued.
+func (r *request) bytes() int64 {
+	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents)
+	for _, group := range r.groups {
+		n += len(group)
+	}
+	for i := range r.entries {
+		n += queueEntrySize + len(r.entries[i].lock.name)
+	}
+	return int64(n)
+}
+
+func (entry *dedupEntry) bytes() int64 { return int64(resultSize + len(entry.detail())) }
+
+func (ts *tombstone) bytes() int64 { return tombstoneSize + claimBytes(ts.claims) }
+
+func (n *nonce) bytes() int64 {
+	return int64(nonceSize + len(n.namespace) + len(n.principal) + len(n.nonce))
+}

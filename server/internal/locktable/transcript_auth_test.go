@@ -1,0 +1,80 @@
+package locktable_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+var adminGroups = []string{policy.AdminGroup}
+
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+}
+
+// sender reads the principal and groups options. A principal without a colon is an administrator.
+func (in *inputLine) sender(fallback string) (principal string, groups []string) {
+	principal = in.text("principal", fallback)
+	if principal != "" && !strings.Contains(principal, ":") {
+		return principal, adminGroups
+	}
+	return principal, splitList(in.text("groups", ""))
+}
+
+// adminCommand reads a revocation, or a change to the policy or tokens. It returns nil for other verbs.
+func (s *script) adminCommand(in *inputLine) locktable.Command {
+	principal, groups := in.sender("")
+	switch in.verb {
+	case "revoke":
+		return &locktable.RevokeGrant{
+			Principal: principal, Groups: groups,
+			Grant: grant(in), Session: locktable.SessionID(in.number("session", 0)), Namespace: in.text("ns", ""), Reason: in.rest(),
+		}
+	case "revoke-session":
+		return &locktable.RevokeSession{
+			Principal: principal, Groups: groups, Session: s.session(in, in.next()), Namespace: in.text("ns", ""), Reason: in.rest(),
+		}
+	case "policy":
+		c := &locktable.SetPolicy{Principal: principal, Groups: groups, Policy: s.draft, CheckRevision: in.has("revision")}
+		c.ExpectedRevision, s.draft = uint64(in.number("revision", 0)), policy.Document{}
+		return c
+	case "create-token":
+		return &locktable.CreateToken{
+			Principal: principal, Groups: groups, ID: in.next(), Name: in.text("name", "billing"),
+			Hash: sha256.Sum256([]byte(in.text("secret", ""))), CreatedAt: in.number("now", 0), ExpiresAt: in.number("expires", 1000),
+		}
+	case "revoke-token":
+		return &locktable.RevokeToken{Principal: principal, Groups: groups, ID: in.next()}
+	}
+	return nil
+}
+
+// authDirective adds to the next policy, or prints the tokens or a tenant's usage.
+func (s *script) authDirective(in *inputLine) (out []string) {
+	switch in.verb {
+	case "allow":
+		s.draft.Roles = append(s.draft.Roles, policy.Role{
+			Name: fmt.Sprint("role-", len(s.draft.Roles)), Subjects: splitList(in.next()),
+			Rules: []policy.Rule{{Actions: splitList(in.next()), Namespace: in.next(), Prefix: in.next()}},
+		})
+	case "quota":
+		s.draft.Quotas = append(s.draft.Quotas, policy.Quota{
+			Namespace: in.text("ns", ""), Principal: in.text("principal", ""),
+			MaxSessions: uint32(in.number("sessions", 0)), MaxGrants: uint32(in.number("grants", 0)),
+			MaxWaiters: uint32(in.number("waiters", 0)), MaxBytes: uint64(in.number("bytes", 0)),
+		})
+	case "usage":
+		return []string{fmt.Sprintf("%+v", s.ensureTable().Usage(locktable.NamespaceScope, in.text("ns", locktable.DefaultNamespace)))}
+	case "tokens":
+		tokens, more := s.ensureTable().AuthState().Tokens(in.text("after", ""), int(in.number("limit", 100)))
+		var ids []string
+		for _, token := range tokens {
+			ids = append(ids, token.ID)
+		}
+		return []string{fmt.Sprintf("tokens %v more=%v", ids, more)}
+	}
+	return nil
+}
