@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -250,58 +248,4 @@ func sessionHealth(s *holdfastv1.WaitStep) string {
 		return ""
 	}
 	return " [" + strings.Join(parts, "; ") + "]"
-}
-
-func newSessionsCommand(a *app) *cobra.Command {
-	var stale bool
-	cmd := &cobra.Command{
-		Use:     "sessions",
-		Short:   "List sessions",
-		Example: `  holdfast sessions`,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.listSessions(cmd.Context(),
-				&holdfastv1.ListSessionsRequest{Namespace: a.namespace, PageSize: pageSize, Stale: stale})
-		},
-	}
-	addStaleFlag(cmd, &stale)
-	return cmd
-}
-
-func (a *app) listSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) error {
-	all := &holdfastv1.ListSessionsResponse{}
-	for {
-		page, err := invoke(ctx, a, true,
-			func(ctx context.Context, n *nodeClient) (*holdfastv1.ListSessionsResponse, error) {
-				return n.sessions.ListSessions(ctx, request)
-			})
-		if err != nil {
-			return err
-		}
-		all.Sessions = append(all.Sessions, page.GetSessions()...)
-		all.Stamp, all.Cluster = page.GetStamp(), page.GetCluster()
-		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
-			break
-		}
-	}
-	if a.format == outputJSON {
-		return printJSON(a.stdout, all)
-	}
-	if len(all.GetSessions()) == 0 {
-		fmt.Fprintln(a.stderr, "no sessions")
-		return nil
-	}
-	slices.SortStableFunc(all.GetSessions(), func(x, y *holdfastv1.SessionInfo) int { // oldest first
-		return cmp.Compare(y.GetAge().AsDuration(), x.GetAge().AsDuration())
-	})
-	t := newTable(a.stdout, "SESSION", "GRANTS", "WAITING", "TTL", "EXPIRES IN", "AGE", "METADATA")
-	for _, s := range all.GetSessions() {
-		metadata := s.GetMetadata()
-		if s.GetImplicit() {
-			metadata = strings.TrimSpace("(implicit) " + metadata)
-		}
-		t.row(ownerName(s.GetSessionId(), ""), fmt.Sprint(s.GetGrants()), fmt.Sprint(s.GetWaiting()),
-			formatDuration(s.GetTtl()), formatDuration(s.GetExpiresIn()), formatDuration(s.GetAge()), metadata)
-	}
-	return t.flush()
 }

@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 func newRevokeCommand(a *app) *cobra.Command {
@@ -59,7 +63,7 @@ have writes in flight, which only a fencing token check can reject.`,
 			}
 			return a.printResult(res, "revoked session=%d", id)
 		},
-	})
+	}, newRevokePrincipalCommand(a, &reason))
 	return cmd
 }
 
@@ -69,4 +73,81 @@ func parseSession(s string) (uint64, error) {
 		return 0, usageError("list session IDs with: holdfast sessions", "invalid session ID %q", s)
 	}
 	return id, nil
+}
+
+func newRevokePrincipalCommand(a *app, reason *string) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "principal PRINCIPAL",
+		Short: "Revoke all sessions of a principal",
+		Long: `List the principal's sessions and revoke them one by one. Revoke its tokens or remove
+its roles first, or its clients will open new sessions.`,
+		Example: `  holdfast revoke principal token:billing --all-namespaces --reason "token leaked"`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !strings.Contains(args[0], ":") || strings.HasPrefix(args[0], "group:") {
+				return usageError("use a principal that 'holdfast sessions' shows, such as token:billing", "invalid principal %q", args[0])
+			}
+			ctx, stop := cancelOnInterrupt(cmd.Context())
+			defer stop()
+			return a.revokePrincipal(ctx, args[0], a.sessionNamespace(all), *reason)
+		},
+	}
+	addAllNamespacesFlag(cmd, &all)
+	return cmd
+}
+
+func (a *app) revokePrincipal(ctx context.Context, principal, namespace, reason string) error {
+	scope := "all namespaces"
+	if namespace != policy.Wildcard {
+		scope = "namespace " + cmp.Or(namespace, "default") + " (see --all-namespaces)"
+		if err := a.requireRevoke(ctx, namespace); err != nil {
+			return err
+		}
+	}
+	listed, err := a.fetchSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: pageSize})
+	if err != nil {
+		return err
+	}
+	sessions := slices.DeleteFunc(listed.GetSessions(), func(s *holdfastv1.SessionInfo) bool { return s.GetPrincipal() != principal })
+	if a.format == outputText {
+		fmt.Fprintf(a.stderr, "%s has %s in %s\n", printable(principal), pluralize(len(sessions), "session"), scope)
+	}
+	return a.revokeSessions(ctx, sessions, reason)
+}
+
+// requireRevoke fails unless the caller may revoke in the whole namespace. With partial access, the
+// listing would omit other principals' sessions, and the command would seem to have succeeded.
+func (a *app) requireRevoke(ctx context.Context, namespace string) error {
+	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.CheckAccessResponse, error) {
+		return n.auth.CheckAccess(ctx, &holdfastv1.CheckAccessRequest{Action: policy.Revoke.String(), Namespace: namespace})
+	})
+	if err == nil && !res.GetAllowed() {
+		return exitErrorf(exitDenied, deniedHint, "revoking sessions requires the revoke action on the whole namespace")
+	}
+	return err
+}
+
+// revokeSessions skips the sessions that have ended since they were listed.
+func (a *app) revokeSessions(ctx context.Context, sessions []*holdfastv1.SessionInfo, reason string) error {
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	for _, s := range sessions {
+		request := &holdfastv1.RevokeSessionRequest{SessionId: s.GetSessionId(), Namespace: s.GetNamespace(), Reason: reason}
+		_, err := callWithRetry(ctx, c, a.timeout, true,
+			tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeSessionResponse, error) {
+				return n.admin.RevokeSession(ctx, request)
+			}))
+		switch rejection := errorDetail(err).GetReason(); {
+		case err == nil:
+			_ = a.printResult(s, "revoked session=%d namespace=%s", s.GetSessionId(), s.GetNamespace()) // run reports write errors
+		case rejection != holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED &&
+			rejection != holdfastv1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND:
+			return err
+		}
+	}
+	return nil
 }

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the scripts in testdata/script. It adds these commands to testscript:
 //
-//	nodes N                    start a cluster and set HOLDFAST_ENDPOINTS
+//	nodes N [secure]           start a cluster and set HOLDFAST_ENDPOINTS and, if secure, HOLDFAST_CACERT
 //	kill-node I, start-node I  kill or restart node I, counting from 1
 //	exits CODE COMMAND...      run a command and check its exit code
 //	eventually RE COMMAND...   rerun a command until its output matches RE
@@ -89,13 +89,14 @@ const testTimeout = 30 * time.Second
 type clusterKey struct{}
 
 func scriptNodes(ts *testscript.TestScript, _ bool, args []string) {
-	count, err := strconv.Atoi(strings.Join(args, ""))
+	secure := len(args) > 1 && args[1] == "secure"
+	count, err := strconv.Atoi(args[0])
 	ts.Check(err)
 	port, err := devcluster.FreePorts(count)
 	ts.Check(err)
 	binary, err := exec.LookPath("holdfast")
 	ts.Check(err)
-	c, err := devcluster.New(devcluster.Config{Binary: binary, Dir: ts.MkAbs("cluster"), Nodes: count, ClientPort: port})
+	c, err := devcluster.New(devcluster.Config{Binary: binary, Dir: ts.MkAbs("cluster"), Nodes: count, ClientPort: port, Secure: secure})
 	ts.Check(err)
 	*ts.Value(clusterKey{}).(*devcluster.Cluster) = *c
 	ts.Defer(func() {
@@ -107,6 +108,9 @@ func scriptNodes(ts *testscript.TestScript, _ bool, args []string) {
 	defer cancel()
 	ts.Check(c.Start(ctx))
 	ts.Setenv("HOLDFAST_ENDPOINTS", strings.Join(c.Endpoints(), ","))
+	if secure {
+		ts.Setenv("HOLDFAST_CACERT", c.Credentials.CAFile)
+	}
 	ts.Setenv("DIR1", c.Nodes[0].Dir)
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // Views are read-only queries (HF-9.1, HF-9.2). They may run concurrently with each other. Apply is
@@ -245,7 +247,8 @@ func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions
 	return t.SessionsOf("", namespace, after, limit)
 }
 
-// SessionsOf is like Sessions for the sessions of one principal. The empty principal matches all.
+// SessionsOf is like Sessions for the sessions of one principal. The empty principal matches all,
+// as does the namespace policy.Wildcard.
 func (t *Table) SessionsOf(principal, namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
 	var first []*session
 	last := SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page
@@ -256,7 +259,8 @@ func (t *Table) SessionsOf(principal, namespace string, after SessionID, limit i
 		}
 	}
 	for id, s := range t.sessions { // keeps at most about 2*limit candidates
-		if id > after && id < last && s.alive() && s.namespace == namespace && (principal == "" || s.principal == principal) {
+		if id > after && id < last && s.alive() && (s.namespace == namespace || namespace == policy.Wildcard) &&
+			(principal == "" || s.principal == principal) {
 			if first = append(first, s); len(first)/2 > limit {
 				keepFirst()
 			}

@@ -11,6 +11,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -43,20 +44,20 @@ func (s sessionService) CloseSession(ctx context.Context, req *v1.CloseSessionRe
 }
 
 func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
-	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
+	need, namespaceErr := parseSessionScope(req.GetNamespace())
 	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
 	after, tokenErr := protoconv.ParseSessionPageToken(req.GetPageToken())
 	if err := cmp.Or(namespaceErr, sizeErr, tokenErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
 	resp, more := &v1.ListSessionsResponse{}, false
-	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
+	err := s.readTable(ctx, req.GetStale(), need, resp, func(t *tableView) {
 		principal := "" // all principals
 		if !t.filter.Visible("") {
 			principal = guard.Caller(ctx).Principal
 		}
 		var sessions []locktable.SessionView
-		sessions, more = t.SessionsOf(principal, namespace, after, size)
+		sessions, more = t.SessionsOf(principal, need.Namespace, after, size)
 		for i := range sessions {
 			resp.Sessions = append(resp.Sessions, protoconv.Session(&sessions[i], t.Time()))
 		}
@@ -71,6 +72,16 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 	}
 	resp.Cluster = s.router.ClusterRef()
 	return resp, nil
+}
+
+// parseSessionScope returns the access that listing a namespace's sessions needs. Only a rule for every
+// name in every namespace allows the wildcard.
+func parseSessionScope(namespace string) (guard.Requirement, *v1.Error) {
+	if namespace == policy.Wildcard {
+		return guard.Requirement{Action: policy.Read, Namespace: namespace}, nil
+	}
+	namespace, err := protoconv.ParseNamespace(namespace)
+	return mayReadPartOf(namespace, ""), err
 }
 
 // Events streams the events of one session. All nodes produce the same events, so a client can

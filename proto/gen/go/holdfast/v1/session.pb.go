@@ -476,7 +476,8 @@ func (x *CloseSessionResponse) GetCluster() *ClusterRef {
 // ListSessionsRequest selects a page of sessions.
 type ListSessionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Namespace to read from. Default: `default`.
+	// Namespace to read from. Default: `default`. The value `*` selects all namespaces, and requires
+	// the `read` action on all of them.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Maximum number of sessions to return, from 1 to 1,000. Default: 100.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
