@@ -19,6 +19,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 )
 
@@ -49,8 +50,9 @@ func waitInFlight(t *testing.T, budget *admission.Budget, want int) {
 // newTestFilter returns a requestFilter that serves method at "/".
 func newTestFilter(budget *admission.Budget, method http.HandlerFunc) *requestFilter {
 	return &requestFilter{
-		checkPermission: newTestServices(panickingNode{}).checkPermission,
-		node:            panickingNode{}, budget: budget, methods: map[string]http.Handler{"/": method}}
+		checkPermission: guard.New(guard.Config{}).Authenticate,
+		node:            panickingNode{}, budget: budget, methods: map[string]http.Handler{"/": method},
+	}
 }
 
 // HF-10.6: stalled uploads must neither exhaust memory nor lock out newer requests.

@@ -284,6 +284,42 @@ var validationCases = map[string]methodCases{
 			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
 		}, badNamespaces(`{"namespace":"%s"}`)),
 	},
+	"AuthService/WhoAmI":    {valid: []string{`{}`}},
+	"AuthService/GetPolicy": {valid: []string{`{}`}},
+	"AuthService/CheckAccess": {
+		valid: []string{`{"action":"lock","name":"a"}`},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidArgument, "action", "lock, read, revoke, monitor, operate, audit or admin"},
+			{`{"action":"admin","name":"a"}`, invalidArgument, "name", ""},
+			{`{"action":"lock","groups":["group:a:b"]}`, invalidArgument, "groups", ""},
+			{`{"action":"lock","principal":"` + filler(2049) + `"}`, invalidArgument, "principal", "at most 2048 bytes"},
+		}, badNamespaces(`{"action":"lock","namespace":"%s"}`)),
+	},
+	"AuthService/SetPolicy": {
+		valid: []string{`{"policy":{}}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "policy", "send an empty policy to remove all roles"},
+			{`{"policy":{"audit":[{}]}}`, invalidArgument, "policy.audit[0].namespace", "a namespace, or * for all"},
+		},
+	},
+	"AuthService/CreateToken": {
+		valid: []string{`{"name":"billing"}`},
+		bad: []badRequest{
+			{`{"name":"a:b"}`, invalidArgument, "name", "1 to 128 letters, digits, '.', '_', '-' or '@'"},
+			{`{"name":"a","ttl":"0s"}`, invalidArgument, "ttl", "at least 1s"},
+			{`{"name":"a","ttl":"400000000s"}`, invalidArgument, "ttl", "at most 3650d"},
+		},
+	},
+	"AuthService/ListTokens": {
+		valid: []string{`{}`},
+		bad: []badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageToken":"x"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+		},
+	},
+	"AuthService/RevokeToken": {
+		valid: []string{`{"id":"0123456789abcdef"}`}, bad: []badRequest{{`{}`, invalidArgument, "id", "16 hexadecimal digits"}},
+	},
 	"ClusterService/AwaitLeader": {valid: []string{`{"afterTerm":"3"}`}},
 	"ClusterService/GetStatus":   {valid: []string{`{}`}},
 	"ClusterService/AddMember": {

@@ -1,0 +1,133 @@
+package rpc
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
+)
+
+// unredactedFields lists the text that package redact leaves in responses, by the reason why that is
+// safe. An entry matches the end of a field's path.
+var unredactedFields = map[string][]string{
+	"any caller may see it": {
+		"ClusterRef.cluster_id", "ClusterRef.leader", "GetStatusResponse.node_id", "GetStatusResponse.leader_id",
+		"Member.node_id", "Member.client_url", "EventsResponse.cursor", "WatchLocksResponse.cursor",
+	},
+	"it describes the caller": {
+		"WhoAmIResponse.principal", "WhoAmIResponse.groups", "WhoAmIResponse.method", "CheckAccessResponse.role",
+		"WhoAmIResponse.roles Role.name", "Role.rules Rule.actions", "Role.rules Rule.namespace", "Role.rules Rule.prefix",
+		"WhoAmIResponse.roles Role.subjects", // never set; see policy.Access.Roles
+	},
+	"it concerns the caller's own request or grant": {
+		"AcquireResponse.grant Grant.claims Claim.name", "ConvertResponse.grant Grant.claims Claim.name",
+		"RenewResponse.grant Grant.claims Claim.name", "CancelResponse.grant Grant.claims Claim.name",
+		"EventsResponse.grant Grant.claims Claim.name",
+		"AcquireResponse.detail", "ConvertResponse.detail", "EventsResponse.detail",
+		"Error.message", "Error.field", "Error.limit", "Error.hint", "Error.leader",
+	},
+	"the handler returns only visible locks": {
+		"Lock.name", "ListLocksResponse.next_page_token",
+		"Lock.holders Holder.owner", "Lock.holders Holder.principal", "Lock.holders Holder.session_metadata",
+		"Lock.waiters Waiter.owner", "Lock.waiters Waiter.principal",
+	},
+	"the handler returns only visible sessions": {
+		"SessionInfo.namespace", "SessionInfo.metadata", "SessionInfo.principal", "ListSessionsResponse.next_page_token",
+	},
+}
+
+// HF-15.8: the test sets each text field of each response to its own path, and redacts the response for
+// a caller without any access. Methods that require a cluster action are not redacted.
+func TestEveryResponseFieldIsClassified(t *testing.T) {
+	var remaining []string
+	for name, method := range apiMethods() {
+		if permissions["/holdfast.v1."+name].action != 0 {
+			continue
+		}
+		messageType, err := protoregistry.GlobalTypes.FindMessageByName(method.Output().FullName())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for variant := range messageVariants {
+			response := messageType.New()
+			fillWithPaths(response, "", variant)
+			remaining = append(remaining, pathPattern.FindAllString(prototext.Format(redactAll(response.Interface())), -1)...)
+		}
+	}
+	for _, fields := range unredactedFields {
+		for _, field := range fields {
+			before := len(remaining)
+			remaining = slices.DeleteFunc(remaining, func(path string) bool { return strings.HasSuffix(path, " "+field+">") })
+			if len(remaining) == before {
+				t.Errorf("%s does not appear in any redacted response; remove it from unredactedFields", field)
+			}
+		}
+	}
+	slices.Sort(remaining)
+	for _, path := range slices.Compact(remaining) {
+		t.Errorf("%s must be cleared by package redact, or listed in unredactedFields", path)
+	}
+}
+
+// messageVariants exceeds the number of cases in any oneof.
+const messageVariants = 16
+
+var pathPattern = regexp.MustCompile(`< [^>]+>`)
+
+// redactAll redacts a response in the form in which the server does.
+func redactAll(response proto.Message) proto.Message {
+	switch r := response.(type) {
+	case *v1.GetStatusResponse:
+		return redact.Status(r)
+	case *v1.ExecuteResponse:
+		response = &peerv1.Reply{Reply: &peerv1.Reply_Execute{Execute: r}}
+	case *v1.AcquireResponse:
+		response = &v1.OperationResult{Result: &v1.OperationResult_Acquire{Acquire: r}}
+	case *v1.ConvertResponse:
+		response = &v1.OperationResult{Result: &v1.OperationResult_Convert{Convert: r}}
+	case *v1.CancelResponse:
+		result := &v1.OperationResult{Result: &v1.OperationResult_Cancel{Cancel: r}}
+		response = &peerv1.Reply{Reply: &peerv1.Reply_Operation{Operation: result}}
+	}
+	redact.Filter{Access: &policy.Access{}, Namespace: "default"}.Response(response)
+	return response
+}
+
+// fillWithPaths sets every text field in and below m. variant selects the case of each oneof.
+func fillWithPaths(m protoreflect.Message, parent string, variant int) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		if oneof := field.ContainingOneof(); oneof != nil && oneof.Fields().Get(variant%oneof.Fields().Len()) != field {
+			continue
+		}
+		path := parent + " " + strings.TrimPrefix(string(field.FullName()), "holdfast.v1.")
+		value := m.NewField(field)
+		if field.IsList() {
+			value = value.List().NewElement()
+		}
+		switch field.Kind() {
+		case protoreflect.StringKind:
+			value = protoreflect.ValueOfString("<" + path + ">")
+		case protoreflect.BytesKind:
+			value = protoreflect.ValueOfBytes([]byte("<" + path + ">"))
+		case protoreflect.MessageKind:
+			fillWithPaths(value.Message(), path, variant) // panics on a map, which no response has yet
+		}
+		if field.IsList() {
+			m.Mutable(field).List().Append(value)
+		} else {
+			m.Set(field, value)
+		}
+	}
+}
