@@ -1,0 +1,66 @@
+package raftnode
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// fakeJournal remembers the last index of each kind of call.
+type fakeJournal struct {
+	applied, restored, configured atomic.Uint64
+	failing                       atomic.Bool
+}
+
+func (j *fakeJournal) Applied(a Applied) {
+	if a.Restored {
+		j.restored.Store(a.Effects.Index)
+	} else {
+		j.applied.Store(a.Effects.Index)
+	}
+}
+
+func (j *fakeJournal) Configured(index uint64, _ time.Time, _ []Member) { j.configured.Store(index) }
+
+func (j *fakeJournal) Sync() error {
+	if j.failing.Load() {
+		return errors.New("disk full")
+	}
+	return nil
+}
+
+// HF-17.3
+func TestSnapshotRequiresSyncedJournal(t *testing.T) {
+	var j *fakeJournal
+	m := newTestNode(t)
+	m.configure = func(c *Config) { j = &fakeJournal{}; c.Journal = j }
+	restart := func() {
+		m.mustClose()
+		m.mustStart(false)
+		m.waitLeading()
+	}
+	m.mustStart(true)
+	m.waitLeading()
+	if err := errors.Join(m.propose(1), m.Move(t.Context(), m.ID(), m.addr)); err != nil {
+		t.Fatal(err)
+	}
+	applied, configured := j.applied.Load(), j.configured.Load()
+
+	j.failing.Store(true)
+	if m.Snapshot(t.Context()) == nil {
+		t.Error("a snapshot succeeded although the journal was not synced")
+	}
+	restart()
+	if j.applied.Load() != applied || j.configured.Load() != configured {
+		t.Errorf("replayed entries %d and %d, want %d and %d", j.applied.Load(), j.configured.Load(), applied, configured)
+	}
+
+	if err := m.Snapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	restart()
+	if got := j.restored.Load(); got != configured || got <= applied {
+		t.Errorf("restored up to entry %d, want the membership entry %d", got, configured)
+	}
+}

@@ -1,0 +1,98 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+)
+
+const diskBytes = 64 << 20
+
+// smallDisk returns the path of a small file system. It lives in the mount namespace of a helper
+// process, so it needs no privileges.
+func smallDisk(t *testing.T) string {
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--mount", "sh", "-c",
+		fmt.Sprintf(`mount -t tmpfs -o size=%d tmpfs "$0" && echo && exec sleep 600`, diskBytes), dir)
+	mounted, err := cmd.StdoutPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+	if _, err := mounted.Read(make([]byte, 1)); err != nil {
+		t.Skip("cannot mount a tmpfs: this test needs unprivileged user namespaces")
+	}
+	return fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, dir)
+}
+
+// fill uses up the disk, and returns a function that frees the space.
+func fill(t *testing.T, disk string) (free func()) {
+	path := filepath.Join(disk, "filler")
+	if err := os.WriteFile(path, make([]byte, diskBytes+1), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("got %v, want a full disk", err)
+	}
+	return func() { check(t, os.Remove(path)) }
+}
+
+// HF-17.6
+func TestFullDisk(t *testing.T) {
+	disk := smallDisk(t)
+	dir := filepath.Join(disk, "audit")
+	c := startCluster(t, 1, "--audit-dir", dir, "--snapshot-bytes=1048576", "--trailing=8")
+	node := c.Nodes[0]
+	held, err := c.billing.Lock("payments/held").Acquire(c.ctx)
+	check(t, err)
+	var names []*holdfast.Lock // each grant of these adds about 30 KiB of records
+	for i := range 64 {
+		names = append(names, c.billing.Lock(fmt.Sprintf("payments/%d%s", i, strings.Repeat("x", 200))))
+	}
+	var last int64
+	cycle := func(ctx context.Context) error {
+		return c.billing.All(names...).Do(ctx, func(_ context.Context, h *holdfast.Handle) error {
+			last = h.Token()
+			return nil
+		})
+	}
+
+	// A short outage does not affect clients.
+	free := fill(t, disk)
+	check(t, cycle(c.ctx))
+	c.eventually("a write failure", func() bool { return c.hasMetric(node, "holdfast_audit_write_failing 1") })
+	check(t, cycle(c.ctx))
+	free()
+	c.eventually("recovery", func() bool { return c.hasMetric(node, "holdfast_audit_write_failing 0") })
+
+	// A long one stops the node, and the client continues after the restart.
+	free = fill(t, disk)
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < 1300 && err == nil; i++ {
+			err = cycle(c.ctx)
+		}
+		done <- err
+	}()
+	select {
+	case <-node.Exited():
+	case err := <-done:
+		t.Fatalf("the node did not stop (client error: %v)", err)
+	}
+	wantMatches(t, node.LogTail(), "buffer is full: .*no space left", "hint: free space")
+	free()
+	c.restart(node)
+	check(t, <-done)
+	check(t, held.Release(c.ctx))
+
+	c.Stop(c.ctx)
+	c.run(0, "audit", "verify", dir, "--public-key", filepath.Join(node.Dir, "audit.pub"))
+	if got, want := int64(len(grantsIn(t, dir))), last-held.Token()+1; got != want {
+		t.Errorf("got %d recorded grants, want %d", got, want)
+	}
+}
