@@ -13,7 +13,7 @@ import (
 const peerProtocol = "holdfast-peer"
 
 // HTTPListener returns a listener for HTTP/1.1 and HTTP/2 over TLS. A client certificate is optional,
-// but one that is presented must be valid. The HTTP server performs and times the handshake.
+// but one that is presented must be valid. The caller performs the handshake and limits its time.
 func (s *Store) HTTPListener(l net.Listener) net.Listener { return httpListener{l, s} }
 
 type httpListener struct {
@@ -88,6 +88,9 @@ func (c *trackedConn) track(chains [][]*x509.Certificate) {
 		c.store.conns.Delete(c)
 	}
 }
+
+// NetConn lets admission control find its own wrapper below this one.
+func (c *trackedConn) NetConn() net.Conn { return c.Conn }
 
 func (c *trackedConn) Close() error {
 	c.closed.Store(true)

@@ -92,6 +92,9 @@ func (a *app) printStatus(res *holdfastv1.GetStatusResponse) error {
 		res.GetCluster().GetEpoch(), res.GetTerm(), res.GetSemanticsVersion(), res.GetStateHash(),
 		res.GetStamp().GetIndex())
 	fmt.Fprintf(w, "%d sessions, %d grants, %d waiting\n", res.GetSessions(), res.GetGrants(), res.GetWaiting())
+	if res.GetInsecure() {
+		fmt.Fprintln(w, "insecure: this node runs with --insecure, so anyone who can reach it can control the cluster")
+	}
 	if res.GetMemoryFull() {
 		fmt.Fprintln(w, "memory is full: new sessions and locks are rejected until locks are released or revoked")
 	}

@@ -40,6 +40,9 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 				}
 				_ = cmd.Flags().Set("config", args[0]) // a string flag accepts any value
 			}
+			for _, warning := range config.CheckEnvironment(os.Environ()) {
+				fmt.Fprintln(a.stderr, "warning:", printable(warning))
+			}
 			settings, _, err := loadSettings(cmd.Flags())
 			if err == nil && !skipFiles {
 				err = settings.CheckFiles()

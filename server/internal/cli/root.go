@@ -118,7 +118,7 @@ the next waiter.`,
 		newSessionsCommand(a))
 	add("admin", newServerCommand(a), newDevCommand(a), newClusterCommand(a), newRevokeCommand(a), newAuditCommand(a),
 		newBenchCommand(a), newDebugCommand(a))
-	add("admin", newConfigCommand(a))
+	add("admin", newConfigCommand(a), newCertCommand(a))
 	add("admin", newAuthCommand(a), newPolicyCommand(a))
 	root.AddCommand(newVersionCommand(a), &cobra.Command{
 		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exitCodesHelp,

@@ -55,6 +55,9 @@ stops it immediately.`,
 			}
 			node.Version, node.Logger = a.version, newLogger(settings.Log, cmd.ErrOrStderr())
 			node.EncryptionKey.OpenKMS = awskms.Open
+			for _, warning := range config.CheckEnvironment(os.Environ()) {
+				node.Logger.Warn(warning)
+			}
 			return runServer(cmd.Context(), node, settings.Drain)
 		},
 	}

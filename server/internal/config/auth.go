@@ -41,7 +41,7 @@ func (a Auth) HasAdmin() bool {
 // validateAuth rejects credentials that would have no effect, unless authentication is explicitly off.
 func (c *Config) validateAuth() error {
 	if c.Auth.Enabled == nil && !c.AuthEnabled() && (c.Auth.HasAdmin() || len(c.Auth.OIDC) > 0) {
-		return Errorf("set --tls-dir, or --auth-enabled if a proxy provides TLS",
+		return Errorf("set --tls-dir, or --auth-enabled and --insecure if a service mesh provides TLS",
 			"an admin token, auth.admins or auth.oidc is set, but authentication is off because TLS is not configured")
 	}
 	return nil

@@ -86,6 +86,9 @@ func (c *Config) Validate() error {
 			"--name %q: must be at most 40 letters, digits, '.', '_' or '-', and start with a letter or digit", c.Name)
 	case c.Timing != "lan" && c.Timing != "wan":
 		return Errorf("use wan for nodes in different regions", "--timing %q: must be lan or wan", c.Timing)
+	case c.AuthEnabled() && !c.TLS.Enabled() && !c.Insecure:
+		return Errorf("set --tls-dir, or pass --insecure if a service mesh protects the peer port",
+			"authentication without TLS can be bypassed through the peer port")
 	case c.Drain < 0:
 		return Errorf("use 0s to stop immediately", "--drain %s: must not be negative", c.Drain)
 	}

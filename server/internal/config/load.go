@@ -3,11 +3,14 @@ package config
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
 	"github.com/knadh/koanf/v2"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
@@ -131,6 +134,9 @@ func (f yamlFile) Read() (map[string]any, error) {
 	var document any
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	if err := decoder.Decode(&document); err != nil && !errors.Is(err, io.EOF) {
+		if !strings.Contains(err.Error(), " line ") { // such errors quote a value, which may be a secret
+			return nil, Errorf("check the indentation, and quote values that start with punctuation", "%s: invalid YAML", f.path)
+		}
 		return nil, Errorf("", "%s: %s", f.path, oneLine(err))
 	}
 	if !errors.Is(decoder.Decode(new(any)), io.EOF) {
@@ -141,3 +147,24 @@ func (f yamlFile) Read() (map[string]any, error) {
 }
 
 func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
+
+// CheckEnvironment returns a warning for each variable in environ that looks like a misspelled
+// setting. Unknown variables cannot be errors, because clients and Kubernetes use the same prefix.
+func CheckEnvironment(environ []string) (warnings []string) {
+	known := []string{fileEnv}
+	for _, f := range settingsOf(reflect.TypeFor[Config]()) {
+		known = append(known, f.env())
+	}
+	for _, entry := range environ {
+		name, _, _ := strings.Cut(entry, "=")
+		if !strings.HasPrefix(name, envPrefix) || slices.Contains(known, name) {
+			continue
+		}
+		// Short names get less tolerance, or HOLDFAST_BIN would be taken for HOLDFAST_DIR.
+		tolerance := min(maxTypoDistance, (len(name)-len(envPrefix))/3)
+		if i := slices.IndexFunc(known, func(k string) bool { return levenshtein.ComputeDistance(name, k) <= tolerance }); i >= 0 {
+			warnings = append(warnings, fmt.Sprintf("ignoring unknown variable %s; did you mean %s?", name, known[i]))
+		}
+	}
+	return warnings
+}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -118,11 +117,7 @@ func (c *Cluster) addNode(config Config, dir string, i int) error {
 		"--client-port", strconv.Itoa(config.ClientPort+portStep*i), "--listen", config.host(i))
 	if config.Secure {
 		n.TLSDir = filepath.Join(dir, "tls", name)
-		n.args = append(n.args, "--tls-dir", n.TLSDir)
-		if n.env == nil {
-			n.env = os.Environ()
-		}
-		n.env = append(slices.Clip(n.env), "HOLDFAST_ADMIN_TOKEN_FILE="+c.Credentials.AdminTokenFile)
+		n.args = append(n.args, "--tls-dir", n.TLSDir, "--admin-token-file", c.Credentials.AdminTokenFile)
 		if err := c.Credentials.issue(n, config.host(i)); err != nil {
 			return err
 		}

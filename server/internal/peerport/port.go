@@ -73,6 +73,7 @@ type Port struct {
 	selfDials atomic.Uint64
 
 	handshakes chan struct{}
+	pending    pendingConns
 	closed     chan struct{}
 	closeOnce  sync.Once
 	running    sync.WaitGroup
@@ -218,12 +219,16 @@ func (p *Port) acceptLoop() {
 				return
 			}
 		}
+		if len(p.handshakes) == maxHandshakes {
+			p.pending.evict()
+		}
 		select {
 		case p.handshakes <- struct{}{}:
 		case <-p.closed:
 			_ = conn.Close()
 			return
 		}
+		p.pending.add(conn)
 		p.running.Go(func() {
 			defer func() { <-p.handshakes }()
 			p.handleConn(conn)
@@ -232,13 +237,14 @@ func (p *Port) acceptLoop() {
 }
 
 // handleConn performs the handshake and dispatches the connection by its Kind.
-func (p *Port) handleConn(conn net.Conn) {
-	stop := closeOn(p.closed, conn)
+func (p *Port) handleConn(raw net.Conn) {
+	stop := closeOn(p.closed, raw)
 	var theirs hello
-	conn, err := p.acceptTLS(conn)
+	conn, err := p.acceptTLS(raw)
 	if err == nil {
 		theirs, err = p.serverHandshake(conn)
 	}
+	p.pending.remove(raw)
 	if !stop() || err != nil {
 		_ = conn.Close()
 		if err != nil && !errors.Is(err, io.EOF) {

@@ -96,6 +96,24 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
+// ReadIssued returns the first certificate in path, if a CA in caFile has signed it. Renewal needs
+// this check: a client could otherwise have a self-signed node certificate renewed into a real one.
+func ReadIssued(path, caFile string) (*x509.Certificate, error) {
+	chain, err := ReadCertificates(path)
+	if err != nil {
+		return nil, err
+	}
+	cas, err := ReadCertificates(caFile)
+	if err != nil {
+		return nil, err
+	}
+	signed := slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return chain[0].CheckSignatureFrom(ca) == nil })
+	if !signed || chain[0].IsCA {
+		return nil, fmt.Errorf("%s is not a node or client certificate issued by %s", path, caFile)
+	}
+	return chain[0], nil
+}
+
 // ParseCertificates returns the one or more certificates in PEM data. Unlike the standard library,
 // it fails on a damaged block, so that a partly written bundle is not taken for a shorter one.
 func ParseCertificates(data []byte) ([]*x509.Certificate, error) {

@@ -61,7 +61,7 @@ type Request struct {
 	// SPIFFEID, if set, is the certificate's only URI SAN.
 	SPIFFEID string
 	// Validity is the time until expiry (default: DefaultValidity). A certificate expires no later
-	// than its CA.
+	// than its CA. Tests can use a negative value for a certificate that has already expired.
 	Validity time.Duration
 }
 
@@ -170,6 +170,11 @@ func (ca *CA) Issue(identity *x509.Certificate, validity time.Duration) (*Certif
 		return nil, err
 	}
 	return &Certificate{tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, ca.Cert}, nil
+}
+
+// Lifetime returns the validity with which Issue gives a certificate the same lifetime as cert.
+func Lifetime(cert *x509.Certificate) time.Duration {
+	return max(cert.NotAfter.Sub(cert.NotBefore)-backdate, time.Second)
 }
 
 func (ca *CA) sign(template *x509.Certificate, key crypto.PublicKey) (*x509.Certificate, error) {

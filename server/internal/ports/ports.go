@@ -8,8 +8,11 @@ package ports
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"syscall"
@@ -53,16 +56,37 @@ func tryReserve(base int, offsets []int) (release func(), err error) {
 	return release, nil
 }
 
-// Check returns an error if the TCP address cannot be bound.
+// Check returns an error if the IPv4 TCP address cannot be bound.
 func Check(address string) error {
-	// Block forks: a child would inherit the socket and keep the port bound until it calls exec.
-	syscall.ForkLock.RLock()
+	syscall.ForkLock.RLock() // keeps commands from inheriting the socket
 	defer syscall.ForkLock.RUnlock()
-	l, err := net.Listen("tcp", address)
+	fd, err := probe(address)
 	if err != nil {
-		return err
+		return fmt.Errorf("check %s: %w", address, err)
 	}
-	return l.Close()
+	return syscall.Close(fd)
+}
+
+// probe binds a socket without listening on it. A child process that is created meanwhile keeps a
+// copy of the socket for a moment, and a listening copy would make the port appear to be in use.
+// ForkLock cannot prevent that, because package os tests for pidfd support with a clone that does
+// not take the lock.
+func probe(address string) (fd int, err error) {
+	parsed, err := netip.ParseAddrPort(address)
+	if err != nil || !parsed.Addr().Is4() {
+		return -1, errors.New("not an IPv4 address and port")
+	}
+	if fd, err = syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0); err != nil {
+		return -1, os.NewSyscallError("socket", err)
+	}
+	if err = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err == nil {
+		err = syscall.Bind(fd, &syscall.SockaddrInet4{Port: int(parsed.Port()), Addr: parsed.Addr().As4()})
+	}
+	if err != nil {
+		_ = syscall.Close(fd)
+		return -1, os.NewSyscallError("bind", err)
+	}
+	return fd, nil
 }
 
 // Test is the subset of testing.TB that For uses.

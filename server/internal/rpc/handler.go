@@ -112,13 +112,12 @@ func (s *Services) commonOptions(maxBytes int) connect.HandlerOption {
 func NewHTTPServer(handler http.Handler) *http.Server {
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
-	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
 		Handler:           handler,
 		Protocols:         protocols,
 		ConnContext:       admission.ConnContext,
-		ReadHeaderTimeout: 5 * time.Second,  // also limits the TLS handshake
+		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       30 * time.Second, // applies only until the request body has been read
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    admission.MaxHeaderBytes,

@@ -235,6 +235,7 @@ func (m members) Status(ctx context.Context, resp *v1.GetStatusResponse) {
 	resp.StateHash = fmt.Sprintf("%016x", hash.Hash)
 	resp.Stamp.Index = hash.Index
 	resp.ServerVersion = m.config.Version
+	resp.Insecure = m.config.runsInsecure()
 	resp.Uptime = durationpb.New(time.Since(m.started).Truncate(time.Millisecond))
 	for _, member := range m.node.Members() {
 		resp.Members = append(resp.Members, m.memberStatus(member))

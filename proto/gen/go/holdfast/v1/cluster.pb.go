@@ -151,6 +151,9 @@ type GetStatusResponse struct {
 	// True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
 	// is low on memory (HF-10.6).
 	MemoryFull bool `protobuf:"varint,15,opt,name=memory_full,json=memoryFull,proto3" json:"memory_full,omitempty"`
+	// True if the responding node was started with --insecure and lacks TLS or authentication
+	// (HF-13.2).
+	Insecure bool `protobuf:"varint,16,opt,name=insecure,proto3" json:"insecure,omitempty"`
 	// True if the caller lacks the `monitor` action. The response then describes only the leader, the
 	// health of the cluster and the members' roles and client URLs (HF-15.8).
 	Redacted      bool `protobuf:"varint,20,opt,name=redacted,proto3" json:"redacted,omitempty"`
@@ -289,6 +292,13 @@ func (x *GetStatusResponse) GetHealthy() bool {
 func (x *GetStatusResponse) GetMemoryFull() bool {
 	if x != nil {
 		return x.MemoryFull
+	}
+	return false
+}
+
+func (x *GetStatusResponse) GetInsecure() bool {
+	if x != nil {
+		return x.Insecure
 	}
 	return false
 }
@@ -848,7 +858,7 @@ var File_holdfast_v1_cluster_proto protoreflect.FileDescriptor
 const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x19holdfast/v1/cluster.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xb4\x04\n" +
+	"\x10GetStatusRequest\"\xd0\x04\n" +
 	"\x11GetStatusResponse\x121\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n" +
@@ -868,6 +878,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\ahealthy\x18\x0e \x01(\bR\ahealthy\x12\x1f\n" +
 	"\vmemory_full\x18\x0f \x01(\bR\n" +
 	"memoryFull\x12\x1a\n" +
+	"\binsecure\x18\x10 \x01(\bR\binsecure\x12\x1a\n" +
 	"\bredacted\x18\x14 \x01(\bR\bredacted\"3\n" +
 	"\x12AwaitLeaderRequest\x12\x1d\n" +
 	"\n" +

@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/server/internal/pki"
+)
+
+func newCertCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cert",
+		Short: "Create, renew and inspect TLS certificates",
+		Long: `Create a certificate authority (CA), and issue node and client certificates. These
+commands work on local files and do not contact a cluster. Each certificate gets a
+directory with ca.crt, tls.crt and tls.key.`,
+		Example: `  holdfast cert ca
+  holdfast cert node n1 --host 10.0.0.1
+  holdfast cert client billing`,
+	}
+	helpOnly(cmd)
+	cmd.AddCommand(newCertCACommand(a), newCertNodeCommand(a), newCertClientCommand(a),
+		newCertRenewCommand(a), newCertInspectCommand(a))
+	return cmd
+}
+
+// caFlags holds the flags of the commands that sign a certificate.
+type caFlags struct {
+	dir      string
+	validity time.Duration
+}
+
+func addCAFlags(cmd *cobra.Command, validity time.Duration, validityHelp string) *caFlags {
+	f := &caFlags{}
+	cmd.Flags().StringVar(&f.dir, "ca-dir", "holdfast-ca", "`directory` of the CA's certificate and key")
+	cmd.Flags().DurationVar(&f.validity, "valid-for", validity, validityHelp)
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("valid-for") && f.validity < time.Second {
+			return usageError("for example --valid-for 90d", "--valid-for %s: must be at least 1s", f.validity)
+		}
+		return nil
+	}
+	return f
+}
+
+func (f *caFlags) load() (*pki.CA, error) {
+	ca, err := pki.LoadCA(f.dir)
+	if err != nil {
+		return nil, exitErrorf(exitFailed, "check --ca-dir, or create a CA with 'holdfast cert ca'", "%v", err)
+	}
+	return ca, nil
+}
+
+func newCertCACommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "ca", Short: "Create a certificate authority", Args: cobra.NoArgs,
+		Long: `Create ca.crt and ca.key in --ca-dir. An existing CA is never overwritten.
+
+Anyone who has ca.key can control the cluster. Nodes and clients do not need it.`,
+		Example: `  holdfast cert ca --ca-dir holdfast-ca`,
+	}
+	flags := addCAFlags(cmd, pki.DefaultCAValidity, "time until the CA expires")
+	cmd.RunE = func(*cobra.Command, []string) error {
+		ca, err := pki.NewCA(flags.validity)
+		if err == nil {
+			err = ca.Save(flags.dir)
+		}
+		if errors.Is(err, fs.ErrExist) {
+			return exitErrorf(exitFailed, "choose another --ca-dir", "%s already contains a CA", flags.dir)
+		}
+		if err != nil {
+			return err
+		}
+		return a.printCertificates(filepath.Join(flags.dir, pki.CAFile))
+	}
+	return cmd
+}
+
+func newCertNodeCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "node NAME", Short: "Issue a node certificate",
+		Long: `Issue a certificate for 'holdfast server --tls-dir'. Its URI, holdfast://node/NAME, lets
+the holder join the cluster. --spiffe-id replaces that URI, and the nodes must then list
+the ID in --tls-peer-allowed-identities.`,
+		Example: `  holdfast cert node n1 --host 10.0.0.1,n1.example.com,locks.example.com`,
+	}
+	request := a.makeIssueCommand(cmd, (*pki.CA).IssueNode)
+	cmd.Flags().StringSliceVar(&request.Hosts, "host", nil,
+		"DNS names and IP addresses at which clients reach the node (default: localhost,127.0.0.1,::1)")
+	return cmd
+}
+
+func newCertClientCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "client NAME", Short: "Issue a client certificate",
+		Long: `Issue a certificate for the principal cert:NAME, or for the SPIFFE ID if one is given.
+A client certificate cannot act as a node.`,
+		Example: `  holdfast cert client billing --valid-for 90d
+  holdfast cert client web --spiffe-id spiffe://example.org/web`,
+	}
+	a.makeIssueCommand(cmd, (*pki.CA).IssueClient)
+	return cmd
+}
+
+// makeIssueCommand adds the flags and the action that `cert node` and `cert client` share. It returns
+// the request that the flags fill in.
+func (a *app) makeIssueCommand(cmd *cobra.Command, issue func(*pki.CA, pki.Request) (*pki.Certificate, error)) *pki.Request {
+	request := &pki.Request{}
+	flags := addCAFlags(cmd, pki.DefaultValidity, "time until the certificate expires, limited by the CA's expiry")
+	out := cmd.Flags().String("out", "", "`directory` for ca.crt, tls.crt and tls.key (default: NAME)")
+	cmd.Flags().StringVar(&request.SPIFFEID, "spiffe-id", "", "SPIFFE ID, such as spiffe://example.org/billing")
+	force := cmd.Flags().Bool("force", false, "replace an existing certificate and key")
+	cmd.Args = cobra.ExactArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ca, err := flags.load()
+		if err != nil {
+			return err
+		}
+		request.Name, request.Validity = args[0], flags.validity
+		cert, err := issue(ca, *request)
+		if err != nil {
+			return usageError(cmd.CommandPath()+" --help", "%v", err)
+		}
+		dir := cmp.Or(*out, request.Name)
+		for _, name := range []string{pki.CertFile, pki.KeyFile} {
+			if _, err := os.Lstat(filepath.Join(dir, name)); err == nil && !*force {
+				return exitErrorf(exitFailed, "use 'holdfast cert renew', another --out, or --force", "%s already contains %s", dir, name)
+			}
+		}
+		return a.saveCertificate(cert, dir)
+	}
+	return request
+}
+
+func newCertRenewCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "renew DIR", Short: "Renew a node or client certificate", Args: cobra.ExactArgs(1),
+		Long: `Replace the certificate in DIR with one that has the same names and a new key. If DIR/ca.crt
+lacks the CA, it is added. A node loads the new files without a restart.
+
+The old certificate must have been issued by the same CA, or by --old-ca. It may have expired.`,
+		Example: `  holdfast cert renew n1
+  holdfast cert renew n1 --ca-dir new-ca --old-ca holdfast-ca/ca.crt`,
+	}
+	flags := addCAFlags(cmd, 0, "time until the certificate expires (default: the old certificate's lifetime)")
+	oldCA := cmd.Flags().String("old-ca", "", "certificate `file` of the previous issuer, when moving to a new CA")
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		ca, err := flags.load()
+		if err != nil {
+			return err
+		}
+		old, err := pki.ReadIssued(filepath.Join(args[0], pki.CertFile), cmp.Or(*oldCA, filepath.Join(flags.dir, pki.CAFile)))
+		if err != nil {
+			return exitErrorf(exitFailed, "check DIR and --ca-dir; to move a certificate to a new CA, set --old-ca", "%v", err)
+		}
+		cert, err := ca.Issue(old, cmp.Or(flags.validity, pki.Lifetime(old)))
+		if err != nil {
+			return err
+		}
+		return a.saveCertificate(cert, args[0])
+	}
+	return cmd
+}
+
+func (a *app) saveCertificate(cert *pki.Certificate, dir string) error {
+	if err := cert.Save(dir); err != nil {
+		return err
+	}
+	return a.printCertificates(filepath.Join(dir, pki.CertFile))
+}

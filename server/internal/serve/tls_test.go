@@ -1,0 +1,121 @@
+package serve
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
+)
+
+// HF-13.4, HF-13.5: with separate files, neither port trusts the CA of the other.
+func TestSeparateClientAndPeerCAs(t *testing.T) {
+	t.Parallel()
+	clients, peers := pkitest.NewCA(t), pkitest.NewCA(t)
+	public := clients.Must(clients.IssueNode(pki.Request{Name: "n1", SPIFFEID: "spiffe://example.org/locks", Validity: time.Hour}))
+	private := peers.Node("n1")
+	s := launchSingle(t, func(c *Config) {
+		c.TLS = config.TLS{Dir: clients.Dir(public), Peer: config.PeerTLS{Dir: peers.Dir(private)}}
+	}).server.Load()
+
+	http1 := &http.Client{Transport: &http.Transport{TLSClientConfig: clients.ClientConfig(nil), DisableKeepAlives: true}}
+	for _, url := range []string{s.ClientURL(), s.AdminURL()} {
+		for want, client := range []*http.Client{clients.HTTPClient(private), http1, clients.HTTPClient(clients.Client("billing"))} {
+			if got := httpVersion(client, url); got != want {
+				t.Errorf("%s: got HTTP version %d, want %d", url, got, want)
+			}
+		}
+	}
+	conn, err := tls.Dial("tcp", s.PeerAddr(), peers.ClientConfig(clients.Node("n2")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := conn.Read([]byte{0}); err == nil || !strings.Contains(err.Error(), "bad certificate") {
+		t.Errorf("node certificate of the clients' CA: got %v", err)
+	}
+	_, metrics := httpCall{url: s.AdminURL() + "/metrics"}.do(t, http1)
+	for name, value := range map[string]int64{
+		`certificate_expiry_timestamp_seconds{port="client"}`: public.Leaf.NotAfter.Unix(),
+		`certificate_expiry_timestamp_seconds{port="peer"}`:   private.Leaf.NotAfter.Unix(),
+		`ca_expiry_timestamp_seconds{port="peer"}`:            peers.Cert.NotAfter.Unix(),
+		`reload_failed{port="peer"}`:                          0,
+	} {
+		if line := fmt.Sprintf("holdfast_tls_%s %g\n", name, float64(value)); !strings.Contains(metrics, line) {
+			t.Errorf("the metrics lack %q", line)
+		}
+	}
+}
+
+// httpVersion returns the major version of the response to a new connection, or 0 if there is none.
+func httpVersion(client *http.Client, url string) int {
+	defer client.CloseIdleConnections()
+	response, err := client.Get(url)
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	return response.ProtoMajor
+}
+
+// HF-13.7: replacing the CA loses no lock, although it closes every connection of the old CA.
+func TestCARotationKeepsLocks(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	oldCA, newCA, nodes := pkitest.NewCA(t), pkitest.NewCA(t), newTestNodes(t, 3)
+	clientDir := oldCA.Dir(oldCA.Client("billing"))
+	dirs, urls := []string{clientDir}, []string{}
+	for _, n := range nodes {
+		n.TLS = config.TLS{Dir: oldCA.Dir(oldCA.Node("n")), ReloadInterval: 20 * time.Millisecond}
+		dirs, urls = append(dirs, n.TLS.Dir), append(urls, "https://"+n.ClientAddr)
+	}
+	launch(nodes...)
+	waitForCluster(t, nodes...)
+	client, err := holdfast.New(t.Context(), holdfast.Endpoints(urls...), holdfast.WithTLSFiles(
+		filepath.Join(clientDir, pki.CAFile), filepath.Join(clientDir, pki.CertFile), filepath.Join(clientDir, pki.KeyFile)))
+	must(err)
+	defer client.Close(t.Context())
+	held, err := client.Lock("job").Acquire(t.Context())
+	must(err)
+
+	waitForAll := func(what string, probe *http.Client, accepted bool) {
+		waitFor(t, what, func() bool {
+			return !slices.ContainsFunc(urls, func(url string) bool { return httpVersion(probe, url) > 0 != accepted })
+		})
+	}
+	writeBundle := func(bundle []byte) {
+		for _, dir := range dirs {
+			must(os.WriteFile(filepath.Join(dir, pki.CAFile), bundle, 0o600))
+		}
+	}
+	writeBundle(pki.EncodeCertificates(oldCA.Cert, newCA.Cert))
+	waitForAll("the new CA is trusted", oldCA.HTTPClient(newCA.Client("probe")), true)
+	must(newCA.Client("billing").Save(clientDir))
+	for _, n := range nodes {
+		must(newCA.Node("n").Save(n.TLS.Dir))
+	}
+	waitForAll("new certificates are served", newCA.HTTPClient(oldCA.Client("probe")), true)
+	writeBundle(pki.EncodeCertificates(newCA.Cert))
+	waitForAll("the old CA is rejected", newCA.HTTPClient(oldCA.Client("probe")), false)
+
+	waitForCluster(t, nodes...)
+	if _, granted, err := client.Lock("job").TryAcquire(t.Context(), holdfast.WithOwner(client.NewOwner())); granted || err != nil {
+		t.Errorf("acquire by another owner: granted %t, error %v", granted, err)
+	}
+	must(held.Check())
+	must(held.Release(t.Context()))
+}
