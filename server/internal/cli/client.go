@@ -41,6 +41,7 @@ type nodeClient struct {
 	locks    holdfastv1connect.LockServiceClient
 	sessions holdfastv1connect.SessionServiceClient
 	cluster  holdfastv1connect.ClusterServiceClient
+	keys     holdfastv1connect.EncryptionServiceClient
 	admin    holdfastv1connect.AdminServiceClient
 	audit    holdfastv1connect.AuditServiceClient
 	auth     holdfastv1connect.AuthServiceClient
@@ -108,6 +109,7 @@ func newNodeClient(client *http.Client, endpoint string) *nodeClient {
 		locks:    holdfastv1connect.NewLockServiceClient(client, endpoint),
 		sessions: holdfastv1connect.NewSessionServiceClient(client, endpoint),
 		cluster:  holdfastv1connect.NewClusterServiceClient(client, endpoint),
+		keys:     holdfastv1connect.NewEncryptionServiceClient(client, endpoint),
 		admin:    holdfastv1connect.NewAdminServiceClient(client, endpoint),
 		audit:    holdfastv1connect.NewAuditServiceClient(client, endpoint),
 		auth:     holdfastv1connect.NewAuthServiceClient(client, endpoint),

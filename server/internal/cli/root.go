@@ -120,6 +120,7 @@ the next waiter.`,
 		newBenchCommand(a), newDebugCommand(a))
 	add("admin", newConfigCommand(a), newCertCommand(a))
 	add("admin", newAuthCommand(a), newPolicyCommand(a))
+	add("admin", newEncryptionCommand(a))
 	root.AddCommand(newVersionCommand(a), &cobra.Command{
 		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exitCodesHelp,
 	})

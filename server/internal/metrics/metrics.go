@@ -24,6 +24,8 @@ type State struct {
 	SemanticsVersion          uint32
 	ClusterTime               time.Duration
 	SnapshotPause             time.Duration
+	DataKeys                  int
+	DataKeyAge                time.Duration
 
 	ProposerQueued      int // commands
 	ProposerQueuedBytes int

@@ -42,6 +42,10 @@ func newStateCollector(state func() State) *stateCollector {
 		func(s *State) float64 { return s.ClusterTime.Seconds() })
 	add(gaugeType, "snapshot_pause_seconds", "Longest time a snapshot has blocked applying entries since the node started.",
 		func(s *State) float64 { return s.SnapshotPause.Seconds() })
+	add(gaugeType, "encryption_data_keys", "Number of data keys: 0 without encryption at rest, and more than 1 until old keys are retired.",
+		func(s *State) float64 { return float64(s.DataKeys) })
+	add(gaugeType, "encryption_key_age_seconds", "Age of the current data key, or 0 without encryption at rest.",
+		func(s *State) float64 { return s.DataKeyAge.Seconds() })
 	add(gaugeType, "proposer_queued_commands", "Number of commands queued for proposal.",
 		func(s *State) float64 { return float64(s.ProposerQueued) })
 	add(gaugeType, "proposer_queued_bytes", "Estimated size of the commands queued for proposal.",

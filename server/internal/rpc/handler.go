@@ -31,6 +31,7 @@ var serviceNames = []string{
 	holdfastv1connect.AuditServiceName,
 	holdfastv1connect.AuthServiceName,
 	holdfastv1connect.ClusterServiceName,
+	holdfastv1connect.EncryptionServiceName,
 	holdfastv1connect.LockServiceName,
 	holdfastv1connect.SessionServiceName,
 }
@@ -62,6 +63,7 @@ func (s *Services) Handler() http.Handler {
 	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
 	filter.register(holdfastv1connect.NewAuditServiceHandler(auditService{s}, options))
 	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
+	filter.register(holdfastv1connect.NewEncryptionServiceHandler(encryptionService{s}, options))
 	filter.register(holdfastv1connect.NewAuthServiceHandler(authService{s}, options))
 
 	// Separate limiters keep reads of a single lock from queueing behind listings.

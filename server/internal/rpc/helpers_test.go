@@ -52,6 +52,8 @@ func testConfig(node testNode) Config {
 		Logger:   slog.New(slog.DiscardHandler),
 		Cluster:  func() (string, uint32) { return "c", 1 },
 		Ready:    func() bool { return true },
+
+		Encryption: fakeEncryption{},
 	}
 }
 

@@ -63,6 +63,9 @@ var permissions = map[string]permission{
 	api.ClusterServiceRemoveMemberProcedure:       {action: policy.Operate},
 	api.ClusterServiceTransferLeadershipProcedure: {action: policy.Operate},
 
+	api.EncryptionServiceGetEncryptionStatusProcedure:  {action: policy.Operate},
+	api.EncryptionServiceRotateEncryptionKeysProcedure: {action: policy.Operate},
+
 	api.AuditServiceListAuditRecordsProcedure:    {action: policy.Audit},
 	api.AuditServiceGetAuditCheckpointsProcedure: {action: policy.Audit},
 

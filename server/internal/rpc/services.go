@@ -77,6 +77,8 @@ type Config struct {
 	RecordActions bool
 	// Ready reports whether the node knows a leader and has caught up with it.
 	Ready func() bool
+	// Encryption manages the keys for encryption at rest.
+	Encryption Encryption
 }
 
 // Services implements the client and peer APIs of one node. It is safe for concurrent use.

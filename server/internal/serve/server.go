@@ -72,6 +72,7 @@ type Server struct {
 	cancelBackground context.CancelFunc
 	tasks            sync.WaitGroup
 	pollNow          chan struct{}
+	keysRotated      chan struct{} // wakes retireKeys
 
 	stopOnce sync.Once
 	stopped  chan struct{} // closed after shutdown, once stopErr is set
@@ -97,6 +98,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		failed:  make(chan error, 1),
 
 		openedSignal: make(chan struct{}),
+		keysRotated:  make(chan struct{}, 1),
 	}
 	if config.runsInsecure() {
 		s.log.Warn("running with --insecure: anyone who can reach this node can control the cluster")
@@ -224,6 +226,8 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Guard:    s.guard,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), s.observers.epoch.Load() },
 		Ready:    s.Ready,
+
+		Encryption: encryptionKeys{s},
 
 		Audit:         s.audit.Load(),
 		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log
@@ -399,6 +403,7 @@ func (s *Server) metricsState() metrics.State {
 		ProposerRateLimited: p.RateLimited,
 		RequestsShed:        s.budget.Stats().Shed,
 	}
+	out.DataKeys, out.DataKeyAge = s.encryptionMetrics()
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()
 		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)

@@ -1846,6 +1846,107 @@ func (x *ReadIndexResponse) GetIndex() uint64 {
 	return 0
 }
 
+// EncryptionKeysRequest addresses one member.
+type EncryptionKeysRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the member. Any other node rejects the request.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Whether to rotate the keys (HF-18.5).
+	Rotate        bool `protobuf:"varint,2,opt,name=rotate,proto3" json:"rotate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncryptionKeysRequest) Reset() {
+	*x = EncryptionKeysRequest{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncryptionKeysRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncryptionKeysRequest) ProtoMessage() {}
+
+func (x *EncryptionKeysRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncryptionKeysRequest.ProtoReflect.Descriptor instead.
+func (*EncryptionKeysRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *EncryptionKeysRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *EncryptionKeysRequest) GetRotate() bool {
+	if x != nil {
+		return x.Rotate
+	}
+	return false
+}
+
+// EncryptionKeysResponse describes the member's keys.
+type EncryptionKeysResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// State after any rotation.
+	Member        *v1.MemberEncryption `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncryptionKeysResponse) Reset() {
+	*x = EncryptionKeysResponse{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncryptionKeysResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncryptionKeysResponse) ProtoMessage() {}
+
+func (x *EncryptionKeysResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncryptionKeysResponse.ProtoReflect.Descriptor instead.
+func (*EncryptionKeysResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *EncryptionKeysResponse) GetMember() *v1.MemberEncryption {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
 // RemovedRequest identifies the node whose membership is checked.
 type RemovedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1857,7 +1958,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +1970,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +1983,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -1904,7 +2005,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2017,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +2030,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -1956,7 +2057,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2069,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2082,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -2021,7 +2122,7 @@ type ActionRecorded struct {
 
 func (x *ActionRecorded) Reset() {
 	*x = ActionRecorded{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2033,7 +2134,7 @@ func (x *ActionRecorded) String() string {
 func (*ActionRecorded) ProtoMessage() {}
 
 func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2046,14 +2147,14 @@ func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionRecorded.ProtoReflect.Descriptor instead.
 func (*ActionRecorded) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
+	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xa3\x04\n" +
@@ -2168,7 +2269,12 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\x06R\x04hash\"\x12\n" +
 	"\x10ReadIndexRequest\")\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\")\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"H\n" +
+	"\x15EncryptionKeysRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
+	"\x06rotate\x18\x02 \x01(\bR\x06rotate\"O\n" +
+	"\x16EncryptionKeysResponse\x125\n" +
+	"\x06member\x18\x01 \x01(\v2\x1d.holdfast.v1.MemberEncryptionR\x06member\")\n" +
 	"\x0eRemovedRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"+\n" +
 	"\x0fRemovedResponse\x12\x18\n" +
@@ -2178,7 +2284,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\tR\x06result\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x10\n" +
-	"\x0eActionRecorded2\xc0\x04\n" +
+	"\x0eActionRecorded2\xa5\x05\n" +
 	"\vPeerService\x12Q\n" +
 	"\bDescribe\x12!.holdfast.peer.v1.DescribeRequest\x1a\".holdfast.peer.v1.DescribeResponse\x12N\n" +
 	"\aForward\x12 .holdfast.peer.v1.ForwardRequest\x1a!.holdfast.peer.v1.ForwardResponse\x12H\n" +
@@ -2186,7 +2292,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x05Admin\x12\x1e.holdfast.peer.v1.AdminRequest\x1a\x1f.holdfast.peer.v1.AdminResponse\x12T\n" +
 	"\tStateHash\x12\".holdfast.peer.v1.StateHashRequest\x1a#.holdfast.peer.v1.StateHashResponse\x12T\n" +
 	"\tReadIndex\x12\".holdfast.peer.v1.ReadIndexRequest\x1a#.holdfast.peer.v1.ReadIndexResponse\x12N\n" +
-	"\aRemoved\x12 .holdfast.peer.v1.RemovedRequest\x1a!.holdfast.peer.v1.RemovedResponseBGZEgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1;peerv1b\x06proto3"
+	"\aRemoved\x12 .holdfast.peer.v1.RemovedRequest\x1a!.holdfast.peer.v1.RemovedResponse\x12c\n" +
+	"\x0eEncryptionKeys\x12'.holdfast.peer.v1.EncryptionKeysRequest\x1a(.holdfast.peer.v1.EncryptionKeysResponseBGZEgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_holdfast_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -2200,7 +2307,7 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*DescribeRequest)(nil),               // 0: holdfast.peer.v1.DescribeRequest
 	(*DescribeResponse)(nil),              // 1: holdfast.peer.v1.DescribeResponse
@@ -2221,109 +2328,115 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*Checkpoint)(nil),                    // 16: holdfast.peer.v1.Checkpoint
 	(*ReadIndexRequest)(nil),              // 17: holdfast.peer.v1.ReadIndexRequest
 	(*ReadIndexResponse)(nil),             // 18: holdfast.peer.v1.ReadIndexResponse
-	(*RemovedRequest)(nil),                // 19: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 20: holdfast.peer.v1.RemovedResponse
-	(*RecordAction)(nil),                  // 21: holdfast.peer.v1.RecordAction
-	(*ActionRecorded)(nil),                // 22: holdfast.peer.v1.ActionRecorded
-	(*v1.ExecuteRequest)(nil),             // 23: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 24: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 25: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 26: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 27: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 28: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 29: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 30: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 31: holdfast.v1.RevokeTokenRequest
-	(*v1.Error)(nil),                      // 32: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 33: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 34: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 35: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 36: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 37: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 38: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 39: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 40: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 41: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 42: holdfast.v1.RevokeTokenResponse
-	(*v1.AcquireRequest)(nil),             // 43: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 44: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 45: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 46: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 47: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 48: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 49: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 50: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 51: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 52: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 53: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 54: holdfast.v1.TransferLeadershipResponse
+	(*EncryptionKeysRequest)(nil),         // 19: holdfast.peer.v1.EncryptionKeysRequest
+	(*EncryptionKeysResponse)(nil),        // 20: holdfast.peer.v1.EncryptionKeysResponse
+	(*RemovedRequest)(nil),                // 21: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 22: holdfast.peer.v1.RemovedResponse
+	(*RecordAction)(nil),                  // 23: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 24: holdfast.peer.v1.ActionRecorded
+	(*v1.ExecuteRequest)(nil),             // 25: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 26: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 27: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 28: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 29: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 30: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 31: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 32: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 33: holdfast.v1.RevokeTokenRequest
+	(*v1.Error)(nil),                      // 34: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 35: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 36: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 37: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 38: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 39: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 40: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 41: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 42: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 43: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 44: holdfast.v1.RevokeTokenResponse
+	(*v1.AcquireRequest)(nil),             // 45: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 46: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 47: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 48: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 49: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 50: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 51: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 52: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 53: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 54: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 55: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 56: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 57: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
 	3,  // 1: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	23, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	24, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	25, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	26, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	27, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	28, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	29, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	25, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	26, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	27, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	28, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	29, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	30, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	31, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
 	6,  // 9: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	30, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	32, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
 	5,  // 11: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	31, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	21, // 13: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
-	32, // 14: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	33, // 15: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	34, // 16: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	35, // 17: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	36, // 18: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	37, // 19: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	38, // 20: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	39, // 21: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	40, // 22: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	41, // 23: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	42, // 24: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	22, // 25: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	33, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	23, // 13: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	34, // 14: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	35, // 15: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	36, // 16: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	37, // 17: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	38, // 18: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	39, // 19: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	40, // 20: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	41, // 21: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	42, // 22: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	43, // 23: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	44, // 24: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	24, // 25: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
 	4,  // 26: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
 	7,  // 27: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
 	3,  // 28: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	43, // 29: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	44, // 30: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	32, // 31: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	45, // 32: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	46, // 33: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	45, // 29: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	46, // 30: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	34, // 31: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	47, // 32: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	48, // 33: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
 	3,  // 34: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	47, // 35: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	48, // 36: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	49, // 37: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	50, // 38: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	47, // 39: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	32, // 40: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	51, // 41: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	52, // 42: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	53, // 43: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	54, // 44: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	49, // 35: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	50, // 36: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	51, // 37: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	52, // 38: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	49, // 39: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	34, // 40: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	53, // 41: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	54, // 42: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	55, // 43: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	56, // 44: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
 	16, // 45: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	0,  // 46: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	8,  // 47: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	10, // 48: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	12, // 49: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	14, // 50: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	17, // 51: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	19, // 52: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	1,  // 53: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	9,  // 54: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	11, // 55: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	13, // 56: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	15, // 57: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	18, // 58: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	20, // 59: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	53, // [53:60] is the sub-list for method output_type
-	46, // [46:53] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	57, // 46: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	0,  // 47: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	8,  // 48: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	10, // 49: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	12, // 50: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	14, // 51: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	17, // 52: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	21, // 53: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	19, // 54: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	1,  // 55: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	9,  // 56: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	11, // 57: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	13, // 58: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	15, // 59: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	18, // 60: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	22, // 61: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	20, // 62: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	55, // [55:63] is the sub-list for method output_type
+	47, // [47:55] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -2388,7 +2501,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

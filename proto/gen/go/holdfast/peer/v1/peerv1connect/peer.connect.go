@@ -48,6 +48,9 @@ const (
 	PeerServiceReadIndexProcedure = "/holdfast.peer.v1.PeerService/ReadIndex"
 	// PeerServiceRemovedProcedure is the fully-qualified name of the PeerService's Removed RPC.
 	PeerServiceRemovedProcedure = "/holdfast.peer.v1.PeerService/Removed"
+	// PeerServiceEncryptionKeysProcedure is the fully-qualified name of the PeerService's
+	// EncryptionKeys RPC.
+	PeerServiceEncryptionKeysProcedure = "/holdfast.peer.v1.PeerService/EncryptionKeys"
 )
 
 // PeerServiceClient is a client for the holdfast.peer.v1.PeerService service.
@@ -71,6 +74,8 @@ type PeerServiceClient interface {
 	// Removed reports whether a former member has been removed from the cluster. Only the leader
 	// serves this call.
 	Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error)
+	// EncryptionKeys reports the node's keys for encryption at rest, and optionally rotates them first.
+	EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error)
 }
 
 // NewPeerServiceClient constructs a client for the holdfast.peer.v1.PeerService service. By
@@ -126,18 +131,25 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("Removed")),
 			connect.WithClientOptions(opts...),
 		),
+		encryptionKeys: connect.NewClient[v1.EncryptionKeysRequest, v1.EncryptionKeysResponse](
+			httpClient,
+			baseURL+PeerServiceEncryptionKeysProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("EncryptionKeys")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // peerServiceClient implements PeerServiceClient.
 type peerServiceClient struct {
-	describe  *connect.Client[v1.DescribeRequest, v1.DescribeResponse]
-	forward   *connect.Client[v1.ForwardRequest, v1.ForwardResponse]
-	await     *connect.Client[v1.AwaitRequest, v1.AwaitResponse]
-	admin     *connect.Client[v1.AdminRequest, v1.AdminResponse]
-	stateHash *connect.Client[v1.StateHashRequest, v1.StateHashResponse]
-	readIndex *connect.Client[v1.ReadIndexRequest, v1.ReadIndexResponse]
-	removed   *connect.Client[v1.RemovedRequest, v1.RemovedResponse]
+	describe       *connect.Client[v1.DescribeRequest, v1.DescribeResponse]
+	forward        *connect.Client[v1.ForwardRequest, v1.ForwardResponse]
+	await          *connect.Client[v1.AwaitRequest, v1.AwaitResponse]
+	admin          *connect.Client[v1.AdminRequest, v1.AdminResponse]
+	stateHash      *connect.Client[v1.StateHashRequest, v1.StateHashResponse]
+	readIndex      *connect.Client[v1.ReadIndexRequest, v1.ReadIndexResponse]
+	removed        *connect.Client[v1.RemovedRequest, v1.RemovedResponse]
+	encryptionKeys *connect.Client[v1.EncryptionKeysRequest, v1.EncryptionKeysResponse]
 }
 
 // Describe calls holdfast.peer.v1.PeerService.Describe.
@@ -203,6 +215,15 @@ func (c *peerServiceClient) Removed(ctx context.Context, req *v1.RemovedRequest)
 	return nil, err
 }
 
+// EncryptionKeys calls holdfast.peer.v1.PeerService.EncryptionKeys.
+func (c *peerServiceClient) EncryptionKeys(ctx context.Context, req *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error) {
+	response, err := c.encryptionKeys.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // PeerServiceHandler is an implementation of the holdfast.peer.v1.PeerService service.
 type PeerServiceHandler interface {
 	// Describe returns the node's identity, addresses and replication progress. Nodes use it for
@@ -224,6 +245,8 @@ type PeerServiceHandler interface {
 	// Removed reports whether a former member has been removed from the cluster. Only the leader
 	// serves this call.
 	Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error)
+	// EncryptionKeys reports the node's keys for encryption at rest, and optionally rotates them first.
+	EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error)
 }
 
 // NewPeerServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -275,6 +298,12 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("Removed")),
 		connect.WithHandlerOptions(opts...),
 	)
+	peerServiceEncryptionKeysHandler := connect.NewUnaryHandlerSimple(
+		PeerServiceEncryptionKeysProcedure,
+		svc.EncryptionKeys,
+		connect.WithSchema(peerServiceMethods.ByName("EncryptionKeys")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.peer.v1.PeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case PeerServiceDescribeProcedure:
@@ -291,6 +320,8 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceReadIndexHandler.ServeHTTP(w, r)
 		case PeerServiceRemovedProcedure:
 			peerServiceRemovedHandler.ServeHTTP(w, r)
+		case PeerServiceEncryptionKeysProcedure:
+			peerServiceEncryptionKeysHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -326,4 +357,8 @@ func (UnimplementedPeerServiceHandler) ReadIndex(context.Context, *v1.ReadIndexR
 
 func (UnimplementedPeerServiceHandler) Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Removed is not implemented"))
+}
+
+func (UnimplementedPeerServiceHandler) EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.EncryptionKeys is not implemented"))
 }
