@@ -14,7 +14,6 @@ import (
 type testHistory struct{ check.History }
 
 func (h *testHistory) attempt(from, to int, status check.Status, c model.Command, r model.Result) {
-	c.Principal = "p"
 	h.Attempts = append(h.Attempts, check.Attempt{
 		Client: "c", Call: time.Duration(from) * time.Second, Return: time.Duration(to) * time.Second,
 		Command: c, Status: status, Time: model.Millis(from) * 1000, Result: r,

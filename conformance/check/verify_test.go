@@ -22,7 +22,7 @@ func newHistory(commands ...model.Command) History {
 		effects := table.Apply(b)
 		h.Log = append(h.Log, Entry{Batch: b, Applied: at, Effects: &effects})
 		if c.Kind != "Bootstrap" {
-			h.Attempts = append(h.Attempts, Attempt{Client: c.Principal, Call: at - second/4, Return: at + second/4,
+			h.Attempts = append(h.Attempts, Attempt{Client: "p", Call: at - second/4, Return: at + second/4,
 				Command: c, Status: Completed, Time: effects.Time, Result: effects.Results[0]})
 		}
 	}
@@ -30,29 +30,29 @@ func newHistory(commands ...model.Command) History {
 }
 
 func acquire(session, request uint64, wait model.Millis, name string) model.Command {
-	return model.Command{Kind: "Acquire", Principal: "p", Session: session, Request: request, Wait: wait,
+	return model.Command{Kind: "Acquire", Session: session, Request: request, Wait: wait,
 		Claims: []model.Claim{{Name: name, Mode: model.X}}}
 }
 
 func release(session, request uint64, grant int64) model.Command {
-	return model.Command{Kind: "Release", Principal: "p", Session: session, Request: request, Grant: grant}
+	return model.Command{Kind: "Release", Session: session, Request: request, Grant: grant}
 }
 
 // validHistory returns a history in which two sessions contend for a lock and one then expires.
 func validHistory() History {
 	return newHistory(
 		model.Command{Kind: "Bootstrap", Name: "c"},
-		model.Command{Kind: "OpenSession", Principal: "p", Namespace: "default", TTL: 5000, Nonce: "1"},
-		model.Command{Kind: "OpenSession", Principal: "p", Namespace: "default", TTL: 60000, Nonce: "2"},
+		model.Command{Kind: "OpenSession", Namespace: "default", TTL: 5000, Nonce: "1"},
+		model.Command{Kind: "OpenSession", Namespace: "default", TTL: 60000, Nonce: "2"},
 		acquire(1, 1, 0, "a"),
 		acquire(2, 1, 60000, "a"),
 		release(1, 2, 1),
 		acquire(2, 1, 60000, "a"), // a retry, which returns the grant
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 2},
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 2}, // at 12 s: session 1 has expired
+		model.Command{Kind: "RenewSession", Session: 2},
+		model.Command{Kind: "RenewSession", Session: 2},
+		model.Command{Kind: "RenewSession", Session: 2},
+		model.Command{Kind: "RenewSession", Session: 2},
+		model.Command{Kind: "RenewSession", Session: 2}, // at 12 s: session 1 has expired
 	)
 }
 
@@ -303,13 +303,13 @@ func TestVerifyDetectsEarlyExpiryOfWaiterLease(t *testing.T) {
 	leased.Lease = 1500
 	h := newHistory(
 		model.Command{Kind: "Bootstrap", Name: "c"},
-		model.Command{Kind: "OpenSession", Principal: "p", Namespace: "default", TTL: 60000, Nonce: "1"},
-		model.Command{Kind: "OpenSession", Principal: "p", Namespace: "default", TTL: 60000, Nonce: "2"},
+		model.Command{Kind: "OpenSession", Namespace: "default", TTL: 60000, Nonce: "1"},
+		model.Command{Kind: "OpenSession", Namespace: "default", TTL: 60000, Nonce: "2"},
 		acquire(1, 1, 0, "a"),
 		leased,
 		release(1, 2, 1),
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 1},
-		model.Command{Kind: "RenewSession", Principal: "p", Session: 1}, // at 8 s: the lease has ended
+		model.Command{Kind: "RenewSession", Session: 1},
+		model.Command{Kind: "RenewSession", Session: 1}, // at 8 s: the lease has ended
 	)
 	if s, err := Verify(h); err != nil || s.Expired != 1 {
 		t.Fatalf("Verify() = %+v, %v; want 1 expiry", s, err)

@@ -133,8 +133,17 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 			}
 		}
 		return nil, done, nil
+	case "SetPolicy", "CreateToken", "RevokeToken":
+		return nil, t.administer(c), nil
+	case "RevokeSession":
+		if !t.mayRevoke(c, s, nil) {
+			return nil, denied(""), nil
+		}
 	case "RevokeGrant":
 		g := find(t.Grants, func(g *Grant) bool { return g.ID == c.Grant && g.Session.matches(c) })
+		if !t.mayRevoke(c, nil, g) {
+			return nil, denied(""), nil
+		}
 		if g == nil {
 			return nil, rejected("NOT_HOLDER"), nil
 		}
@@ -144,13 +153,14 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 			return t.openSession(c, byNonce)
 		}
 	}
+	foreign := func(o *Session) bool { return o.ID == c.Session && o.ID != 0 && o.Principal != c.Principal }
 	switch {
+	case c.Kind != "RevokeSession" && slices.ContainsFunc(t.Sessions, foreign):
+		return nil, rejected("PERMISSION_DENIED"), nil
 	case s == nil:
 		return nil, rejected("SESSION_NOT_FOUND"), nil
 	case s.ID == 0:
 		return nil, Result{Outcome: "CANCELLED", First: s.Floor}, nil
-	case s.Principal != c.Principal && c.Kind != "RevokeSession":
-		return nil, rejected("PERMISSION_DENIED"), nil
 	case (byNonce && c.Kind == "Acquire" || c.Kind == "OpenSession") && s.digest != digest(c):
 		return s, rejected("REQUEST_ID_REUSED"), nil
 	case s.Ended != "" && !byNonce:
@@ -184,6 +194,9 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 func (t *Table) openSession(c Command, implicit bool) (*Session, Result, *Request) {
 	s := &Session{Namespace: c.Namespace, Principal: c.Principal, TTL: c.TTL, Since: t.T, Deadline: t.T + c.TTL + c.Wait,
 		Nonce: c.Nonce, Metadata: c.Metadata, Implicit: implicit, digest: digest(c)}
+	if name := t.deniedName(c, "lock", c.Namespace, c.Claims); name != "" || !t.mayUseNamespace(c) {
+		return nil, denied(name), nil
+	}
 	if c.Kind == "Cancel" {
 		t.lastEndSeq++
 		s.Ended, s.EndedAt, s.Floor, s.endSeq = "CLOSED", t.T, t.at.Entry, t.lastEndSeq
@@ -193,6 +206,13 @@ func (t *Table) openSession(c Command, implicit bool) (*Session, Result, *Reques
 	limit := t.quota(t.Limits.SessionsPerPrincipal)
 	if used := without(t.Sessions, func(o *Session) bool { return o.Principal != c.Principal || o.Ended != "" }); len(used) >= int(limit) {
 		return nil, Result{Outcome: "REJECTED", Rejection: "QUOTA_EXCEEDED", Limit: limit}, nil
+	}
+	needs := []string{"sessions"}
+	if implicit {
+		needs = append(needs, "grants")
+	}
+	if rejection, over := t.overQuota(s, needs...); over {
+		return nil, rejection, nil
 	}
 	t.LastSession++
 	s.ID = sessionID(t.SessionKey, t.LastSession)
@@ -305,6 +325,9 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	r := &Request{Session: s, Owner: Owner{s.ID, c.Owner}, ID: c.Request, Arrival: t.at, Command: c,
 		Claims: withImplied(c.Claims), PassedBy: map[Index]bool{}, Parents: t.validParents(s, c)}
+	if name := t.deniedName(c, "lock", s.Namespace, c.Claims); name != "" {
+		return denied(name), nil
+	}
 	if t.coveringGrant(r.Owner, c.Claims) != nil {
 		return t.grantOnArrival(r, "granted"), nil
 	}
@@ -312,6 +335,9 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 		len(without(t.Queue, func(w *Request) bool { return w.Session != s || w.Converts != nil }))
 	if limit := t.quota(t.Limits.GrantsPerSession); used >= int(limit) {
 		return Result{Outcome: "REJECTED", Rejection: "QUOTA_EXCEEDED", Limit: limit}, nil
+	}
+	if rejection, over := t.overQuota(s, "grants"); over {
+		return rejection, nil
 	}
 	r.PureConversion = !slices.ContainsFunc(c.Claims, func(c Claim) bool {
 		m := t.effectiveMode(r.Owner, c.Name)
@@ -340,6 +366,8 @@ func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 		result.Grant = g.info()
 		t.emitRequestEvent(r, "converted", result)
 		return result, nil
+	case !t.allows(c, "lock", g.Session.Namespace, g.convertedName(c)):
+		return denied(g.convertedName(c)), nil
 	}
 	r.Claims = without(claims, func(n Claim) bool { return modeOf(g.Claims, n.Name) == n.Mode })
 	return t.admit(r)
@@ -379,6 +407,9 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 		if limit := t.Limits.WaitersPerName; len(waiters) >= int(limit) {
 			return Result{Outcome: "REJECTED", Rejection: "QUEUE_FULL", Name: c.Name, Limit: limit}, nil
 		}
+	}
+	if rejection, over := t.overQuota(r.Session, "waiters"); over {
+		return rejection, nil
 	}
 	t.changed = true
 	r.WaitDeadline = t.T + r.Command.Wait

@@ -91,6 +91,10 @@ type (
 		SessionKey  uint64
 		Limits      Limits
 		MemoryFull  bool
+		Policy      Policy
+		Revision    uint64
+		Tokens      []APIToken // sorted by ID
+		Revoked     []APIToken // in order of revocation
 		Sessions    []*Session // sorted by ID
 		Grants      []*Grant   // sorted by ID
 		Tombstones  []*Tombstone
@@ -299,7 +303,7 @@ func (t *Table) endSession(s *Session, reason, detail string) {
 }
 
 func (t *Table) emitSessionEnded(s *Session) {
-	t.emit(Event{Kind: "session ended", Namespace: s.Namespace, Owner: Owner{Session: s.ID},
+	t.emit(Event{Kind: "session ended", Namespace: s.Namespace, Principal: s.Principal, Owner: Owner{Session: s.ID},
 		Result: Result{Ended: s.Ended, Detail: s.Detail}})
 }
 
@@ -340,7 +344,7 @@ func (t *Table) removeGrant(g *Grant) {
 	}
 	t.Grants = drop(t.Grants, g)
 	t.endedGrants[g.ID] = Result{Ended: g.Ending, Detail: g.Detail}
-	t.emit(Event{Kind: "grant ended", Namespace: g.Session.Namespace, Owner: g.Owner, Claims: g.Explicit,
+	t.emit(Event{Kind: "grant ended", Namespace: g.Session.Namespace, Principal: g.Session.Principal, Owner: g.Owner, Claims: g.Explicit,
 		Result: Result{Grant: g.endedInfo(), Ended: g.Ending, Detail: g.Detail}})
 	t.endImplicit(g.Session, g.Ending, g.Detail)
 }
@@ -364,7 +368,7 @@ func (t *Table) finish(r *Request, outcome Result) {
 func (t *Table) storeResult(s *Session, request uint64, c Command, r Result) Result {
 	r.At = t.at
 	if request != 0 {
-		s.Dedup = append(s.Dedup, DedupEntry{request, c.Kind, digest(c), Result{First: t.at.Entry, Outcome: r.Outcome,
+		s.Dedup = append(s.Dedup, DedupEntry{request, c.Kind, digest(c), Result{First: t.at.Entry, Outcome: r.Outcome, Quota: r.Quota,
 			Rejection: r.Rejection, Ended: r.Ended, Detail: r.Detail, Grant: GrantInfo{ID: r.Grant.ID, Token: r.Grant.Token}}})
 	}
 	if len(s.Dedup) > t.tuning.DedupEntries {
@@ -377,7 +381,7 @@ func (t *Table) storeResult(s *Session, request uint64, c Command, r Result) Res
 
 // emitRequestEvent emits an event of the given kind for r.
 func (t *Table) emitRequestEvent(r *Request, kind string, result Result) {
-	e := Event{Kind: kind, Owner: r.Owner, Namespace: r.Session.Namespace, Request: r.ID,
+	e := Event{Kind: kind, Owner: r.Owner, Namespace: r.Session.Namespace, Principal: r.Session.Principal, Request: r.ID,
 		Claims: sorted(r.Command.Claims, byName), Result: result}
 	if r.Converts != nil {
 		e.Converts, e.Claims = r.Converts.ID, []Claim{{r.Converts.convertedName(r.Command), r.Command.Mode}}
@@ -397,6 +401,7 @@ func (t *Table) emit(e Event) {
 
 // digest returns a string that is equal for a command and its retries (HF-7.1).
 func digest(c Command) string {
+	c.Groups = nil
 	c.Namespace = "" // only used to select the session
 	c.Principal, c.Session, c.Request, c.Acked, c.Claims = "", 0, 0, 0, sorted(c.Claims, byName)
 	return fmt.Sprintf("%#v", c)

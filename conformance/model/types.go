@@ -1,6 +1,6 @@
-// Package model is an executable reference implementation of sections 1 to 8 and 12 of
-// docs/reference/semantics.md. Tests apply the same batches to the model and to the server's lock
-// table and compare the results.
+// Package model is an executable reference implementation of sections 1 to 8, 12, 15.1 to 15.4 and
+// 16.1 of docs/reference/semantics.md. Tests apply the same batches to the model and to the server's
+// lock table and compare the results.
 //
 // The model must not share code with the lock table, or a bug could affect both and go unnoticed.
 // It favors simplicity over speed: state is kept in plain slices, and derived values are recomputed
@@ -41,6 +41,7 @@ type (
 		DedupEntries int // deduplication entries per session (HF-7.2)
 		Deadlocks    int // deadlock reports retained (HF-8.5)
 		Sessions     int // ended sessions retained (HF-2.3)
+		Tokens       int // API tokens, and revoked ones retained (HF-15.4)
 	}
 	Batch struct {
 		Index    uint64
@@ -59,6 +60,11 @@ type (
 		Mode                                                             Mode
 		Number                                                           uint32
 		Limits                                                           Limits
+		Groups                                                           []string
+		Policy                                                           Policy
+		CheckRevision                                                    bool
+		Revision                                                         uint64
+		Token                                                            APIToken
 	}
 	GrantInfo struct {
 		ID, Token                                       int64
@@ -85,15 +91,17 @@ type (
 	Result struct {
 		At, Arrival                             Index
 		Outcome, Rejection, Ended, Detail, Name string
-		First, Session, Floor                   uint64
+		First, Session, Floor, Revision         uint64
 		TTL, SessionDeadline                    Millis
 		Grant                                   GrantInfo
 		Position, BlockersTotal                 int
 		Blockers                                []Blocker
 		Cycle                                   []Step
 		Limit                                   uint32
+		Quota                                   string // for example, "5 grants per namespace"
 	}
 	Event struct {
+		Principal       string
 		Kind, Namespace string
 		Owner           Owner
 		Request         uint64

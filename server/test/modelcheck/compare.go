@@ -26,7 +26,7 @@ func newPair(tuning locktable.Tuning) *pair {
 		tuning: tuning,
 		table:  locktable.NewWithTuning(tuning),
 		model: model.New(model.Tuning{Work: tuning.BatchWork, PassLimit: tuning.PassLimit,
-			DedupEntries: tuning.DedupEntries, Deadlocks: 1000, Sessions: tuning.RetainedSessions}),
+			DedupEntries: tuning.DedupEntries, Deadlocks: 1000, Sessions: tuning.RetainedSessions, Tokens: tuning.Tokens}),
 	}
 }
 

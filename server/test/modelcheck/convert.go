@@ -9,16 +9,23 @@ import (
 
 // ToModel converts a lock table command to a model command. It panics on an unknown type.
 func ToModel(command locktable.Command) model.Command {
+	m := arguments(command)
+	m.Principal, m.Groups = command.Sender()
+	return m
+}
+
+// arguments converts everything but the sender.
+func arguments(command locktable.Command) model.Command {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
 		return model.Command{Kind: "Bootstrap", Name: c.ClusterID, SessionKey: c.SessionKey}
 	case *locktable.OpenSession:
-		return model.Command{Kind: "OpenSession", Principal: c.Principal, Namespace: c.Namespace,
+		return model.Command{Kind: "OpenSession", Namespace: c.Namespace,
 			TTL: c.TTL, Metadata: c.Metadata, Nonce: c.Nonce}
 	case *locktable.RenewSession:
-		return model.Command{Kind: "RenewSession", Principal: c.Principal, Session: uint64(c.Session), Acked: c.Acked}
+		return model.Command{Kind: "RenewSession", Session: uint64(c.Session), Acked: c.Acked}
 	case *locktable.CloseSession:
-		return model.Command{Kind: "CloseSession", Principal: c.Principal, Session: uint64(c.Session),
+		return model.Command{Kind: "CloseSession", Session: uint64(c.Session),
 			Abandon: c.Abandon}
 	case *locktable.Acquire:
 		m := callerCommand("Acquire", c.Caller)
@@ -50,6 +57,13 @@ func ToModel(command locktable.Command) model.Command {
 		return model.Command{Kind: "RevokeGrant", Session: uint64(c.Session), Grant: int64(c.Grant), Namespace: c.Namespace, Reason: c.Reason}
 	case *locktable.RevokeSession:
 		return model.Command{Kind: "RevokeSession", Session: uint64(c.Session), Namespace: c.Namespace, Reason: c.Reason}
+	case *locktable.SetPolicy:
+		return model.Command{Kind: "SetPolicy", Policy: policyToModel(c.Policy), CheckRevision: c.CheckRevision, Revision: c.ExpectedRevision}
+	case *locktable.CreateToken:
+		return model.Command{Kind: "CreateToken", Token: model.APIToken{ID: c.ID, Name: c.Name, Hash: fmt.Sprintf("%x", c.Hash),
+			CreatedBy: c.Principal, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt}}
+	case *locktable.RevokeToken:
+		return model.Command{Kind: "RevokeToken", Token: model.APIToken{ID: c.ID}}
 	case *locktable.SetLimits:
 		return model.Command{Kind: "SetLimits", Limits: model.Limits(c.Limits)}
 	case *locktable.RecordAction:
@@ -65,7 +79,7 @@ func ToModel(command locktable.Command) model.Command {
 }
 
 func callerCommand(kind string, c locktable.Caller) model.Command {
-	return model.Command{Kind: kind, Principal: c.Principal, Session: uint64(c.Session),
+	return model.Command{Kind: kind, Session: uint64(c.Session),
 		Request: c.Request, Acked: c.Acked}
 }
 
@@ -100,6 +114,9 @@ var (
 		locktable.NoSuchClaim: "NO_SUCH_CLAIM", locktable.QueueFull: "QUEUE_FULL",
 		locktable.QuotaExceeded: "QUOTA_EXCEEDED", locktable.PermissionDenied: "PERMISSION_DENIED",
 		locktable.InvalidEpoch: "INVALID_EPOCH", locktable.InvalidVersion: "INVALID_VERSION",
+		locktable.AccessDenied: "ACCESS_DENIED", locktable.InvalidPolicy: "INVALID_POLICY",
+		locktable.RevisionMismatch: "REVISION_MISMATCH", locktable.TokenExists: "TOKEN_EXISTS",
+		locktable.TokenNotFound: "TOKEN_NOT_FOUND", locktable.TooManyTokens: "TOO_MANY_TOKENS",
 	}
 	reasons = [...]string{
 		locktable.NotEnded: "", locktable.Released: "RELEASED", locktable.Closed: "CLOSED",
@@ -138,7 +155,13 @@ func FromResult(r locktable.Result) model.Result {
 		Session: uint64(r.Session), TTL: r.TTL, SessionDeadline: r.SessionDeadline,
 		Grant: grantFromTable(r.Grant), Ended: reasons[r.Ended], Detail: r.Detail,
 		Position: r.Position, BlockersTotal: r.BlockersTotal, Cycle: cycleFromTable(r.Cycle),
-		Name: r.Name, Limit: r.Limit, Floor: r.Floor,
+		Name: r.Name, Limit: r.Limit, Floor: r.Floor, Revision: r.Revision,
+	}
+	if q := r.Quota; q.Resource != locktable.NoResource {
+		m.Quota = fmt.Sprintf("%d %s per %s", q.Max, q.Resource, q.Scope)
+	}
+	if r.Rejection == locktable.InvalidPolicy {
+		m.Detail = "" // the wording is not specified
 	}
 	for _, b := range r.Blockers {
 		m.Blockers = append(m.Blockers, model.Blocker{
@@ -170,7 +193,7 @@ func cycleFromTable(cycle []locktable.CycleStep) (out []model.Step) {
 func fromEvent(e locktable.Event) model.Event {
 	return model.Event{
 		Kind: eventKinds[e.Kind], Owner: model.Owner{Session: uint64(e.Session), Key: e.Owner},
-		Namespace: e.Namespace, Request: e.Request, Arrival: model.Index(e.Arrival),
+		Namespace: e.Namespace, Principal: e.Principal, Request: e.Request, Arrival: model.Index(e.Arrival),
 		Converts: int64(e.Converts), Claims: claims(e.Claims), Victim: model.Index(e.Victim),
 		Result: model.Result{At: model.Index(e.At), Outcome: outcomes[e.Outcome],
 			Grant: grantFromTable(e.Grant), Ended: reasons[e.Ended], Detail: e.Detail,

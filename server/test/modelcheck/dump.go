@@ -18,6 +18,7 @@ func dumpModel(m *model.Table) string {
 	if m.MemoryFull {
 		b.WriteString("memory full\n")
 	}
+	dumpAuth(&b, m)
 	for _, s := range m.Sessions {
 		if s.ID == 0 {
 			continue
@@ -76,6 +77,18 @@ func dumpModel(m *model.Table) string {
 	return b.String()
 }
 
+func dumpAuth(b *strings.Builder, m *model.Table) {
+	if m.Revision > 0 {
+		fmt.Fprintf(b, "policy revision=%d roles=%v quotas=%v audit=[]\n", m.Revision, m.Policy.Roles, quotasFromModel(m.Policy.Quotas))
+	}
+	for _, token := range m.Tokens {
+		fmt.Fprintf(b, "token %s name=%s by=%q from=%d until=%d\n", token.ID, token.Name, token.CreatedBy, token.CreatedAt, token.ExpiresAt)
+	}
+	for _, token := range m.Revoked {
+		fmt.Fprintf(b, "token %s revoked\n", token.ID)
+	}
+}
+
 func formatWaiter(r *model.Request) string {
 	var passers []locktable.Index
 	for p := range r.PassedBy {
@@ -85,8 +98,9 @@ func formatWaiter(r *model.Request) string {
 		return cmp.Or(cmp.Compare(a.Entry, b.Entry), cmp.Compare(a.Offset, b.Offset))
 	})
 	converts, explicit := requestedClaims(r)
-	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v",
-		formatOwner(r.Owner), r.ID, explicit, converts, r.WaitDeadline, r.Command.Priority, r.PureConversion, r.AtPassLimit, passers)
+	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v groups=%v",
+		formatOwner(r.Owner), r.ID, explicit, converts, r.WaitDeadline, r.Command.Priority, r.PureConversion, r.AtPassLimit, passers,
+		r.Command.Groups)
 }
 
 // requestedClaims returns the grant that a request converts, or 0, and its explicit claims.

@@ -31,6 +31,8 @@ type generator struct {
 	batchLimit int                 // exclusive limit on the size of an unscripted batch
 	nesting    int                 // percentage of acquires that list parents
 	lastNested *locktable.Acquire
+	admin      int    // percentage of commands that change the policy or tokens
+	revision   uint64 // of the policy
 }
 
 // client is the client-side state of a session.
@@ -84,6 +86,7 @@ func newGenerator(c chooser) *generator {
 	g.cold = g.IntN(6)
 	g.batchLimit = pick(g, []int{3, 8, 20})
 	g.nesting = pick(g, []int{0, 0, 20, 70})
+	g.admin = pick(g, []int{0, 0, 0, 3, 10})
 	return g
 }
 
@@ -104,7 +107,8 @@ func (g *generator) batch() locktable.Batch {
 		b.Stamp -= 500 // cluster time must not move backwards
 	}
 	if g.index == 1 {
-		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "model", SessionKey: uint64(g.IntN(10))})
+		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "model", SessionKey: uint64(g.IntN(10))},
+			&locktable.SetPolicy{Policy: permissivePolicy})
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
 		}
@@ -127,9 +131,9 @@ func (g *generator) batch() locktable.Batch {
 }
 
 func (g *generator) open() locktable.Command {
-	c := &locktable.OpenSession{Principal: "p", Namespace: "default", TTL: pick(g, ttls)}
+	c := &locktable.OpenSession{Principal: mainPrincipal, Groups: pick(g, groupLists), Namespace: "default", TTL: pick(g, ttls)}
 	if g.chance(15) {
-		c.Principal = "q"
+		c.Principal = otherPrincipal
 	}
 	if g.chance(15) {
 		c.Namespace = "other"
@@ -165,7 +169,7 @@ func (g *generator) acked(c *client) uint64 {
 // caller returns a Caller with the next request ID. It occasionally substitutes an incorrect ID,
 // principal or session.
 func (g *generator) caller(c *client) locktable.Caller {
-	caller := locktable.Caller{Principal: c.principal, Session: c.id}
+	caller := locktable.Caller{Principal: c.principal, Groups: pick(g, groupLists), Session: c.id}
 	c.next++
 	caller.Request = c.next
 	switch {
@@ -201,6 +205,9 @@ func (g *generator) saveForRetry(c *client, command locktable.Command) locktable
 
 // command generates a random command. It may return nil.
 func (g *generator) command() locktable.Command {
+	if g.chance(g.admin) {
+		return g.administer()
+	}
 	c := g.pickClient()
 	if c == nil || c.ended && g.chance(70) {
 		return g.open()
@@ -235,10 +242,10 @@ func (g *generator) command() locktable.Command {
 	case n < 980:
 		if grant, _ := g.pickGrant(c); grant.id != 0 {
 			return &locktable.RevokeGrant{Grant: grant.id, Reason: "why", Namespace: g.expectedNamespace(c),
-				Session: pick(g, []locktable.SessionID{0, grant.client.id, c.id})}
+				Session: pick(g, []locktable.SessionID{0, grant.client.id, c.id}), Principal: pick(g, operators)}
 		}
 	case n < 988:
-		return &locktable.RevokeSession{Session: c.id, Reason: "because", Namespace: g.expectedNamespace(c)}
+		return &locktable.RevokeSession{Principal: pick(g, operators), Session: c.id, Reason: "because", Namespace: g.expectedNamespace(c)}
 	case n < 993:
 		return g.limits()
 	case n < 995:
@@ -343,7 +350,7 @@ func (g *generator) parents() (refs []locktable.GrantRef) {
 
 func (g *generator) sessionless() locktable.Command {
 	names := []string{"default", "default", "default", "other"}
-	a := &locktable.Acquire{Caller: locktable.Caller{Principal: pick(g, []string{"p", "p", "q"})},
+	a := &locktable.Acquire{Caller: locktable.Caller{Principal: pick(g, []string{mainPrincipal, mainPrincipal, otherPrincipal}), Groups: pick(g, groupLists)},
 		Claims: g.pickClaims(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
 		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, Nonce: fmt.Sprint("a", g.IntN(30))}
 	if g.chance(30) {
@@ -390,6 +397,7 @@ func (g *generator) cancel(c *client) locktable.Command {
 // observe updates the known sessions and grants from the effects of a batch.
 func (g *generator) observe(b locktable.Batch, fx locktable.Effects) {
 	for i, r := range fx.Results {
+		g.revision = max(g.revision, r.Revision)
 		if r.Session == 0 || r.Outcome == locktable.Rejected && r.SessionDeadline == 0 {
 			continue
 		}

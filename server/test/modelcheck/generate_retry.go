@@ -42,7 +42,8 @@ func changed[C any](command C, change func(*C)) *C {
 	return &command
 }
 
-// Each function changes one field. A command with reordered claims must still count as a retry.
+// Each function changes one field. A command with reordered claims or other groups must still count
+// as a retry.
 var (
 	acquireChanges = []func(*locktable.Acquire){
 		func(a *locktable.Acquire) { a.Claims = slices.Clone(a.Claims); slices.Reverse(a.Claims) },
@@ -51,6 +52,7 @@ var (
 			a.Claims = slices.Clone(a.Claims)
 			a.Claims[0].Mode = otherMode(a.Claims[0].Mode)
 		},
+		func(a *locktable.Acquire) { a.Groups = nil },
 		func(a *locktable.Acquire) { a.Owner += "2" },
 		func(a *locktable.Acquire) { a.WaitLimit++ },
 		func(a *locktable.Acquire) { a.Parents = []locktable.GrantRef{{Grant: 1}} },

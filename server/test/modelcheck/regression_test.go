@@ -13,7 +13,7 @@ import (
 func openSessions(ttls ...locktable.Millis) locktable.Batch {
 	b := locktable.Batch{Index: 1}
 	for _, ttl := range ttls {
-		b.Commands = append(b.Commands, &locktable.OpenSession{Principal: "p", Namespace: "default", TTL: ttl})
+		b.Commands = append(b.Commands, &locktable.OpenSession{Namespace: "default", TTL: ttl})
 	}
 	return b
 }
@@ -23,7 +23,7 @@ func batchAt(index uint64, stamp locktable.Millis, commands ...locktable.Command
 }
 
 func callerFor(session locktable.SessionID) locktable.Caller {
-	return locktable.Caller{Principal: "p", Session: session}
+	return locktable.Caller{Session: session}
 }
 
 func acquire(session locktable.SessionID, key string, wait locktable.Millis, claims ...locktable.Claim) *locktable.Acquire {
@@ -45,8 +45,8 @@ func assertAgree(t *testing.T, tuning locktable.Tuning, batches ...locktable.Bat
 func TestRenewedSessionEndsInOrder(t *testing.T) {
 	assertAgree(t, locktable.DefaultTuning,
 		openSessions(1_000, 2_000),
-		batchAt(2, 50, &locktable.OpenSession{Principal: "p", Namespace: "default", TTL: 2_000}),
-		batchAt(3, 100, &locktable.RenewSession{Principal: "p", Session: 2}),
+		batchAt(2, 50, &locktable.OpenSession{Namespace: "default", TTL: 2_000}),
+		batchAt(3, 100, &locktable.RenewSession{Session: 2}),
 		batchAt(4, 5_000))
 }
 
@@ -60,8 +60,8 @@ func TestExpiryClosesCycleAfterWorkLimit(t *testing.T) {
 	first := acquire(1, "", 0, claim("z", locktable.X))
 	first.Lease = 200
 	assertAgree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, DedupEntries: 10, RetainedSessions: 100},
-		batchAt(1, 0, &locktable.OpenSession{Principal: "p", Namespace: "other", TTL: 90_000},
-			&locktable.OpenSession{Principal: "p", Namespace: "default", TTL: 90_000}),
+		batchAt(1, 0, &locktable.OpenSession{Namespace: "other", TTL: 90_000},
+			&locktable.OpenSession{Namespace: "default", TTL: 90_000}),
 		batchAt(2, 100, first, acquire(2, "m", 0, claim("a", locktable.IS))),
 		batchAt(3, 100, acquire(2, "k", 60_000, claim("a", locktable.X), claim("b", locktable.IX))),
 		batchAt(4, 100, acquire(2, "", 60_000, claim("a", locktable.S))),
@@ -157,7 +157,7 @@ func TestLongCycleIsTruncated(t *testing.T) {
 // HF-2.2: a command with only a grant ID renews the implicit session, even if the grant was created
 // in the same batch.
 func TestGrantFromSameBatchRenewsSession(t *testing.T) {
-	sessionless := locktable.Caller{Principal: "p"}
+	sessionless := locktable.Caller{}
 	assertAgree(t, locktable.DefaultTuning,
 		openSessions(90_000),
 		batchAt(2, 0,

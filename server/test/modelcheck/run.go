@@ -21,6 +21,11 @@ type coverage struct {
 	victims, reordered           map[int]int // resolved cycles by length
 }
 
+const accessWithdrawn = "wait without access"
+
+var quotaRejections = []string{"namespace sessions", "namespace grants", "namespace waiters",
+	"principal sessions", "principal grants", "principal waiters"}
+
 func newCoverage() *coverage {
 	return &coverage{kinds: map[string]int{}, outcomes: map[string]int{}, rejections: map[string]int{},
 		ends: map[string]int{}, victims: map[int]int{}, reordered: map[int]int{}}
@@ -47,6 +52,9 @@ func (cov *coverage) add(b locktable.Batch, fx locktable.Effects) {
 			cov.arrivals++
 		case locktable.EventOutcome:
 			cov.outcomes[outcomes[e.Outcome]]++
+			if e.Detail == locktable.AccessWithdrawn {
+				cov.ends[accessWithdrawn]++
+			}
 		case locktable.EventGrantEnded:
 			cov.ends["grant "+reasons[e.Ended]]++
 		case locktable.EventSessionEnded:
@@ -63,6 +71,9 @@ func (cov *coverage) add(b locktable.Batch, fx locktable.Effects) {
 		cov.kinds[strings.TrimPrefix(fmt.Sprintf("%T", b.Commands[i]), "*locktable.")]++
 		if r.Rejection != locktable.NoRejection {
 			cov.rejections[rejections[r.Rejection]]++
+		}
+		if q := r.Quota; q.Resource != locktable.NoResource {
+			cov.rejections[fmt.Sprint(q.Scope, q.Resource)]++
 		}
 		if r.Outcome == locktable.Held && r.First == 0 {
 			cov.arrivals++
@@ -108,7 +119,10 @@ func (cov *coverage) missing(minCount int) (all []string) {
 			all = append(all, fmt.Sprintf("outcome %s occurred %d times, want at least %d", name, cov.outcomes[name], minCount))
 		}
 	}
-	for _, name := range rejections[1:] {
+	if cov.ends[accessWithdrawn] == 0 {
+		all = append(all, "no policy change ended a wait")
+	}
+	for _, name := range slices.Concat(rejections[1:], quotaRejections) {
 		if cov.rejections[name] == 0 {
 			all = append(all, "no rejection "+name)
 		}
@@ -180,6 +194,7 @@ func randomTuning(c chooser) locktable.Tuning {
 		PassLimit:        pick(&generator{chooser: c}, []int{1, 2, 3, 3, 5, 64}),
 		DedupEntries:     pick(&generator{chooser: c}, []int{2, 4, 10, 1024}),
 		RetainedSessions: pick(&generator{chooser: c}, []int{1, 3, 1000, 1000}),
+		Tokens:           1 + c.IntN(4),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
@@ -139,7 +140,7 @@ func (w *worker) ensureSession() locktable.SessionID {
 	if session != 0 {
 		return session
 	}
-	r, ok := w.call(&locktable.OpenSession{Principal: w.name, Namespace: "default", TTL: pick(w.rng, ttls), Nonce: nonce})
+	r, ok := w.call(&locktable.OpenSession{Principal: w.name, Groups: clientGroups, Namespace: "default", TTL: pick(w.rng, ttls), Nonce: nonce})
 	if !ok || r.Outcome != locktable.Done {
 		return 0
 	}
@@ -156,7 +157,7 @@ func (c *client) caller() locktable.Caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.next++
-	caller := locktable.Caller{Principal: c.name, Session: c.session, Request: c.next}
+	caller := locktable.Caller{Principal: c.name, Groups: clientGroups, Session: c.session, Request: c.next}
 	if c.rng.percent(20) {
 		caller.Acked = c.next - 1
 		for _, id := range c.pending {
@@ -411,3 +412,6 @@ func sessionOf(command locktable.Command) locktable.SessionID {
 	}
 	return 0
 }
+
+// clientGroups gives the simulated clients access to every lock.
+var clientGroups = []string{policy.AdminGroup}

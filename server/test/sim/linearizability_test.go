@@ -50,7 +50,7 @@ func (w *simpleWorker) callerFor(session locktable.SessionID) locktable.Caller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.next++
-	return locktable.Caller{Principal: w.name, Session: session, Request: w.next}
+	return locktable.Caller{Principal: w.name, Groups: clientGroups, Session: session, Request: w.next}
 }
 
 // Porcupine checks the client history without relying on the log positions reported by the server.

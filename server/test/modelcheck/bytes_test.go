@@ -1,0 +1,59 @@
+package modelcheck
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// HF-10.5, HF-16.2: the model does not count bytes or pool results. Both rely on derived state, so
+// a table is compared with one that is restored from a snapshot before every batch instead.
+func TestByteQuotasSurviveRestores(t *testing.T) {
+	rejected := 0
+	for seed := range uint64(20) {
+		g := newGenerator(rand.New(rand.NewPCG(seed, 3)))
+		tuning := randomTuning(g)
+		tuning.ReservedResults, tuning.MaxResults = 4, 20
+		table := locktable.NewWithTuning(tuning)
+		for range batchesPerScenario {
+			b := g.batch()
+			for _, command := range b.Commands {
+				if c, ok := command.(*locktable.SetPolicy); ok {
+					c.Policy.Quotas = []policy.Quota{{Namespace: "*", MaxBytes: 25_000}, {Principal: "*", MaxBytes: 25_000}}
+				}
+			}
+			fx := applyWithRestoredCopy(t, table, tuning, b)
+			if t.Failed() {
+				t.Fatalf("seed %d, batch %d", seed, b.Index)
+			}
+			for _, r := range fx.Results {
+				if r.Quota.Resource == locktable.ResourceBytes {
+					rejected++
+				}
+			}
+			g.observe(b, fx)
+		}
+	}
+	if rejected == 0 {
+		t.Error("no command reached a byte quota")
+	}
+}
+
+func applyWithRestoredCopy(t *testing.T, table *locktable.Table, tuning locktable.Tuning, b locktable.Batch) locktable.Effects {
+	t.Helper()
+	restored, err := snapshotAndRestore(table, tuning)
+	if err != nil {
+		t.Fatal(err)
+	}
+	fx := table.Apply(b)
+	if !reflect.DeepEqual(FromEffects(fx), FromEffects(restored.Apply(b))) || table.Hash() != restored.Hash() {
+		t.Errorf("the restored table diverged:\n%s", lineDiff(table.Dump(), restored.Dump()))
+	}
+	if err := table.CheckInvariants(); err != nil {
+		t.Error(err)
+	}
+	return fx
+}
