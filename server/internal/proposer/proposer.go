@@ -134,7 +134,7 @@ func New(cfg Config) *Proposer {
 		drained:        make(chan struct{}),
 		lastProposalID: rand.Uint64(),
 	}
-	p.queue.sessions = make(map[locktable.SessionID]*sessionQueue)
+	p.queue.sessions = make(map[queueKey]*sessionQueue)
 	return p
 }
 
@@ -187,7 +187,7 @@ func (p *Proposer) admit(c *call) error {
 		return ErrNoQuorum
 	}
 	session, commands, bytes := c.Session, 0, 0
-	if sq := p.queue.sessions[c.Session]; sq != nil {
+	if sq := p.queue.sessions[c.key]; sq != nil {
 		commands, bytes = sq.commands, sq.bytes
 	}
 	fits := commands == 0 ||

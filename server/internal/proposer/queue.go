@@ -32,6 +32,7 @@ const (
 // call tracks one Submit. Invariant: applied <= proposed <= len(Commands).
 type call struct {
 	Batch
+	key          queueKey
 	size         int // estimated bytes of the commands that are still queued
 	policy       flushPolicy
 	shedsLoad    bool // may exceed the node-wide queue limits; see Proposer.admit
@@ -50,11 +51,12 @@ type call struct {
 
 // newCall returns a call for b. It may linger only if all its commands have the same flush policy.
 func newCall(b Batch) *call {
-	c := &call{Batch: b, policy: immediate, done: make(chan struct{})}
+	c := &call{Batch: b, key: queueKey{session: b.Session}, policy: immediate, done: make(chan struct{})}
 	for i, command := range b.Commands {
 		c.size += command.Size()
 		policy, shedsLoad := classify(command)
 		if i == 0 {
+			c.key.principal, _ = command.Sender()
 			c.policy, c.shedsLoad = policy, shedsLoad && len(b.Commands) == 1
 		} else if policy != c.policy {
 			c.policy = immediate
@@ -99,9 +101,16 @@ func (c *call) complete(err error) {
 	}
 }
 
+// queueKey identifies a session's queue. It includes the sender, because only Apply checks who owns
+// a session, and another principal must not be able to fill its queue (HF-15.2).
+type queueKey struct {
+	session   locktable.SessionID
+	principal string
+}
+
 // sessionQueue is the FIFO of one session's calls.
 type sessionQueue struct {
-	session     locktable.SessionID
+	key         queueKey
 	first, last *call
 	commands    int // sum of the calls' weights
 	bytes       int
@@ -125,8 +134,8 @@ type sessionQueue struct {
 // Invariants: every sessionQueue in the list is non-empty, and commands, bytes and byPolicy are
 // sums over the queued calls. Proposer.mu guards all fields.
 type queue struct {
-	sessions       map[locktable.SessionID]*sessionQueue // excludes queues with session 0
-	head, tail     *sessionQueue                         // round-robin list; head is served next
+	sessions       map[queueKey]*sessionQueue // excludes queues with session 0
+	head, tail     *sessionQueue              // round-robin list; head is served next
 	commands       int
 	bytes          int
 	byPolicy       [linger + 1]int // number of calls with each flushPolicy
@@ -138,11 +147,11 @@ func (q *queue) empty() bool { return q.head == nil }
 
 // push appends c to its session's queue. The deadline applies only if c's policy is linger.
 func (q *queue) push(c *call, deadline time.Time) {
-	sq := q.sessions[c.Session]
+	sq := q.sessions[c.key]
 	if sq == nil {
-		sq = &sessionQueue{session: c.Session}
+		sq = &sessionQueue{key: c.key}
 		if c.Session != 0 {
-			q.sessions[c.Session] = sq
+			q.sessions[c.key] = sq
 		}
 		q.appendSession(sq)
 	}
@@ -235,7 +244,7 @@ func (q *queue) unlink(prev, c *call) {
 	c.next, c.queued = nil, false
 	if sq.first == nil {
 		q.removeSession(sq)
-		delete(q.sessions, sq.session)
+		delete(q.sessions, sq.key)
 	}
 }
 
