@@ -57,13 +57,6 @@ func (a *Access) AllowsCluster(action Action) bool {
 	return slices.ContainsFunc(a.roles, func(r *role) bool { return r.everywhere.has(action) })
 }
 
-// AllowsSomewhere reports whether the action is allowed on at least one name in some namespace.
-func (a *Access) AllowsSomewhere(action Action) bool {
-	return slices.ContainsFunc(a.roles, func(r *role) bool {
-		return r.everywhere.has(action) || slices.ContainsFunc(r.rules, func(r rule) bool { return r.actions.has(action) })
-	})
-}
-
 // Prefixes returns the sorted roots of the disjoint subtrees of a namespace on which the action is
 // allowed. For access to the whole namespace, that is the empty prefix alone.
 func (a *Access) Prefixes(action Action, namespace string) []string {

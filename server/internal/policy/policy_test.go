@@ -94,9 +94,6 @@ func TestAccessDescribesRoles(t *testing.T) {
 			t.Errorf("Prefixes(%s) = %q, want %q", namespace, got, want)
 		}
 	}
-	if !access.AllowsSomewhere(Lock) || access.AllowsSomewhere(Revoke) {
-		t.Error("AllowsSomewhere should be true for lock and false for revoke")
-	}
 	if n := testing.AllocsPerRun(10, func() { access.AllowsAny(Revoke, "prod", "a/b/c") }); n != 0 {
 		t.Errorf("a check allocates %v times", n)
 	}
@@ -172,8 +169,11 @@ func FuzzPrefix(f *testing.F) {
 			return
 		}
 		access, want := p.For(subject, nil), startsWith(name, prefix)
-		if access.Allows(Lock, "prod", name) != want || p.Audited("prod", name) != want {
+		if access.Allows(Lock, "prod", name) != want {
 			t.Errorf("%q should match %q: %v", prefix, name, want)
+		}
+		if got := p.Audited("prod", name); got != (want || name != "" && startsWith(prefix, name)) {
+			t.Errorf("Audited(%q) = %v with prefix %q", name, got, prefix)
 		}
 		if got := access.AllowsAny(Lock, "prod", name); got != (want || startsWith(prefix, name)) {
 			t.Errorf("AllowsAny(%q) = %v with prefix %q", name, got, prefix)

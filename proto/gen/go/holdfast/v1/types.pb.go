@@ -170,7 +170,8 @@ const (
 	Outcome_OUTCOME_DEADLOCK_VICTIM Outcome = 6
 	// The session ended while the request was queued.
 	Outcome_OUTCOME_SESSION_ENDED Outcome = 7
-	// An operator revoked the session while the request was queued.
+	// An operator revoked the session while the request was queued. If there is no end reason, the
+	// session is still open, but a new policy does not allow the request (HF-15.3).
 	Outcome_OUTCOME_REVOKED Outcome = 8
 )
 
