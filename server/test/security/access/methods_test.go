@@ -1,0 +1,166 @@
+package access
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// methodCase states who may call a method. It is deliberately independent of the server's own table.
+type methodCase struct {
+	// allowed lists the roles besides admin that may make the request, starting with the weakest.
+	allowed string
+	// request is the body in JSON. It can refer to the variables of a fixture.
+	request string
+	// harmless replaces request for an allowed caller, if that would disturb the cluster.
+	harmless string
+	// fails is the error that an allowed caller gets, if any.
+	fails connect.Code
+}
+
+const (
+	anyone  = "neighbor lock read revoke monitor operate audit"
+	readers = "read lock revoke"
+	owner   = "owner" // only the principal of the session, not even an administrator
+
+	ofSession = `{"sessionId":$session}`
+	ofGrant   = `{"sessionId":$session,"grantId":$grant}`
+)
+
+var methodCases = map[string]methodCase{
+	"LockService/Execute":     {allowed: owner, request: `{"sessionId":$session,"operations":[{"release":{"grantId":$grant}}]}`},
+	"LockService/Acquire":     {allowed: "lock", request: `{"name":"billing/new","mode":"MODE_SHARED","ttl":"3600s"}`},
+	"LockService/Release":     {allowed: owner, request: ofGrant},
+	"LockService/Convert":     {allowed: owner, request: `{"sessionId":$session,"grantId":$grant,"mode":"MODE_SHARED","wait":"1s"}`},
+	"LockService/Renew":       {allowed: owner, request: ofGrant},
+	"LockService/Cancel":      {allowed: owner, request: `{"sessionId":$session,"requestId":2}`},
+	"LockService/GetLock":     {allowed: readers, request: `{"name":"billing/victim"}`},
+	"LockService/ListLocks":   {allowed: readers, request: `{"prefix":"billing/victim","stale":true}`},
+	"LockService/WatchLocks":  {allowed: readers, request: `{"prefix":"billing"}`},
+	"LockService/ExplainWait": {allowed: readers, request: `{"name":"billing/victim"}`},
+
+	"SessionService/OpenSession":  {allowed: "lock neighbor", request: `{"ttl":"3600s"}`},
+	"SessionService/RenewSession": {allowed: owner, request: ofSession},
+	"SessionService/CloseSession": {allowed: owner, request: ofSession},
+	"SessionService/ListSessions": {allowed: readers + " neighbor"},
+	"SessionService/Events":       {allowed: owner, request: ofSession},
+
+	"AdminService/RevokeGrant":   {allowed: "revoke", request: ofGrant},
+	"AdminService/RevokeSession": {allowed: "admin", request: ofSession}, // needs the whole namespace
+	"AdminService/ListDeadlocks": {allowed: readers + " neighbor"},
+
+	"ClusterService/GetStatus":          {allowed: anyone},
+	"ClusterService/AwaitLeader":        {allowed: anyone},
+	"ClusterService/AddMember":          {allowed: "operate", request: `{"nodeId":"$third","peerAddress":"$address"}`},
+	"ClusterService/PromoteMember":      {allowed: "operate", request: `{"nodeId":"$third"}`},
+	"ClusterService/TransferLeadership": {allowed: "operate", request: `{"nodeId":"$third"}`, harmless: `{"nodeId":"n1"}`},
+	"ClusterService/RemoveMember": {
+		allowed: "operate", request: `{"nodeId":"$third"}`, harmless: `{"nodeId":"absent"}`, fails: connect.CodeInvalidArgument,
+	},
+
+	"AuthService/WhoAmI":      {allowed: anyone},
+	"AuthService/CheckAccess": {allowed: "admin", request: `{"action":"lock","principal":"token:other"}`},
+	"AuthService/GetPolicy":   {allowed: "audit"},
+	"AuthService/SetPolicy":   {allowed: "admin", request: `{"policy":{}}`, harmless: `{"policy":$policy}`},
+	"AuthService/CreateToken": {allowed: "admin", request: `{"name":"new"}`},
+	"AuthService/ListTokens":  {allowed: "audit"},
+	"AuthService/RevokeToken": {allowed: "admin", request: `{"id":"$token"}`},
+
+	"AuditService/ListAuditRecords":    {allowed: "audit", request: `{"pageSize":1}`},
+	"AuditService/GetAuditCheckpoints": {allowed: "audit"},
+
+	"EncryptionService/GetEncryptionStatus":  {allowed: "operate"},
+	"EncryptionService/RotateEncryptionKeys": {allowed: "operate"},
+
+	// Reflection rejects the empty request.
+	"ServerReflection/ServerReflectionInfo": {allowed: anyone, fails: connect.CodeInvalidArgument},
+}
+
+// allows reports whether a role may make the request on another principal's fixture.
+func (c methodCase) allows(role string) bool {
+	return c.allowed != owner && (role == "admin" || slices.Contains(strings.Fields(c.allowed), role))
+}
+
+var protocols = map[string][]connect.ClientOption{
+	"Connect proto":  nil,
+	"Connect JSON":   {connect.WithProtoJSON()},
+	"gRPC proto":     {connect.WithGRPC()},
+	"gRPC JSON":      {connect.WithGRPC(), connect.WithProtoJSON()},
+	"gRPC-Web proto": {connect.WithGRPCWeb()},
+	"gRPC-Web JSON":  {connect.WithGRPCWeb(), connect.WithProtoJSON()},
+}
+
+// method is an RPC that can be called without generated code.
+type method struct {
+	path      string
+	input     protoreflect.MessageDescriptor
+	streaming bool
+}
+
+var emptyMessage = (&emptypb.Empty{}).ProtoReflect().Descriptor()
+
+// methodsOf returns every method of every service in a protobuf package.
+func methodsOf(pkg protoreflect.FullName) (methods []method) {
+	protoregistry.GlobalFiles.RangeFilesByPackage(pkg, func(file protoreflect.FileDescriptor) bool {
+		for i := range file.Services().Len() {
+			service := file.Services().Get(i)
+			for j := range service.Methods().Len() {
+				m := service.Methods().Get(j)
+				methods = append(methods, method{"/" + string(service.FullName()) + "/" + string(m.Name()), m.Input(), m.IsStreamingServer()})
+			}
+		}
+		return true
+	})
+	return methods
+}
+
+// clientMethods returns the methods of the client port that need a credential.
+func clientMethods() []method {
+	return append(methodsOf("holdfast.v1"),
+		method{"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", emptyMessage, true},
+		method{"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", emptyMessage, true})
+}
+
+// name returns the method's key in methodCases.
+func (m method) name() string { return m.path[strings.LastIndex(m.path, ".")+1:] }
+
+// call makes a request and returns its error. A stream succeeds if it delivers a message, and a batch if
+// its first operation does.
+func (m method) call(ctx context.Context, client connect.HTTPClient, url, protocol, body string) error {
+	request := connect.NewRequest(dynamicpb.NewMessage(m.input))
+	if body != "" {
+		must(0, protojson.Unmarshal([]byte(body), request.Msg))
+	}
+	if m.name() == "LockService/Execute" {
+		resp, err := connect.NewClient[dynamicpb.Message, v1.ExecuteResponse](client, url+m.path, protocols[protocol]...).CallUnary(ctx, request)
+		if err != nil {
+			return err
+		}
+		return apierror.ToConnect(resp.Msg.GetResults()[0].GetError())
+	}
+	generic := connect.NewClient[dynamicpb.Message, emptypb.Empty](client, url+m.path, protocols[protocol]...)
+	if !m.streaming {
+		_, err := generic.CallUnary(ctx, request)
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := generic.CallServerStream(ctx, request)
+	if err != nil {
+		return err
+	}
+	stream.Receive()
+	cancel() // Close would otherwise wait for the stream to end.
+	defer stream.Close()
+	return stream.Err()
+}
