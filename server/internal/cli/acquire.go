@@ -12,6 +12,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
 // withdrawTimeout bounds each cleanup call after Ctrl-C interrupts an acquire.
@@ -219,7 +220,7 @@ func (a *app) reportNotAcquired(names string, res *holdfastv1.AcquireResponse) e
 		fmt.Fprintf(a.stderr, "  %s\n", formatCycle(c))
 	}
 	blockedName := names // `get` takes a single name, so prefer one that is actually held
-	if blockers := res.GetBlockers(); len(blockers) > 0 {
+	if blockers := res.GetBlockers(); len(blockers) > 0 && blockers[0].GetName() != redact.Name {
 		blockedName = blockers[0].GetName()
 	}
 	hint := "increase --wait, or inspect the lock with: holdfast get " + blockedName

@@ -88,6 +88,9 @@ func (a *app) printStatus(res *holdfastv1.GetStatusResponse) error {
 	}
 	w := a.stdout
 	fmt.Fprintf(w, "cluster %s: %s\n", res.GetCluster().GetClusterId(), formatHealth(res))
+	if res.GetRedacted() {
+		return a.printRedactedStatus(res)
+	}
 	fmt.Fprintf(w, "epoch %d, term %d, semantics version %d, state hash %s at index %d\n",
 		res.GetCluster().GetEpoch(), res.GetTerm(), res.GetSemanticsVersion(), res.GetStateHash(),
 		res.GetStamp().GetIndex())
@@ -102,14 +105,26 @@ func (a *app) printStatus(res *holdfastv1.GetStatusResponse) error {
 		formatDuration(res.GetUptime()))
 	t := newTable(w, "NODE", "ROLE", "REACHABLE", "APPLIED", "CLIENT URL", "PEER ADDRESS")
 	for _, m := range res.GetMembers() {
-		reachable := "no"
-		if m.GetReachable() {
-			reachable = "yes"
-		}
-		t.row(m.GetNodeId(), formatEnum(m.GetRole().String(), "MEMBER_ROLE_"), reachable,
+		t.row(m.GetNodeId(), formatEnum(m.GetRole().String(), "MEMBER_ROLE_"), formatReachable(m),
 			fmt.Sprint(m.GetAppliedIndex()), m.GetClientUrl(), m.GetPeerAddress())
 	}
 	return t.flush()
+}
+
+func (a *app) printRedactedStatus(res *holdfastv1.GetStatusResponse) error {
+	fmt.Fprintf(a.stdout, "reported by %s; further details require the monitor action\n\n", res.GetNodeId())
+	t := newTable(a.stdout, "NODE", "ROLE", "REACHABLE", "CLIENT URL")
+	for _, m := range res.GetMembers() {
+		t.row(m.GetNodeId(), formatEnum(m.GetRole().String(), "MEMBER_ROLE_"), formatReachable(m), m.GetClientUrl())
+	}
+	return t.flush()
+}
+
+func formatReachable(m *holdfastv1.Member) string {
+	if m.GetReachable() {
+		return "yes"
+	}
+	return "no"
 }
 
 // formatHealth summarizes whether the cluster can commit and how many voters are unreachable.

@@ -153,7 +153,8 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 				mode += " (implied)"
 			}
 			g := h.GetGrant()
-			t.row(ownerName(h.GetSessionId(), h.GetOwner()), mode, grantRef(g.GetId(), h.GetSessionId()), formatID(g.GetToken()),
+			holder := withPrincipal(ownerName(h.GetSessionId(), h.GetOwner()), h.GetPrincipal())
+			t.row(holder, mode, grantRef(g.GetId(), h.GetSessionId()), formatID(g.GetToken()),
 				fmt.Sprint(g.GetDepth()), formatDuration(h.GetAge()), formatDuration(g.GetExpiresIn()),
 				formatParents(h.GetParentGrantIds()), formatHolder(0, "", h.GetMetadata(), h.GetSessionMetadata()))
 		}
@@ -165,7 +166,8 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 		fmt.Fprintln(w)
 		t := newTable(w, "WAITING", "MODE", "POSITION", "PRIORITY", "REQUEST", "AGE", "TIMEOUT IN", "CLAIMS", "METADATA")
 		for _, r := range l.GetWaiters() {
-			t.row(ownerName(r.GetSessionId(), r.GetOwner()), modeName(r.GetMode()), fmt.Sprint(r.GetPosition()),
+			waiter := withPrincipal(ownerName(r.GetSessionId(), r.GetOwner()), r.GetPrincipal())
+			t.row(waiter, modeName(r.GetMode()), fmt.Sprint(r.GetPosition()),
 				fmt.Sprint(r.GetPriority()), fmt.Sprint(r.GetRequestId()), formatDuration(r.GetAge()),
 				formatDuration(r.GetWaitLeft()), formatClaims(r.GetClaims()), r.GetMetadata())
 		}
@@ -230,8 +232,11 @@ func (a *app) printExplanation(res *holdfastv1.ExplainWaitResponse) error {
 		ownerName(r.GetSessionId(), printable(r.GetOwner())), formatDuration(r.GetAge()),
 		formatClaims(r.GetClaims()), r.GetPosition())
 	for _, s := range res.GetSteps() {
-		fmt.Fprintf(a.stdout, "%s%s, for %s%s\n", strings.Repeat("  ", int(s.GetDistance())),
-			formatBlocker(s.GetBlocker()), formatDuration(s.GetAge()), sessionHealth(s))
+		line := strings.Repeat("  ", int(s.GetDistance())) + formatBlocker(s.GetBlocker())
+		if s.GetAge() != nil { // Tombstones and redacted blockers have no age.
+			line += ", for " + formatDuration(s.GetAge())
+		}
+		fmt.Fprintln(a.stdout, line+sessionHealth(s))
 	}
 	return nil
 }

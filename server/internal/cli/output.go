@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
 // outputFormat is the value of --output.
@@ -152,6 +153,14 @@ func ownerName(session uint64, owner string) string {
 	return fmt.Sprintf("s%d:%s", session, owner)
 }
 
+// withPrincipal appends the principal, if there is one, to the name of a session or owner.
+func withPrincipal(name, principal string) string {
+	if principal == "" {
+		return name
+	}
+	return name + " (" + principal + ")"
+}
+
 func formatID(id int64) string {
 	if id == 0 {
 		return ""
@@ -193,6 +202,9 @@ func formatClaims(claims []*holdfastv1.Claim) string {
 // formatBlocker describes a holder, waiter or tombstone that blocks a request.
 func formatBlocker(b *holdfastv1.Blocker) string {
 	lock := fmt.Sprintf("%s (%s)", printable(b.GetName()), modeName(b.GetMode()))
+	if b.GetName() == redact.Name {
+		return lock + ": a lock that you may not read"
+	}
 	switch b.GetKind() {
 	case holdfastv1.BlockerKind_BLOCKER_KIND_TOMBSTONE:
 		return fmt.Sprintf("%s: lock delay left by grant %d", lock, b.GetGrantId())
@@ -208,8 +220,11 @@ func formatBlocker(b *holdfastv1.Blocker) string {
 func formatCycle(c *holdfastv1.Cycle) string {
 	parts := make([]string, 0, len(c.GetSteps()))
 	for _, s := range c.GetSteps() {
-		parts = append(parts, fmt.Sprintf("%s waits for %s (%s)",
-			ownerName(s.GetSessionId(), printable(s.GetOwner())), printable(s.GetName()), modeName(s.GetMode())))
+		owner := ownerName(s.GetSessionId(), printable(s.GetOwner()))
+		if s.GetName() == redact.Name {
+			owner = "another owner"
+		}
+		parts = append(parts, fmt.Sprintf("%s waits for %s (%s)", owner, printable(s.GetName()), modeName(s.GetMode())))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
 // connectSDK creates an SDK client for the commands that need a session: `lock` and `bench`.
@@ -90,7 +91,7 @@ func fromSDK(err error) *exitError {
 		errors.Is(err, holdfast.ErrDeadlockVictim), errors.Is(err, holdfast.ErrRevoked),
 		errors.Is(err, holdfast.ErrCancelled):
 		exitErr.code = exitNotAcquired
-		if exitErr.hint == "" && len(e.Blockers) > 0 {
+		if exitErr.hint == "" && len(e.Blockers) > 0 && e.Blockers[0].Name != redact.Name {
 			exitErr.hint = "increase --wait, or inspect the lock with: holdfast get " + e.Blockers[0].Name
 		}
 	case errors.Is(err, holdfast.ErrInvalidName), errors.Is(err, holdfast.ErrInvalidMode),
