@@ -52,5 +52,9 @@ func WriteNoCluster(w http.ResponseWriter, r *http.Request, g *guard.Guard, reas
 
 // writeError responds with an API error in the protocol of the request.
 func writeError(writer *connect.ErrorWriter, w http.ResponseWriter, r *http.Request, detail *v1.Error) {
+	// Connect sends the challenge as error metadata, which gRPC puts in trailers, where HTTP forbids it.
+	if detail.GetReason() == apierror.Unauthenticated && isEnveloped(r.Header.Get("Content-Type")) {
+		w.Header().Set("WWW-Authenticate", apierror.Challenge)
+	}
 	_ = writer.Write(w, r, apierror.ToConnect(detail)) // fails only if the client disconnected
 }

@@ -34,7 +34,8 @@ type Tracker struct {
 }
 
 // Track returns a Tracker for the caller, which must be closed. The returned context is canceled when
-// the caller's credential stops being valid or no longer meets the requirement.
+// the caller's credential stops being valid or no longer meets the requirement. apierror.Detail then
+// extracts the error from its cause.
 func (g *Guard) Track(ctx context.Context, need Requirement) (context.Context, *Tracker) {
 	t := &Tracker{guard: g, need: need, expiry: Caller(ctx).Expiry}
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
@@ -58,8 +59,8 @@ func (t *Tracker) Access() (*policy.Access, *v1.Error) {
 	return t.access, t.err
 }
 
-// Close cancels the call's context. It returns the error that ended the call earlier, if any.
-func (t *Tracker) Close() *v1.Error {
+// Close stops tracking the call and cancels its context.
+func (t *Tracker) Close() {
 	t.guard.mu.Lock()
 	delete(t.guard.trackers, t)
 	t.guard.mu.Unlock()
@@ -67,7 +68,6 @@ func (t *Tracker) Close() *v1.Error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.closed = true
-	return t.err
 }
 
 // recheck authenticates and authorizes the caller again. It requires t.mu.

@@ -220,7 +220,7 @@ func enumError(enum protoreflect.EnumDescriptor, token json.Token, path string) 
 
 // durationError reports a malformed duration, or one beyond protojson's range of 10,000 years.
 func durationError(field protoreflect.FieldDescriptor, token json.Token, path string) *v1.Error {
-	allowed := protoconv.DurationRangeOf(string(field.Name()))
+	allowed := protoconv.DurationRangeOf(field)
 	text, _ := token.(string)
 	number, ok := strings.CutSuffix(text, "s")
 	if ok && strings.Trim(number, "-.0123456789") == "" {

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -53,8 +55,13 @@ var durationRanges = map[string]DurationRange{
 	"lock_delay": {0, time.Minute, apierror.InvalidArgument},
 }
 
-// DurationRangeOf returns the range of the request field with the given protobuf name.
-func DurationRangeOf(field string) DurationRange { return durationRanges[field] }
+// DurationRangeOf returns the range of a request field.
+func DurationRangeOf(field protoreflect.FieldDescriptor) DurationRange {
+	if field.FullName() == "holdfast.v1.CreateTokenRequest.ttl" {
+		return tokenTTLRange
+	}
+	return durationRanges[string(field.Name())]
+}
 
 // NegativeError returns the error for a negative value of the field at path.
 func (r DurationRange) NegativeError(path string) *v1.Error {
