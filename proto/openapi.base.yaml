@@ -19,3 +19,16 @@ info:
 servers:
   - url: http://127.0.0.1:7480
     description: A local node started with "make run"
+security:
+  - bearerToken: []
+  - clientCertificate: []
+  - {} # a node without authentication
+components:
+  securitySchemes:
+    bearerToken:
+      type: http
+      scheme: bearer
+      description: An API token, the admin token or a JWT. See docs/guides/authentication.md.
+    clientCertificate:
+      type: mutualTLS
+      description: A client certificate. It is ignored if the request has a bearer token.

@@ -40,8 +40,10 @@ components:
     holdfast.v1.ExplainWaitRequest: {anyOf: [{required: [name]}, {required: [sessionId, requestId]}]}
     holdfast.v1.AddMemberRequest: {required: [nodeId, peerAddress]}
     holdfast.v1.CancelRequest: {required: [requestId]}
+    holdfast.v1.CheckAccessRequest: {required: [action]}
     holdfast.v1.Claim: {required: [name]}
     holdfast.v1.CloseSessionRequest: {required: [sessionId]}
+    holdfast.v1.CreateTokenRequest: {required: [name]}
     holdfast.v1.ExecuteRequest: {required: [sessionId, operations]}
     holdfast.v1.GetLockRequest: {required: [name]}
     holdfast.v1.GrantRef: {required: [grantId]}
@@ -52,15 +54,19 @@ components:
     holdfast.v1.RenewSessionRequest: {required: [sessionId]}
     holdfast.v1.RevokeGrantRequest: {required: [grantId, sessionId]}
     holdfast.v1.RevokeSessionRequest: {required: [sessionId]}
+    holdfast.v1.RevokeTokenRequest: {required: [id]}
+    holdfast.v1.SetPolicyRequest: {required: [policy]}
 
     # Responses. JSON omits zero values, so only a field that is never zero can be required.
     holdfast.v1.AcquireResponse: {required: [outcome, stamp]}
+    holdfast.v1.ApiToken: {required: [id, name, createTime, expireTime]}
     holdfast.v1.Blocker: {required: [name, mode, kind]}
     holdfast.v1.CancelResponse: {required: [outcome, stamp]}
     holdfast.v1.CloseSessionResponse: {required: [stamp, cluster]}
     holdfast.v1.ConvertResponse: {required: [outcome, stamp]}
+    holdfast.v1.CreateTokenResponse: {required: [token, secret]}
     holdfast.v1.Cycle: {required: [steps]}
-    holdfast.v1.CycleStep: {required: [sessionId, name, mode]}
+    holdfast.v1.CycleStep: {required: [name, mode]}
     holdfast.v1.Deadlock: {required: [cycle, stamp]}
     holdfast.v1.Error: {required: [reason, message]}
     holdfast.v1.ExecuteResponse: {required: [results, cluster]}
@@ -74,7 +80,7 @@ components:
     holdfast.v1.ListLocksResponse: {required: [stamp, cluster]}
     holdfast.v1.ListSessionsResponse: {required: [stamp, cluster]}
     holdfast.v1.Lock: {required: [name]}
-    holdfast.v1.Member: {required: [nodeId, peerAddress, role]}
+    holdfast.v1.Member: {required: [nodeId, role]}
     holdfast.v1.OpenSessionResponse: {required: [sessionId, ttl, deadlines, stamp, cluster]}
     holdfast.v1.ReleaseResponse: {required: [stamp]}
     holdfast.v1.RenewResponse: {required: [grant, stamp]}
@@ -84,3 +90,4 @@ components:
     holdfast.v1.SessionInfo: {required: [sessionId, namespace, ttl]}
     holdfast.v1.Waiter: {required: [sessionId, claims]}
     holdfast.v1.WaitStep: {required: [distance, blocker]}
+    holdfast.v1.WhoAmIResponse: {required: [method]}

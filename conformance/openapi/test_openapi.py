@@ -25,14 +25,20 @@ PATHS = {path.rsplit("/", 1)[1]: path for path in DOCUMENT["paths"]}
 class Api:
     """An HTTP client that validates every response."""
 
-    def __init__(self, url, http):
-        self.url, self.http = url, http
+    def __init__(self, url, http, directory, token):
+        self.url, self.http, self.directory, self.token = url, http, directory, token
         self.succeeded = set()
+
+    def with_token(self, token):
+        """Return a client of the same node that sends another bearer token."""
+        return Api(self.url, self.http, self.directory, token)
 
     def send(self, case, timeout_ms):
         """Send a case. The server ends waits and long polls after `timeout_ms`."""
         case.headers["Connect-Timeout-Ms"] = str(timeout_ms)
-        response = case.call(base_url=self.url, session=self.http, timeout=30)
+        case.headers["Authorization"] = f"Bearer {self.token}"
+        ca = str(self.directory / "ca.pem")
+        response = case.call(base_url=self.url, session=self.http, timeout=30, verify=ca)
         case.validate_response(
             response, checks=[content_type_conformance, response_schema_conformance]
         )
@@ -66,30 +72,31 @@ class Api:
 
 
 @contextlib.contextmanager
-def cluster(nodes):
-    """Run a temporary cluster and yield a client of its first node."""
-    command = [ROOT / "bin/holdfast", "dev", "--temporary", "--until-stdin-ends"]
+def cluster(nodes, directory):
+    """Run a secured cluster and yield an administrator's client of its first node."""
+    command = [ROOT / "bin/holdfast", "dev", "--secure", "--dir", directory, "--until-stdin-ends"]
     command += ["--client-port=0", f"--nodes={nodes}"]
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     try:
-        rows = (re.match(r"n1\s.*?(http://\S+)", line) for line in process.stdout)
+        rows = (re.match(r"n1\s.*?(https://\S+)", line) for line in process.stdout)
         row = next(filter(None, rows), None)
         assert row, "holdfast dev did not start"
         with requests.Session() as http:
             http.trust_env = False  # no proxy
-            yield Api(row[1], http)
+            yield Api(row[1], http, directory, (directory / "admin.token").read_text().strip())
     finally:
         process.communicate(timeout=60)
 
 
 @pytest.fixture(scope="module")
-def single_node():
-    with cluster(1) as api:
+def single_node(tmp_path_factory):
+    with cluster(1, tmp_path_factory.mktemp("node")) as api:
         yield api
 
 
 def test_document_is_valid():
     SCHEMA.validate()
+    assert {"bearerToken": []} in DOCUMENT["security"]
     for name, schema in DOCUMENT["components"]["schemas"].items():
         assert set(schema.get("required", [])) <= set(schema.get("properties", [])), name
 
@@ -108,15 +115,21 @@ def test_generated_requests(single_node, method, mode):
     def check(case):
         if isinstance(case.body, dict) and "peerAddress" in case.body:
             case.body["peerAddress"] = "127.0.0.1:1"  # the server dials this address
-        single_node.send(case, timeout_ms=250)
+        assert single_node.send(case, timeout_ms=250).get("code") != "unauthenticated"
 
     check()
 
 
-def test_every_operation_succeeds():
-    with cluster(3) as api:
+@pytest.mark.parametrize("method", PATHS)
+def test_forged_token_is_rejected(single_node, method):
+    assert single_node.with_token("forged").post(method, {})["code"] == "unauthenticated"
+
+
+def test_every_operation_succeeds(tmp_path):
+    with cluster(3, tmp_path) as api:
         use_grants(api)
         use_sessions(api)
+        use_access_control(api)
         change_members(api)
         for method in sorted(set(PATHS) - api.succeeded):  # the rest must need no arguments
             api.call(method)
@@ -164,6 +177,25 @@ def use_sessions(api):
     api.call("RenewSession", a)
     api.call("CloseSession", a)
     api.call("RevokeSession", b)
+
+
+def use_access_control(api):
+    rules = [{"actions": ["lock"], "namespace": "default", "prefix": p} for p in ("left", "b/1")]
+    policy = {"roles": [{"name": "billing", "subjects": ["token:billing"], "rules": rules}]}
+    api.call("SetPolicy", {"policy": policy}, expectedRevision="0")
+    assert api.call("GetPolicy")["policy"] == policy
+    created = api.call("CreateToken", {"name": "billing"}, ttl="600s")
+    assert api.call("ListTokens")["tokens"] == [created["token"]]
+    assert api.call("CheckAccess", {"action": "lock"}, name="left", principal="token:billing")
+    api.call("Acquire", {"name": "b"})
+
+    billing = api.with_token(created["secret"])  # redacted responses must match the schema too
+    assert billing.call("WhoAmI")["roles"]
+    assert billing.call("GetStatus")["redacted"]
+    assert billing.call("Acquire", {"name": "b/1"})["blockers"][0]["name"] == "$redacted"
+    assert "$redacted" in str(billing.call("ListDeadlocks"))
+    assert billing.post("GetLock", {"name": "b"})["code"] == "permission_denied"
+    api.call("RevokeToken", {"id": created["token"]["id"]})
 
 
 def change_members(api):
