@@ -57,15 +57,25 @@ func (s lockService) routeOperation(ctx context.Context, op *v1.Operation) (*v1.
 	return s.router.RouteOperation(ctx, guard.Forward(ctx), op)
 }
 
+// clusterProbeName is the lock that clients read to learn the cluster ID (HF-11.13). That read needs no
+// permission, but shows the lock as free to a caller that may not read it.
+const clusterProbeName = "holdfast/cluster-id"
+
 func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.GetLockResponse, error) {
 	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
 	if err := cmp.Or(protoconv.CheckName(req.GetName()), namespaceErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	resp := &v1.GetLockResponse{}
-	err := s.readTable(ctx, req.GetStale(), mayRead(namespace, req.GetName()), resp, func(t *tableView) {
-		lock := t.Lock(namespace, req.GetName())
-		resp.Lock = protoconv.Lock(&lock, t.Time())
+	need := mayRead(namespace, req.GetName())
+	if req.GetStale() && req.GetName() == clusterProbeName {
+		need.Action = 0
+	}
+	resp := &v1.GetLockResponse{Lock: &v1.Lock{Name: req.GetName()}}
+	err := s.readTable(ctx, req.GetStale(), need, resp, func(t *tableView) {
+		if t.filter.Visible(req.GetName()) {
+			lock := t.Lock(namespace, req.GetName())
+			resp.Lock = protoconv.Lock(&lock, t.Time())
+		}
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {

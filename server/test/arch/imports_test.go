@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
 	{"internal/audit"},
 	{"internal/activity"},
+	{"internal/auth"},
 	{"internal/raftnode"},
 	{"internal/peerport"},
 	{"internal/certstore", "internal/pki"},
@@ -213,7 +214,8 @@ func TestSDKAndCheckersDoNotImportServer(t *testing.T) {
 // The load generator must measure the same code path that applications use.
 func TestLoadGeneratorUsesOnlyPublicAPI(t *testing.T) {
 	for _, name := range imports(t)["internal/loadgen"] {
-		if strings.HasPrefix(name, repoPrefix) && name != repoPrefix+"sdk-go" && !strings.HasPrefix(name, repoPrefix+"proto/gen/go/holdfast/v1") {
+		sdk := name == repoPrefix+"sdk-go" || name == repoPrefix+"sdk-go/credentials"
+		if strings.HasPrefix(name, repoPrefix) && !sdk && !strings.HasPrefix(name, repoPrefix+"proto/gen/go/holdfast/v1") {
 			t.Errorf("internal/loadgen imports %s", name)
 		}
 	}
