@@ -144,7 +144,8 @@ func newCertRenewCommand(a *app) *cobra.Command {
 		Long: `Replace the certificate in DIR with one that has the same names and a new key. If DIR/ca.crt
 lacks the CA, it is added. A node loads the new files without a restart.
 
-The old certificate must have been issued by the same CA, or by --old-ca. It may have expired.`,
+The old certificate must match the key in DIR, and must have been issued by the same CA or
+by --old-ca. It may have expired.`,
 		Example: `  holdfast cert renew n1
   holdfast cert renew n1 --ca-dir new-ca --old-ca holdfast-ca/ca.crt`,
 	}
@@ -155,7 +156,7 @@ The old certificate must have been issued by the same CA, or by --old-ca. It may
 		if err != nil {
 			return err
 		}
-		old, err := pki.ReadIssued(filepath.Join(args[0], pki.CertFile), cmp.Or(*oldCA, filepath.Join(flags.dir, pki.CAFile)))
+		old, err := pki.ReadIssued(args[0], cmp.Or(*oldCA, filepath.Join(flags.dir, pki.CAFile)))
 		if err != nil {
 			return exitErrorf(exitFailed, "check DIR and --ca-dir; to move a certificate to a new CA, set --old-ca", "%v", err)
 		}

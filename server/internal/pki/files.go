@@ -96,22 +96,23 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
-// ReadIssued returns the first certificate in path, if a CA in caFile has signed it. Renewal needs
-// this check: a client could otherwise have a self-signed node certificate renewed into a real one.
-func ReadIssued(path, caFile string) (*x509.Certificate, error) {
-	chain, err := ReadCertificates(path)
+// ReadIssued returns the certificate in dir, if it matches the key there and a CA in caFile has signed
+// it. Without these checks, a client could submit a copied or self-signed node certificate for renewal.
+func ReadIssued(dir, caFile string) (*x509.Certificate, error) {
+	path := filepath.Join(dir, CertFile)
+	pair, err := tls.LoadX509KeyPair(path, filepath.Join(dir, KeyFile))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("load the certificate in %s: %w", dir, err)
 	}
 	cas, err := ReadCertificates(caFile)
 	if err != nil {
 		return nil, err
 	}
-	signed := slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return chain[0].CheckSignatureFrom(ca) == nil })
-	if !signed || chain[0].IsCA {
+	signed := slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return pair.Leaf.CheckSignatureFrom(ca) == nil })
+	if !signed || pair.Leaf.IsCA {
 		return nil, fmt.Errorf("%s is not a node or client certificate issued by %s", path, caFile)
 	}
-	return chain[0], nil
+	return pair.Leaf, nil
 }
 
 // ParseCertificates returns the one or more certificates in PEM data. Unlike the standard library,
