@@ -204,7 +204,11 @@ type (
 
 	// RecordAction changes nothing. It puts an administrative action that is not a command, such as
 	// a leadership transfer, into every node's audit log (HF-17.1). Only nodes can propose it.
-	RecordAction struct{ Principal, Action, Target, Result, Reason string }
+	RecordAction struct {
+		Principal                      string
+		Groups                         []string
+		Action, Target, Result, Reason string
+	}
 
 	// SetPolicy replaces the policy and ends the waits that it does not allow (HF-15.3, HF-15.4).
 	SetPolicy struct {

@@ -271,7 +271,7 @@ func (c *RevokeToken) Size() int {
 
 func (c *RecordAction) Kind() string               { return "record_action" }
 func (c *RecordAction) Subject() Subject           { return Subject{} }
-func (c *RecordAction) Sender() (string, []string) { return c.Principal, nil }
+func (c *RecordAction) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *RecordAction) Idempotent() bool           { return true } // a repeated record is better than none
 func (c *RecordAction) MinVersion() uint32         { return initialVersion }
 func (c *RecordAction) keepAlive(*Table)           {}

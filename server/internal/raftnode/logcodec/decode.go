@@ -175,7 +175,8 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 	case *logv1.Command_RecordAction:
 		m := c.RecordAction
 		return &locktable.RecordAction{
-			Principal: principal, Action: d.str(m.Action), Target: d.str(m.Target), Result: d.str(m.Result), Reason: d.str(m.Reason),
+			Principal: principal, Groups: groups,
+			Action: d.str(m.Action), Target: d.str(m.Target), Result: d.str(m.Result), Reason: d.str(m.Reason),
 		}
 	case *logv1.Command_SetMemoryFull:
 		return &locktable.SetMemoryFull{Full: c.SetMemoryFull.Full}

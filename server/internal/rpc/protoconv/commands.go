@@ -28,7 +28,8 @@ func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error)
 	case *peerv1.Call_RecordAction:
 		r := c.RecordAction
 		command = &locktable.RecordAction{
-			Principal: call.GetIdentity().GetPrincipal(), Action: r.GetAction(), Target: r.GetTarget(), Result: r.GetResult(), Reason: r.GetReason(),
+			Principal: sender.Principal, Groups: sender.Groups,
+			Action: r.GetAction(), Target: r.GetTarget(), Result: r.GetResult(), Reason: r.GetReason(),
 		}
 	case *peerv1.Call_OpenSession:
 		command, err = openSessionCommand(c.OpenSession, sender)
