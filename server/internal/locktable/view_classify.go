@@ -1,0 +1,168 @@
+package locktable
+
+import "github.com/holdfast-dev/holdfast/server/internal/policy"
+
+// Class predicts what a command will do, so that it can be rate limited before it is proposed
+// (HF-16.4). Commands in flight can make the prediction wrong, so it never decides a result.
+type Class uint8
+
+// Classes of commands.
+const (
+	ClassWork      Class = iota // opens a session, acquires or upgrades
+	ClassRenewal                // renews a live session or grant
+	ClassCleanup                // ends or weakens a live session, grant or wait
+	ClassRetry                  // returns the result of an earlier command
+	ClassRedundant              // is allowed, but finds nothing to renew or end
+	ClassDenied                 // is not allowed, or names a session that the sender does not have
+	ClassAdmin                  // is a cluster administrator's change
+)
+
+// Classification is the result of Classify.
+type Classification struct {
+	Class Class
+	// Namespace is empty for ClassDenied and ClassAdmin.
+	Namespace string
+	// Period is the TTL or lease that a renewal extends.
+	Period Millis
+	// Repeats is how often a cleanup of the same target can still succeed after this one.
+	Repeats int
+}
+
+// Classify predicts the class of a client's command. access must be that of its sender.
+func (t *Table) Classify(command Command, access *policy.Access) Classification {
+	var result Classification
+	switch c := command.(type) { //nolint:gochecksumtype // the other commands are classified by their subject
+	case *OpenSession:
+		result = t.classifyByNonce(c.nonceKey(), ClassWork, access.AllowsAny(policy.Lock, c.Namespace, ""))
+	case *RevokeGrant:
+		result = t.classifyRevokeGrant(c, access)
+	case *RevokeSession:
+		result.Class = ClassDenied
+		if s := t.sessions[c.Session]; s.inNamespace(c.Namespace) && s.alive() && access.Allows(policy.Revoke, s.namespace, "") {
+			result = Classification{Class: ClassCleanup, Namespace: s.namespace}
+		}
+	default:
+		result = t.classifyBySubject(command, access)
+	}
+	if result.Class == ClassDenied || result.Class == ClassRedundant && !access.AllowsAny(policy.Lock, result.Namespace, "") {
+		return Classification{Class: ClassDenied}
+	}
+	return result
+}
+
+func (t *Table) classifyBySubject(command Command, access *policy.Access) Classification {
+	subject := command.Subject()
+	if subject.Session != 0 {
+		s := t.sessions[subject.Session]
+		if principal, _ := command.Sender(); !s.inNamespace(subject.Namespace) || s.principal != principal {
+			return Classification{Class: ClassDenied}
+		}
+		result := t.classifyInSession(s, command, access)
+		result.Namespace = s.namespace
+		return result
+	}
+	switch c := command.(type) { //nolint:gochecksumtype // the other commands are administrative
+	case *Acquire:
+		return t.classifyByNonce(c.nonceKey(), ClassWork, firstDenied(access, policy.Lock, c.Namespace, c.Claims) == "")
+	case *Cancel:
+		return t.classifyByNonce(c.nonceKey(), ClassRedundant, true)
+	}
+	return Classification{Class: classIf(access.AllowsCluster(policy.Admin), ClassAdmin, ClassDenied)}
+}
+
+func (t *Table) classifyByNonce(key nonceKey, ifNew Class, allowed bool) Classification {
+	return Classification{
+		Class:     classIf(t.nonces[key] != nil, ClassRetry, classIf(allowed, ifNew, ClassDenied)),
+		Namespace: key.namespace,
+	}
+}
+
+func (t *Table) classifyRevokeGrant(c *RevokeGrant, access *policy.Access) Classification {
+	s := t.sessions[c.Session]
+	g := t.liveGrant(s, c.Grant)
+	if g == nil || !s.inNamespace(c.Namespace) || firstDenied(access, policy.Revoke, s.namespace, g.namedClaims(nil)) != "" {
+		return Classification{Class: ClassDenied}
+	}
+	return Classification{Class: ClassCleanup, Namespace: s.namespace}
+}
+
+func (t *Table) classifyInSession(s *session, command Command, access *policy.Access) Classification {
+	if !s.alive() {
+		return Classification{Class: ClassRedundant}
+	}
+	switch c := command.(type) { //nolint:gochecksumtype // the other commands have no session
+	case *RenewSession:
+		return Classification{Class: ClassRenewal, Period: s.ttl}
+	case *CloseSession:
+		return Classification{Class: ClassCleanup}
+	case *Renew:
+		if g := t.liveGrant(s, c.Grant); g != nil && g.Lease > 0 {
+			return Classification{Class: ClassRenewal, Period: min(g.Lease, s.ttl)}
+		} else if g != nil {
+			return Classification{Class: ClassRenewal, Period: s.ttl}
+		}
+	case *Acquire:
+		class := classIf(firstDenied(access, policy.Lock, s.namespace, c.Claims) == "", ClassWork, ClassDenied)
+		return t.classifyRequest(s, &c.Caller, Classification{Class: class})
+	case *Release:
+		if g := t.liveGrant(s, c.Grant); g != nil {
+			return t.classifyRequest(s, &c.Caller, Classification{Class: ClassCleanup, Repeats: int(g.depth) - 1})
+		}
+		return t.classifyRequest(s, &c.Caller, Classification{Class: ClassRedundant})
+	case *Convert:
+		return t.classifyRequest(s, &c.Caller, Classification{Class: t.classifyConversion(s, c, access)})
+	case *Cancel:
+		if s.waitsByID[c.Request] != nil {
+			return Classification{Class: ClassCleanup}
+		}
+		return t.classifyRequest(s, &c.Caller, Classification{Class: ClassRedundant})
+	}
+	return Classification{Class: ClassRedundant}
+}
+
+// classifyRequest predicts the outcome of deduplicate, and returns ifNew if the command will run.
+func (t *Table) classifyRequest(s *session, c *Caller, ifNew Classification) Classification {
+	if c.Request == 0 {
+		return ifNew
+	}
+	switch entry := t.findDedupEntry(s, c.Request); {
+	case entry != nil:
+		return Classification{Class: classIf(entry.rejection == AccessDenied, ClassDenied, ClassRetry)}
+	case s.waitsByID[c.Request] != nil:
+		return Classification{Class: ClassRetry}
+	case c.Request <= max(s.floor, c.Acked):
+		return Classification{Class: ClassRedundant}
+	}
+	return ifNew
+}
+
+func (t *Table) classifyConversion(s *session, c *Convert, access *policy.Access) Class {
+	g := t.liveGrant(s, c.Grant)
+	if g == nil {
+		return ClassRedundant
+	}
+	switch claim, rejection := g.claimToConvert(c.Name); {
+	case rejection != NoRejection:
+		return ClassRedundant
+	case !claim.Mode.Covers(c.Mode):
+		return classIf(access.Allows(policy.Lock, s.namespace, claim.Name), ClassWork, ClassDenied)
+	case claim.Mode == c.Mode, g.pendingConvert != nil && g.pendingConvert.isQueued(), c.Mode == None && len(g.namedClaims(nil)) == 1:
+		return ClassRedundant
+	}
+	return ClassCleanup
+}
+
+// liveGrant is like heldGrant, but does not touch the current result.
+func (t *Table) liveGrant(s *session, id GrantID) *grant {
+	if g := t.grant(id); g != nil && g.session() == s && !g.isEnding() {
+		return g
+	}
+	return nil
+}
+
+func classIf(condition bool, then, otherwise Class) Class {
+	if condition {
+		return then
+	}
+	return otherwise
+}
