@@ -14,7 +14,7 @@ const (
 	ClassRetry                  // returns the result of an earlier command
 	ClassRedundant              // is allowed, but finds nothing to renew or end
 	ClassDenied                 // is not allowed, or names a session that the sender does not have
-	ClassAdmin                  // is a cluster administrator's change
+	ClassAdmin                  // is a change by a cluster administrator or a node
 )
 
 // Classification is the result of Classify.
@@ -61,13 +61,15 @@ func (t *Table) classifyBySubject(command Command, access *policy.Access) Classi
 		result.Namespace = s.namespace
 		return result
 	}
-	switch c := command.(type) { //nolint:gochecksumtype // the other commands are administrative
+	switch c := command.(type) { //nolint:gochecksumtype // only nodes propose the other commands
 	case *Acquire:
 		return t.classifyByNonce(c.nonceKey(), ClassWork, firstDenied(access, policy.Lock, c.Namespace, c.Claims) == "")
 	case *Cancel:
 		return t.classifyByNonce(c.nonceKey(), ClassRedundant, true)
+	case *SetPolicy, *CreateToken, *RevokeToken:
+		return Classification{Class: classIf(access.AllowsCluster(policy.Admin), ClassAdmin, ClassDenied)}
 	}
-	return Classification{Class: classIf(access.AllowsCluster(policy.Admin), ClassAdmin, ClassDenied)}
+	return Classification{Class: ClassAdmin}
 }
 
 func (t *Table) classifyByNonce(key nonceKey, ifNew Class, allowed bool) Classification {

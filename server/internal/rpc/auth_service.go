@@ -25,6 +25,9 @@ func (s authService) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAm
 	if !s.Guard.Enabled() {
 		return &v1.WhoAmIResponse{Method: "none"}, nil
 	}
+	if err := s.admitRead(ctx, guard.Requirement{}); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
 	access, err := s.authorize(ctx, guard.Requirement{})
 	if err != nil {
 		return nil, apierror.ToConnect(err)

@@ -159,13 +159,17 @@ func (s lockService) WatchLocks(
 	if err := cmp.Or(protoconv.CheckPrefix(req.GetPrefix()), namespaceErr, protoconv.CheckCursor(req.GetCursor())); err != nil {
 		return apierror.ToConnect(err)
 	}
+	need := mayReadPartOf(namespace, req.GetPrefix())
+	if err := s.admitRead(ctx, need); err != nil {
+		return apierror.ToConnect(err)
+	}
 	sub, err := s.Watch.Prefix(namespace, req.GetPrefix(), req.GetCursor())
 	if err != nil {
 		return s.streamError(ctx, err)
 	}
 	defer sub.Close()
 	sender := lockEventSender{s.Services, req.GetPrefix(), sub, stream}
-	return s.runStream(ctx, mayReadPartOf(namespace, req.GetPrefix()), sub, sender, s.watchLimiter)
+	return s.runStream(ctx, need, sub, sender, s.watchLimiter)
 }
 
 // lockEventSender is the eventSender of a WatchLocks stream.

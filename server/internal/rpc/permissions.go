@@ -98,10 +98,14 @@ func (s *Services) checkPermission(r *http.Request) (context.Context, *v1.Error)
 	ctx, err := s.Guard.Authenticate(r)
 	switch {
 	case err != nil:
+		s.delayFailedAuthentication(r, err)
 	case !declared:
 		err = s.Guard.Deny(ctx, guard.Requirement{}, "this method has no declared permission")
 	case required.action != 0:
-		_, err = s.authorize(ctx, guard.Requirement{Action: required.action})
+		need := guard.Requirement{Action: required.action}
+		if err = s.admitRead(ctx, need); err == nil {
+			_, err = s.authorize(ctx, need)
+		}
 	}
 	return ctx, err
 }

@@ -34,6 +34,9 @@ func mayReadPartOf(namespace, prefix string) guard.Requirement {
 // linearizable unless stale is true (HF-9.1). read blocks the state machine, so it should do no more
 // than copy data out.
 func (s *Services) readTable(ctx context.Context, stale bool, need guard.Requirement, resp proto.Message, read func(*tableView)) error {
+	if err := s.admitRead(ctx, need); err != nil {
+		return apierror.ToConnect(err)
+	}
 	if !stale || s.Guard.NeedsFreshState(ctx) && !s.router.SyncedWithin(maxPolicyAge) {
 		if err := s.router.WaitLinearizable(ctx); err != nil {
 			return apierror.ToConnect(err)

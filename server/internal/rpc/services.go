@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -85,6 +86,7 @@ type Config struct {
 type Services struct {
 	Config
 	router        *router.Router
+	limits        *ratelimit.Limiter
 	decodeLimiter *admission.Limiter // decoding of large requests
 	watchLimiter  *admission.Limiter // encoding of WatchLocks events
 	streams       streamGroup
@@ -98,8 +100,10 @@ func New(config Config) *Services {
 	if config.Guard == nil {
 		config.Guard = guard.New(guard.Config{})
 	}
+	limits := ratelimit.New(config.Guard.Policy, func(read func(*locktable.Table)) { config.Node.View(read) })
 	s := &Services{
 		Config: config,
+		limits: limits,
 		router: router.New(router.Config{
 			NodeID:   config.NodeID,
 			Node:     config.Node,
@@ -111,6 +115,7 @@ func New(config Config) *Services {
 			Logger:   config.Logger,
 			Budget:   config.Budget,
 			Guard:    config.Guard,
+			Limits:   limits,
 			Cluster:  config.Cluster,
 
 			RecordActions: config.RecordActions,

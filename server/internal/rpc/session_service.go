@@ -93,13 +93,20 @@ func (s sessionService) Events(
 		return apierror.ToConnect(err)
 	}
 	id := locktable.SessionID(req.GetSessionId())
+	principal := guard.Caller(ctx).Principal
+	release, rejection := s.limits.OpenEvents(principal, id)
+	if rejection != nil {
+		return apierror.ToConnect(rejection)
+	}
+	defer release()
 	sub, err := s.Watch.Session(id, req.GetCursor())
 	if err != nil {
 		return s.streamError(ctx, err)
 	}
 	defer sub.Close()
+	need := guard.Requirement{Namespace: s.limits.NamespaceOf(principal, id)} // no action; see admitStream
 	// Session events need no limiter: they have no fan-out, and blocked acquires depend on them.
-	return s.runStream(ctx, guard.Requirement{}, sub, sessionEventSender{s.Services, id, sub, stream}, nil)
+	return s.runStream(ctx, need, sub, sessionEventSender{s.Services, id, sub, stream}, nil)
 }
 
 // sessionEventSender is the eventSender of an Events stream.

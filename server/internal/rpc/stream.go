@@ -46,14 +46,11 @@ func (s *Services) runStream(
 	if s.Node.Leaderless() >= router.RequestTimeout {
 		return s.streamError(ctx, errNoLeader)
 	}
-	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: guard.Caller(ctx).Principal})
+	release, rejection := s.admitStream(ctx, need)
 	if rejection != nil {
 		return apierror.ToConnect(rejection)
 	}
 	defer release()
-	if _, err := s.authorize(ctx, need); err != nil {
-		return apierror.ToConnect(err)
-	}
 	ctx, tracker := s.Guard.Track(ctx, need)
 	defer tracker.Close()
 	s.Observer.Streams(1)

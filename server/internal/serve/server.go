@@ -232,6 +232,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Audit:         s.audit.Load(),
 		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log
 	})
+	s.metrics.Registry().MustRegister(s.services.LimitMetrics())
 	return nil
 }
 

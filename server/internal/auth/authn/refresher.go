@@ -2,8 +2,11 @@ package authn
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/auth"
 )
 
 const (
@@ -49,6 +52,11 @@ func (r *refresher) trigger() {
 func (r *refresher) wait(ctx context.Context) error {
 	round := r.next.Load()
 	r.trigger()
+	done, ok := auth.BeginWait(ctx)
+	if !ok {
+		return errors.New("too many requests are waiting to be authenticated")
+	}
+	defer done()
 	select {
 	case <-round.done:
 		return round.err

@@ -27,12 +27,13 @@ const (
 // Connections have the higher limit so that clients can still connect and renew their sessions
 // when streams have used up their share.
 const (
-	longLivedPercent  = 50 // no new streams or blocking calls above this
-	connectionPercent = 60 // no new connections above this
-	bufferPercent     = 70 // a connection whose buffers grow above this is closed
-	batchPercent      = 20 // responses to large batches, until they are encoded
-	inFlightPercent   = 10 // request and response bodies in flight
-	burstPercent      = 20 // concurrent calls on one HTTP/2 connection
+	longLivedPercent      = 50 // no new streams or blocking calls above this
+	connectionPercent     = 60 // no new connections above this
+	bufferPercent         = 70 // a connection whose buffers grow above this is closed
+	batchPercent          = 20 // responses to large batches, until they are encoded
+	inFlightPercent       = 10 // request and response bodies in flight
+	authenticationPercent = 10 // requests that are blocked in authentication
+	burstPercent          = 20 // concurrent calls on one HTTP/2 connection
 )
 
 // MaxStreams is the upper bound on concurrent calls per HTTP/2 connection. It is far above the
@@ -59,6 +60,7 @@ type Budget struct {
 	shed       atomic.Uint64
 
 	longLived, batches usage
+	authenticating     atomic.Int64 // bytes
 
 	mu            sync.Mutex // never held while calling closeIdle or interrupt
 	inFlight      list.List  // of *transfer, oldest first

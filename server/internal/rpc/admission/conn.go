@@ -27,7 +27,7 @@ var errConnectionMemory = errors.New("connections exceed their share of the memo
 // spend on input before, or instead of, calling a handler. They offer no hook for that, so conn
 // observes the bytes that they read.
 //
-// net/http treats a conn as unencrypted, and detects HTTP/2 by its preface. The guard handler
+// net/http treats a conn as unencrypted, and detects HTTP/2 by its preface. withExchange
 // restores Request.TLS.
 type conn struct {
 	net.Conn

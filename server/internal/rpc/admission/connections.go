@@ -60,8 +60,8 @@ func NewConnectionLimit(port string, maxConns func() int64, budget *Budget, logg
 // must serve. server.HTTP2 must not be nil. For TLS, pass a TLS listener on top of ThrottledListener.
 func (l *ConnectionLimit) Install(server *http.Server, listener net.Listener) net.Listener {
 	server.ConnState = l.onConnState
-	server.Handler = guard(server.Handler)
-	server.DisableGeneralOptionsHandler = true // it would bypass guard
+	server.Handler = withExchange(server.Handler)
+	server.DisableGeneralOptionsHandler = true // it would bypass withExchange
 	server.Protocols.SetUnencryptedHTTP2(true) // see conn
 	server.HTTP2.MaxConcurrentStreams = l.budget.maxStreamsPerConnection()
 	server.HTTP2.MaxReadFrameSize = maxFrameBytes

@@ -22,8 +22,12 @@ const (
 // MaxHeaderBytes is the limit on the size of a request's header.
 const MaxHeaderBytes = 16 << 10
 
-// malformedRequestBytes is the memory that a malformed request can occupy, mainly with its body.
-const malformedRequestBytes = 1 << 20
+const (
+	// receiveWindowBytes is how much of unread request bodies net/http buffers per connection.
+	receiveWindowBytes = 1 << 20
+	// malformedRequestBytes is the memory that a malformed request can occupy, mainly with its body.
+	malformedRequestBytes = receiveWindowBytes
+)
 
 // frameScanner follows the frames that an HTTP/2 client sends, and counts the requests that
 // net/http rejects without calling the handler. Each of those keeps a goroutine until the client

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
 
 // abandonIfUndelivered cleans up after a sessionless acquire whose outcome does not reach the
@@ -59,7 +60,9 @@ func (r *Router) tryAbandon(ctx context.Context, acquire *locktable.Acquire, rel
 	reply, err := r.RouteToLeader(ctx, call)
 	result := reply.GetOperation().GetCancel()
 	if err != nil || !release || result.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
-		return err == nil
+		// The cancellation is throttled only if the leader has not admitted the acquire, or has
+		// admitted several cancellations already.
+		return err == nil || ratelimit.IsThrottled(err)
 	}
 	call.Call = &peerv1.Call_Operation{Operation: &v1.Operation{
 		Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{

@@ -11,7 +11,6 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -41,7 +40,7 @@ func (r *Router) await(ctx context.Context, id *peerv1.Identity, op *v1.Operatio
 		return nil, err
 	}
 	if hasWaitLimit(op) {
-		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: id.GetPrincipal()})
+		release, rejection := r.Budget.Reserve(ctx, r.tenantOf(command))
 		if rejection != nil {
 			return nil, rejection
 		}
@@ -145,7 +144,7 @@ func (r *Router) ServeAwait(ctx context.Context, req *peerv1.AwaitRequest) *peer
 		return fail(err)
 	}
 	if hasWaitLimit(op) {
-		release, rejection := r.Budget.Reserve(ctx, admission.Tenant{Principal: req.GetIdentity().GetPrincipal()})
+		release, rejection := r.Budget.Reserve(ctx, r.tenantOf(command))
 		if rejection != nil {
 			return fail(rejection)
 		}
@@ -169,9 +168,14 @@ func (r *Router) awaitLocal(ctx context.Context, id *peerv1.Identity, call waite
 	if err := r.checkSender(ctx, id); err != nil {
 		return protoconv.ErrorResult(err)
 	}
+	ticket := r.Limits.Admit([]locktable.Command{call.Command})
+	if len(ticket.Admitted) == 0 {
+		return protoconv.ErrorResult(ticket.Rejections[0])
+	}
 	r.Observer.Parked(1)
 	defer r.Observer.Parked(-1)
 	outcome, err := r.Waiters.Await(ctx, call)
+	r.Limits.Finish(ticket, []locktable.Result{outcome.Result})
 	if errors.Is(err, waiters.ErrAbandoned) {
 		r.cancelOrphanedWait(ctx, call.Command.(*locktable.Acquire))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 )
 
@@ -24,6 +25,7 @@ type Config struct {
 	Logger   *slog.Logger
 	Budget   *admission.Budget
 	Guard    *guard.Guard
+	Limits   *ratelimit.Limiter
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 	// RecordActions makes Router.Recorded commit audit records.

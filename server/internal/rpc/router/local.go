@@ -17,8 +17,13 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	if err := r.checkSender(ctx, call.GetIdentity()); err != nil {
 		return protoconv.ErrorReply(err)
 	}
+	ticket := r.Limits.Admit(commands)
+	if commands = ticket.Admitted; len(commands) == 0 {
+		return r.throttledReply(call, ticket)
+	}
 	start := time.Now()
 	committed, err := r.Proposer.Submit(ctx, proposer.Batch{Session: proposalQueue(commands[0]), Commands: commands})
+	r.Limits.Finish(ticket, committed.Results)
 	if err != nil {
 		return protoconv.ErrorReply(r.submitError(err))
 	}
@@ -30,6 +35,7 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	r.recordOperations(applied...)
 	reply := protoconv.Reply(call, applied, r.localCluster())
 	r.redact(call.GetIdentity(), reply, applied...)
+	insertThrottled(reply.GetExecute(), ticket)
 	return reply
 }
 

@@ -84,6 +84,9 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 	for {
 		reply := r.attemptCall(ctx, call, commands)
 		err := reply.GetError()
+		if retry.unknownOutcome != nil && hasThrottled(reply) {
+			return nil, retry.unknownOutcome // The earlier attempt may have applied those operations (HF-7.3).
+		}
 		if err == nil {
 			return reply, nil
 		}

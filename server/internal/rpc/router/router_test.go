@@ -15,17 +15,20 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newTestRouter returns the router of node "n1".
 func newTestRouter(node *rpctest.Node) *Router {
+	open := guard.New(guard.Config{})
 	return New(Config{
 		NodeID: "n1", Node: node, Proposer: node, Peers: node,
 		Observer: rpctest.NopObserver{},
 		Logger:   slog.New(slog.DiscardHandler),
-		Guard:    guard.New(guard.Config{}),
+		Guard:    open,
+		Limits:   ratelimit.New(open.Policy, node.View),
 		Budget:   admission.NewBudget(0),
 		Cluster:  func() (string, uint32) { return "c", 0 },
 	})

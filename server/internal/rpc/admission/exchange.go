@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/auth"
 )
 
 const (
@@ -22,6 +24,7 @@ const (
 type exchange struct {
 	http.ResponseWriter
 	conn        *conn
+	request     *http.Request
 	headerBytes int
 	written     int
 	longLived   bool   // Budget.Reserve accounts for the call, so its writes are not tracked here
@@ -34,18 +37,18 @@ type exchange struct {
 
 type exchangeKey struct{}
 
-// exchangeFrom returns nil for a request that did not pass through guard.
+// exchangeFrom returns nil for a request that did not pass through withExchange.
 func exchangeFrom(ctx context.Context) *exchange {
 	e, _ := ctx.Value(exchangeKey{}).(*exchange)
 	return e
 }
 
-// guard returns the outermost handler of a port. It also covers the requests that are rejected
+// withExchange returns the outermost handler of a port. It also covers the requests that are rejected
 // before they reach a Meter, for example because they are not authenticated.
-func guard(next http.Handler) http.Handler {
+func withExchange(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(*conn)
-		e := &exchange{ResponseWriter: w, conn: c, headerBytes: int(excessHeaderBytes(r))}
+		e := &exchange{ResponseWriter: w, conn: c, request: r, headerBytes: int(excessHeaderBytes(r))}
 		if r.ProtoMajor == 1 {
 			c.enterHandler()
 		}
@@ -55,9 +58,9 @@ func guard(next http.Handler) http.Handler {
 			w.WriteHeader(http.StatusRequestHeaderFieldsTooLarge)
 			return
 		}
-		guarded := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, e))
-		guarded.TLS = c.tlsState
-		next.ServeHTTP(e, guarded)
+		inner := r.WithContext(auth.WithWaitLimiter(context.WithValue(r.Context(), exchangeKey{}, e), e))
+		inner.TLS = c.tlsState
+		next.ServeHTTP(e, inner)
 	})
 }
 
@@ -70,7 +73,12 @@ func (e *exchange) handlerReturned(r *http.Request) {
 	}
 	_ = r.Body.Close() // frees the unread part
 	e.track()
-	context.AfterFunc(r.Context(), e.finish) // On HTTP/2, the context ends with the stream.
+	//nolint:staticcheck // The request's context ends with the handler. Only this reports the end of the stream.
+	streamEnded := e.ResponseWriter.(http.CloseNotifier).CloseNotify()
+	go func() {
+		<-streamEnded
+		e.finish()
+	}()
 }
 
 func (e *exchange) encoded() {
@@ -117,6 +125,21 @@ func (e *exchange) Flush() {
 
 // Unwrap supports http.ResponseController.
 func (e *exchange) Unwrap() http.ResponseWriter { return e.ResponseWriter }
+
+// BeginWait implements auth.WaitLimiter. On HTTP/2, the body is buffered during the wait. Excess
+// requests are rejected, because a declared length must not be enough to evict other transfers.
+func (e *exchange) BeginWait() (done func(), ok bool) {
+	b, size := e.conn.budget, int64(CallBytes+e.headerBytes)
+	if e.request.ProtoMajor > 1 {
+		size += int64(min(uint64(e.request.ContentLength), receiveWindowBytes)) // -1 means unknown
+	}
+	if total := b.authenticating.Add(size); total > size && total > authenticationPercent*b.onePercent {
+		b.authenticating.Add(-size)
+		b.shed.Add(1)
+		return nil, false
+	}
+	return func() { b.authenticating.Add(-size) }, true
+}
 
 // Delay holds back the rejection of a request for d, to slow down its sender. The request counts as
 // in flight meanwhile, and Delay returns early if it is evicted. The body must not be read afterwards.
