@@ -193,7 +193,7 @@ func (o *op) outcomeError(out outcome) *Error {
 // describeBlockers adds the last known blockers of o to e, and names the first in the message.
 func (o *op) describeBlockers(e *Error) {
 	e.Position, e.Blockers, e.BlockersTotal = int(o.position), blockersFromProto(o.blockers), int(o.blockersTotal)
-	if len(e.Blockers) == 0 {
+	if len(e.Blockers) == 0 || e.Blockers[0].Name == "$redacted" { // HF-15.8
 		e.Message = o.label + " is held"
 		return
 	}
