@@ -98,7 +98,7 @@ func parseAuditQuery(req *v1.ListAuditRecordsRequest) (audit.Query, *v1.Error) {
 		Category: activity.Categories[i], Principal: req.GetPrincipal(), Action: req.GetAction(), Result: req.GetResult(),
 		Namespace: req.GetNamespace(), Prefix: req.GetPrefix(), Since: since, Until: until,
 		Limit: limit, PageToken: req.GetPageToken(),
-	}, cmp.Or(limitErr, namespaceErr, sinceErr, untilErr, protoconv.CheckPrefix(req.GetPrefix()))
+	}, cmp.Or(limitErr, namespaceErr, sinceErr, untilErr, protoconv.CheckAuditFilters(req))
 }
 
 func parseAuditTime(field string, t *timestamppb.Timestamp) (time.Time, *v1.Error) {

@@ -284,6 +284,13 @@ var validationCases = map[string]methodCases{
 			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
 		}, badNamespaces(`{"namespace":"%s"}`)),
 	},
+	"EncryptionService/GetEncryptionStatus":  {valid: []string{`{}`}},
+	"EncryptionService/RotateEncryptionKeys": {valid: []string{`{}`}},
+
+	"AuditService/GetAuditCheckpoints": {valid: []string{`{}`}},
+	"AuditService/ListAuditRecords": {
+		valid: []string{`{}`}, bad: []badRequest{{`{"category":"all"}`, invalidArgument, "category", "admin, denials or locks"}},
+	},
 	"AuthService/WhoAmI":    {valid: []string{`{}`}},
 	"AuthService/GetPolicy": {valid: []string{`{}`}},
 	"AuthService/CheckAccess": {

@@ -128,13 +128,16 @@ func (w *walker) checkField(token json.Token, field protoreflect.FieldDescriptor
 // checkValue checks a singular field or one element of a repeated field.
 func (w *walker) checkValue(token json.Token, field protoreflect.FieldDescriptor, path string) *v1.Error {
 	message := field.Message()
-	if message != nil && message.FullName() != "google.protobuf.Duration" {
+	isTimestamp := message != nil && message.FullName() == "google.protobuf.Timestamp"
+	if message != nil && message.FullName() != "google.protobuf.Duration" && !isTimestamp {
 		return w.checkMessage(token, message, path)
 	}
 	if _, composite := token.(json.Delim); !composite && w.parserAccepts(field) {
 		return nil
 	}
 	switch {
+	case isTimestamp:
+		return apierror.Invalid(path, describe(token)+" is not a time", `RFC 3339, such as "2027-01-31T12:00:00Z"`)
 	case message != nil:
 		return durationError(field, token, path)
 	case field.Enum() != nil:

@@ -146,3 +146,16 @@ func ParseCheckAccess(req *v1.CheckAccessRequest) (action policy.Action, namespa
 		root.forbid("groups", len(req.GetGroups()) > 0 && req.GetPrincipal() == "", "requires principal"),
 	)
 }
+
+// CheckAuditFilters validates the prefix and the lengths of the free-form fields of an audit query.
+func CheckAuditFilters(req *v1.ListAuditRecordsRequest) *v1.Error {
+	const maxKeywordBytes = 128
+	var root fieldPath
+	return cmp.Or(
+		CheckPrefix(req.GetPrefix()),
+		root.checkString("principal", req.GetPrincipal(), policy.MaxSubjectBytes),
+		root.checkString("action", req.GetAction(), maxKeywordBytes),
+		root.checkString("result", req.GetResult(), maxKeywordBytes),
+		root.checkString("page_token", req.GetPageToken(), maxPageTokenBytes),
+	)
+}
