@@ -37,8 +37,8 @@ chaos-build: build
 # Inject the main faults with a fixed seed, and then other faults with a random seed.
 .PHONY: chaos-quick
 chaos-quick: chaos-build
-	$(CHAOS) --minutes 1 --seed 1 --faults kill-leader,kill-all,pause-leader,pause-client,partition,partition-one-way,responses-lost
-	$(CHAOS) --minutes 1 --faults kill-follower,transfer-storm,power-loss-all,disk-error,disk-stall,network-loss,requests-duplicated
+	$(CHAOS) --minutes 1 --seed 1 --faults kill-leader,kill-all,pause-leader,pause-client,partition,partition-one-way,responses-lost,key-rotation,certificate-rotation
+	$(CHAOS) --minutes 1 --faults kill-follower,transfer-storm,power-loss-all,disk-error,disk-stall,network-loss,requests-duplicated,key-rotation-crash
 
 # Crash a node at each failpoint, TIMES times.
 .PHONY: chaos-failpoints

@@ -47,7 +47,7 @@ func TestShortRound(t *testing.T) {
 	if err := Run(context.Background(), config); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	for _, want := range []string{"1 clusters in", "fenced register:", "kill-leader"} {
+	for _, want := range []string{"1 clusters in", "fenced register:", "audit records verified", "kill-leader"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("report does not contain %q:\n%s", want, &out)
 		}
@@ -67,13 +67,13 @@ func (i *interrupter) Write(line []byte) (int, error) {
 	return i.Buffer.Write(line)
 }
 
-// An interrupted run must fail even if all completed rounds passed.
+// An interrupted run must fail even if all completed rounds passed. This also covers an open cluster.
 func TestInterruptedRunFails(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	out := &interrupter{interrupt: interrupt}
 	config := Config{Faults: "kill-follower", Duration: time.Hour, RoundDuration: time.Second, FaultDuration: time.Second, Nodes: 3, Seed: 1, Out: out,
-		VisualizationDir: t.ArtifactDir()}
+		Insecure: true, VisualizationDir: t.ArtifactDir()}
 	config.Binary, config.ClientBinary = build(t)
 	if err := Run(ctx, config); !errors.Is(err, context.Canceled) {
 		t.Errorf("Run returned %v, want context.Canceled", err)

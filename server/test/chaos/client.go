@@ -3,11 +3,11 @@ package chaos
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +26,9 @@ const (
 	ttl         = 5 * time.Second
 	maxWait     = 5 * time.Second
 	stepTimeout = 20 * time.Second // limit for one workload step, including retries
+
+	// registerLock is long enough not to occur in ciphertext by chance; see scanRaftFiles.
+	registerLock = "fenced-register"
 )
 
 // client runs the workloads of one client process through the public Go SDK.
@@ -33,6 +36,8 @@ type client struct {
 	config   ClientConfig
 	reporter *reporter
 	stop     chan struct{}
+	token    string // empty on an open cluster
+	tls      *tls.Config
 
 	mu      sync.Mutex
 	current *holdfast.Client
@@ -42,6 +47,9 @@ type client struct {
 // client-side faults or start bursts of load. It writes a gob record of every RPC to out.
 func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Writer) error {
 	c := &client{config: config, reporter: newReporter(out), stop: make(chan struct{})}
+	if err := c.loadCredentials(); err != nil {
+		return err
+	}
 	var wg sync.WaitGroup
 	go func() {
 		lines := bufio.NewScanner(in)
@@ -71,6 +79,9 @@ func (c *client) sdkClient(ctx context.Context) *holdfast.Client {
 	defer c.mu.Unlock()
 	if c.current == nil {
 		created, err := c.newClient(ctx)
+		if isOneOf(err, forbiddenErrors) {
+			c.reporter.report(message{Violation: c.config.Name + ": " + err.Error()})
+		}
 		if err != nil {
 			return nil
 		}
@@ -80,8 +91,11 @@ func (c *client) sdkClient(ctx context.Context) *holdfast.Client {
 }
 
 func (c *client) newClient(ctx context.Context) (*holdfast.Client, error) {
-	return holdfast.New(ctx, holdfast.Endpoints(c.config.Endpoints...), holdfast.WithTTL(ttl),
-		holdfast.WithTransport(func() http.RoundTripper { return newRecorder(c.config.Name, c.reporter) }))
+	options := []holdfast.Option{holdfast.Endpoints(c.config.Endpoints...), holdfast.WithTTL(ttl), holdfast.WithTransport(c.newRecorder)}
+	if c.token != "" {
+		options = append(options, holdfast.WithAuthToken(c.token))
+	}
+	return holdfast.New(ctx, options...)
 }
 
 // discard drops an SDK client whose session has ended, unless it was already replaced.
@@ -131,7 +145,7 @@ var (
 	// forbiddenErrors are violations, because no injected fault should cause them.
 	forbiddenErrors = []error{holdfast.ErrInternal, holdfast.ErrInvalidArgument, holdfast.ErrInvalidName, holdfast.ErrInvalidMode,
 		holdfast.ErrInvalidTTL, holdfast.ErrRequestIDReused, holdfast.ErrStaleRequest, holdfast.ErrPermissionDenied,
-		holdfast.ErrForked, holdfast.ErrRevoked, holdfast.ErrCompacted}
+		holdfast.ErrUnauthenticated, holdfast.ErrForked, holdfast.ErrRevoked, holdfast.ErrCompacted}
 )
 
 func isOneOf(err error, list []error) bool {
@@ -192,7 +206,7 @@ func (c *client) hierarchyStep(ctx context.Context, sdk *holdfast.Client) error 
 // registerStep increments the registers under a lock. It deliberately does not check the handle
 // before writing, so only the fencing token protects the write.
 func (c *client) registerStep(ctx context.Context, sdk *holdfast.Client) error {
-	h, err := sdk.Lock("store").Acquire(ctx, holdfast.WithWaitLimit(maxWait))
+	h, err := sdk.Lock(registerLock).Acquire(ctx, holdfast.WithWaitLimit(maxWait))
 	if err != nil {
 		return err
 	}

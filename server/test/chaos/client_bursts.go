@@ -53,7 +53,7 @@ func (c *client) massExpiry(ctx context.Context, n int) {
 
 // abandonSession acquires a lock in a new session with the minimum TTL and never renews it.
 func (c *client) abandonSession(ctx context.Context, name string) error {
-	http := &http.Client{Transport: newRecorder(c.config.Name, c.reporter)}
+	http := &http.Client{Transport: bearerTransport{c.newRecorder(), c.token}}
 	base := c.config.Endpoints[rand.IntN(len(c.config.Endpoints))]
 	opened, err := holdfastv1connect.NewSessionServiceClient(http, base).OpenSession(ctx,
 		&v1.OpenSessionRequest{Namespace: "default", Ttl: durationpb.New(time.Second), Nonce: cryptorand.Text()})

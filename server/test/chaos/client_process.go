@@ -4,6 +4,7 @@ import (
 	"encoding/gob"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -26,6 +27,7 @@ func (r *round) startClient(name string) error {
 	c := &clientProcess{name: name, done: make(chan struct{}), calls: map[int]message{}}
 	c.cmd = exec.Command(r.config.ClientBinary, "client", "--name", name, "--register", r.registers.url,
 		"--endpoints", strings.Join(r.cluster.Endpoints(), ","))
+	c.cmd.Env = append(os.Environ(), r.clientEnv...)
 	errs := &tailBuffer{}
 	c.cmd.Stderr = errs
 	var err error

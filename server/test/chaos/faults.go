@@ -58,6 +58,10 @@ var allFaults = []fault{
 	{name: "data-stale", mayExit: true, inject: staleData},
 	{name: "snapshot-corrupt", mayExit: true, mayCorrupt: true, inject: corruptSnapshot},
 
+	{name: "key-rotation", needs: capSecurity, inject: rotateKeys},
+	{name: "key-rotation-crash", needs: capSecurity, mayExit: true, inject: crashDuringRotation},
+	{name: "certificate-rotation", needs: capSecurity, inject: rotateCertificates},
+
 	{name: "mass-expiry", inject: loadBurst("expiry", 200)},
 	{name: "thundering-herd", inject: loadBurst("herd", 150)},
 	{name: "deadlock-storm", inject: loadBurst("deadlocks", 15)},

@@ -278,6 +278,7 @@ func staleData(r *round) (func() error, error) {
 	return func() error {
 		n.Kill()
 		r.archiveLog(i)
+		r.dataDestroyed = true
 		if err := wipe(n.Dir); err != nil {
 			return err
 		}

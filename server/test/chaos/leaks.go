@@ -32,20 +32,24 @@ func (u usage) leakSince(before usage) string {
 }
 
 // usageOf measures a running node.
-func (r *round) usageOf(n *devcluster.Node) (u usage) {
+func (r *round) usageOf(n *devcluster.Node) usage {
 	files, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID()))
-	u.files = len(files)
+	return usage{goroutines: r.metric(n, "go_goroutines"), files: len(files)}
+}
+
+// metric returns the value of an integer metric, or 0 if it cannot be read.
+func (r *round) metric(n *devcluster.Node, name string) (value int) {
 	res, err := r.http.Get(n.AdminURL + "/metrics")
 	if err != nil {
-		return u
+		return 0
 	}
 	defer func() { _ = res.Body.Close() }()
 	for lines := bufio.NewScanner(res.Body); lines.Scan(); {
-		if value, ok := strings.CutPrefix(lines.Text(), "go_goroutines "); ok {
-			u.goroutines, _ = strconv.Atoi(value)
+		if text, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
+			value, _ = strconv.Atoi(text)
 		}
 	}
-	return u
+	return value
 }
 
 // wipe removes the contents of dir.

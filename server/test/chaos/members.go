@@ -41,6 +41,7 @@ func (r *round) replace(i int) error {
 		return err
 	}
 	delete(r.corrupted, i)
+	r.dataDestroyed = true
 	old := r.memberID(n.PeerAddr)
 	removed := waitFor(recoveryTimeout, func() bool { return old == "" || r.removeMember(old) })
 	if !removed {

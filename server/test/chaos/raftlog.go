@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
@@ -36,7 +35,7 @@ func (r *round) archiveLog(i int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var log []raftnode.LogRecord
-	_ = raftnode.ReadLog(context.Background(), r.node(i).Dir, encryption.KeySource{}, func(record raftnode.LogRecord) error { // the log may already be corrupt
+	_ = raftnode.ReadLog(context.Background(), r.node(i).Dir, r.key, func(record raftnode.LogRecord) error { // the log may already be corrupt
 		if record.Err == nil {
 			log = append(log, record)
 		}
@@ -63,7 +62,7 @@ func (a logArchive) merge(log []raftnode.LogRecord) {
 func (r *round) committedLog(committed uint64) (entries []check.Entry, leaderChanges int, err error) {
 	found := map[uint64]raftnode.LogRecord{}
 	for _, n := range r.cluster.Nodes {
-		err := raftnode.ReadLog(context.Background(), n.Dir, encryption.KeySource{}, func(record raftnode.LogRecord) error {
+		err := raftnode.ReadLog(context.Background(), n.Dir, r.key, func(record raftnode.LogRecord) error {
 			switch other, ok := found[record.Index]; {
 			case record.Index > committed:
 				return nil

@@ -88,8 +88,9 @@ func (s *reporter) setRates(rates faultRates) {
 	s.rates = rates
 }
 
-func newRecorder(client string, s *reporter) http.RoundTripper {
-	return &recorder{client: client, reporter: s, inner: &http.Transport{
+func (c *client) newRecorder() http.RoundTripper {
+	return &recorder{client: c.config.Name, reporter: c.reporter, inner: &http.Transport{
+		TLSClientConfig: c.tls, TLSHandshakeTimeout: 5 * time.Second,
 		DialContext: (&net.Dialer{Timeout: time.Second}).DialContext, MaxIdleConnsPerHost: 16, IdleConnTimeout: 30 * time.Second,
 	}}
 }

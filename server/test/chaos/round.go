@@ -15,6 +15,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
@@ -36,6 +37,11 @@ type round struct {
 	baseline  []usage      // resource usage per node before the load started
 	growth    usage        // largest increase over the baseline at the end of the round
 	corrupted map[int]bool // nodes whose log may have undetected corruption
+
+	dataDestroyed bool                 // a node was wiped or rolled back, together with its audit log
+	key           encryption.KeySource // zero on an open cluster
+	wrappingKeys  []string             // lines of the key file
+	clientEnv     []string             // credentials of the client processes
 
 	mu         sync.Mutex
 	violations []string
@@ -73,7 +79,7 @@ func (r *round) countEffect(name string) {
 func newRound(ctx context.Context, config Config, tb *testbed, nodes int, seed uint64) (*round, error) {
 	r := &round{config: config, testbed: tb, rng: rand.New(rand.NewPCG(seed, 1)),
 		effects: map[string]int{}, corrupted: map[int]bool{}, archive: logArchive{},
-		http: &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}}
+		clientEnv: []string{tokenEnv + "=", caFileEnv + "="}}
 	setup := devcluster.Config{Binary: config.Binary, Dir: tb.dir, Nodes: nodes, ClientPort: firstPort,
 		NodeArgs: func(i int) []string { return logArgs(nodes, i) }}
 	if tb.coverage != nil {
@@ -103,13 +109,21 @@ func newRound(ctx context.Context, config Config, tb *testbed, nodes int, seed u
 			}
 		}
 	}
-	var err error
+	err := r.setUpSecurity(&setup)
+	if err != nil {
+		return nil, err
+	}
 	if r.cluster, err = devcluster.New(setup); err != nil {
 		return nil, err
 	}
+	r.http = r.cluster.AdminClient()
+	r.http.Timeout = 2 * time.Second
 	start, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if err := r.cluster.Start(start); err != nil {
+		return r, err
+	}
+	if err := r.authorizeClients(start); err != nil {
 		return r, err
 	}
 	if r.registers, err = newRegisters(harnessIP + ":0"); err != nil {

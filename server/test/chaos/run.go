@@ -31,6 +31,7 @@ type Config struct {
 	Nodes         int           // cluster size, 3 or 5; 0 uses both
 	Seed          uint64
 
+	Insecure         bool   // run without TLS, authentication, audit and encryption
 	Failpoints       bool   // the server was built with the failpoints tag
 	VisualizationDir string // directory for Porcupine's visualizations of failures
 	Out              io.Writer
@@ -78,6 +79,9 @@ func Run(ctx context.Context, config Config) error {
 	}
 	tb := newTestbed(config.Dir, 5, coverage)
 	defer tb.close()
+	if config.Insecure {
+		tb.unsupported[capSecurity] = "the run uses --insecure"
+	}
 	t := newTotals(config, faults, tb)
 	if len(t.supported) == 0 {
 		t.print()
@@ -189,6 +193,7 @@ type totals struct {
 	coverage    *failpointCoverage // nil if the server was built without failpoints
 
 	rounds, leaderChanges, simpleOps int
+	auditRecords                     int
 	sum                              check.Summary
 	faults                           map[string]*faultStats
 	effects                          map[string]int
@@ -221,6 +226,7 @@ func (t *totals) add(r *round, v roundResult) {
 	t.rounds++
 	t.leaderChanges += v.leaderChanges
 	t.simpleOps += v.simpleOps
+	t.auditRecords += v.auditRecords
 	s := v.summary
 	t.sum.Entries += s.Entries
 	t.sum.Commands += s.Commands
@@ -279,6 +285,9 @@ func (t *totals) print() {
 	fmt.Fprintf(out, "fenced register:  %d writes, %d lost, %d stale, %d accesses rejected\n", t.fenced.writes,
 		t.fenced.lost, t.fenced.stale, t.fenced.rejected)
 	fmt.Fprintf(out, "without fencing:  %d writes, %d lost, %d stale\n", t.unfenced.writes, t.unfenced.lost, t.unfenced.stale)
+	if !t.config.Insecure {
+		fmt.Fprintf(out, "secured and encrypted: %d audit records verified\n", t.auditRecords)
+	}
 	fmt.Fprintf(out, "maximum growth per node after clients exited: %d goroutines, %d open files\n\n",
 		t.growth.goroutines, t.growth.files)
 	fmt.Fprintf(out, "%-26s %8s %10s %12s\n", "fault", "injected", "attempts", "within 1 s")

@@ -35,6 +35,7 @@ const (
 	capDisks                 // loop-mounted file systems
 	capStrace                // system call fault injection with strace
 	capFailpoints            // a server built with the failpoints tag
+	capSecurity              // a secured, encrypted cluster
 )
 
 func (tb *testbed) supports(n capability) bool { return tb.unsupported[n] == "" }

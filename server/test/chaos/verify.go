@@ -20,6 +20,7 @@ type roundResult struct {
 	summary       check.Summary
 	simpleOps     int // operations checked by Porcupine
 	leaderChanges int
+	auditRecords  int
 	attempts      []check.Attempt
 }
 
@@ -32,8 +33,13 @@ func (r *round) verify(committed uint64) (v roundResult, err error) {
 	}
 	boundApplyTimes(history)
 	v.attempts = history.Attempts
+	if !r.config.Insecure {
+		attributeCommands(&history)
+	}
+	var auditErr error
+	v.auditRecords, auditErr = r.verifyAudit()
 	v.summary, v.simpleOps, err = checkHistory(history, r.config)
-	return v, err
+	return v, errors.Join(err, auditErr, r.scanRaftFiles())
 }
 
 // checkHistory runs the log replay check and Porcupine. On failure it saves the history to

@@ -62,6 +62,7 @@ func runCommand() *cobra.Command {
 	flags.IntVar(&config.Nodes, "nodes", 0, "cluster size, 3 or 5 (default: both)")
 	flags.Uint64Var(&config.Seed, "seed", 0, "seed for the fault schedule (default: current time)")
 	flags.StringVar(&config.Binary, "server", "", "path of the holdfast binary (default: next to this binary)")
+	flags.BoolVar(&config.Insecure, "insecure", false, "run without TLS, authentication, audit and encryption")
 	flags.BoolVar(&config.Failpoints, "failpoints", false, "enable kill-at-failpoint; requires a server built with -tags failpoints")
 	flags.StringVar(&config.Dir, "dir", "", "directory for data and logs (default: temporary, removed on success)")
 	flags.StringVar(&config.VisualizationDir, "visualization-dir", "", "directory for Porcupine visualizations of non-linearizable histories")
