@@ -57,9 +57,11 @@ func (s lockService) routeOperation(ctx context.Context, op *v1.Operation) (*v1.
 	return s.router.RouteOperation(ctx, guard.Forward(ctx), op)
 }
 
-// clusterProbeName is the lock that clients read to learn the cluster ID (HF-11.13). That read needs no
-// permission, but shows the lock as free to a caller that may not read it.
-const clusterProbeName = "holdfast/cluster-id"
+// isProbe reports whether a client is checking that the node responds (HF-11.7) or asking for the cluster
+// ID (HF-11.13). These reads need no permission, but show the lock as free to a caller that may not read it.
+func isProbe(req *v1.GetLockRequest) bool {
+	return req.GetStale() && (req.GetName() == "holdfast" || req.GetName() == "holdfast/cluster-id")
+}
 
 func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.GetLockResponse, error) {
 	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
@@ -67,7 +69,7 @@ func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.G
 		return nil, apierror.ToConnect(err)
 	}
 	need := mayRead(namespace, req.GetName())
-	if req.GetStale() && req.GetName() == clusterProbeName {
+	if isProbe(req) {
 		need.Action = 0
 	}
 	resp := &v1.GetLockResponse{Lock: &v1.Lock{Name: req.GetName()}}
