@@ -53,6 +53,7 @@ type Status struct {
 	ServerVersion    string
 	Uptime           time.Duration
 	Healthy          bool // a leader exists and can reach a quorum
+	Redacted         bool // the caller lacks the monitor action, so most fields are empty (HF-15.8)
 }
 
 // Deadlock is a wait cycle that the server has resolved.

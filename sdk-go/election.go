@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"sync"
@@ -89,7 +90,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 				continue
 			}
 			leader, ok, err := e.Leader(ctx)
-			if reasonOf(err).unavailable() && ctx.Err() == nil {
+			if (reasonOf(err).unavailable() || errors.Is(err, ErrRateLimited)) && ctx.Err() == nil {
 				continue // the next event or heartbeat triggers another read
 			}
 			if err != nil {

@@ -88,9 +88,10 @@ var (
 	// ErrQueueFull means that the lock has reached its maximum number of waiters.
 	ErrQueueFull = sentinel(ReasonQueueFull, "the wait queue is full")
 	// ErrQuotaExceeded means that the session or principal has reached a quota, or that the cluster
-	// is at capacity.
+	// is at capacity. Error.RetryAfter suggests when to try again.
 	ErrQuotaExceeded = sentinel(ReasonQuotaExceeded, "quota exceeded")
-	// ErrRateLimited means that too many requests are in flight.
+	// ErrRateLimited means that a rate limit or an overloaded node rejected the request. The client
+	// retries it, so this is seen as the cause of a timeout (HF-11.18).
 	ErrRateLimited = sentinel(ReasonRateLimited, "too many requests")
 	// ErrInvalidName means that the lock name is malformed; see EscapeSegment.
 	ErrInvalidName = sentinel(ReasonInvalidName, "the lock name is malformed")

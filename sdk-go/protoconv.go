@@ -188,7 +188,7 @@ func lockFromProto(l *v1.Lock) LockInfo {
 		out.Holders = append(out.Holders, HolderInfo{SessionID: h.GetSessionId(), Owner: h.GetOwner(),
 			Mode: modeFromProto(h.GetMode()), Implied: h.GetImplied(), Grant: grantFromProto(h.GetGrant()),
 			Metadata: h.GetMetadata(), SessionMetadata: h.GetSessionMetadata(),
-			Age: h.GetAge().AsDuration(), ParentGrantIDs: h.GetParentGrantIds()})
+			Age: h.GetAge().AsDuration(), ParentGrantIDs: h.GetParentGrantIds(), Principal: h.GetPrincipal()})
 	}
 	for _, w := range l.GetWaiters() {
 		out.Waiters = append(out.Waiters, waiterFromProto(w))
@@ -204,14 +204,15 @@ func waiterFromProto(w *v1.Waiter) WaiterInfo {
 	return WaiterInfo{SessionID: w.GetSessionId(), Owner: w.GetOwner(), RequestID: w.GetRequestId(),
 		Mode: modeFromProto(w.GetMode()), Claims: claimsFromProto(w.GetClaims()), Position: int(w.GetPosition()),
 		Priority: int(w.GetPriority()), Age: w.GetAge().AsDuration(),
-		WaitLeft: w.GetWaitLeft().AsDuration(), Metadata: w.GetMetadata(), Converts: w.GetConverts()}
+		WaitLeft: w.GetWaitLeft().AsDuration(), Metadata: w.GetMetadata(), Converts: w.GetConverts(),
+		Principal: w.GetPrincipal()}
 }
 
 func sessionFromProto(s *v1.SessionInfo) SessionInfo {
 	return SessionInfo{ID: s.GetSessionId(), Namespace: s.GetNamespace(), Metadata: s.GetMetadata(),
 		TTL: s.GetTtl().AsDuration(), ExpiresIn: s.GetExpiresIn().AsDuration(),
 		Age: s.GetAge().AsDuration(), Grants: int(s.GetGrants()), Waiting: int(s.GetWaiting()),
-		Implicit: s.GetImplicit()}
+		Implicit: s.GetImplicit(), Principal: s.GetPrincipal()}
 }
 
 func lockEventFromProto(e *v1.WatchLocksResponse) LockEvent {
@@ -246,7 +247,7 @@ func statusFromProto(s *v1.GetStatusResponse) *Status {
 		StateHash: s.GetStateHash(), SemanticsVersion: int(s.GetSemanticsVersion()),
 		Sessions: s.GetSessions(), Grants: s.GetGrants(), Waiting: s.GetWaiting(),
 		ServerVersion: s.GetServerVersion(), Uptime: s.GetUptime().AsDuration(),
-		Healthy: s.GetHealthy()}
+		Healthy: s.GetHealthy(), Redacted: s.GetRedacted()}
 }
 
 func memberFromProto(m *v1.Member) Member {

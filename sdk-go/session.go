@@ -37,6 +37,7 @@ type session struct {
 	anchor           time.Duration // maps cluster time to local time; see anchorLocked
 	deadlineMS       int64         // in cluster time; never decreases
 	renewedAt        time.Duration // send time of the last request known to have renewed the session
+	renewalErr       error         // result of the last RenewSession call
 	rtt              time.Duration // smoothed round-trip time
 	atRisk           chan struct{} // closed while a renewal is overdue
 	isAtRisk         bool

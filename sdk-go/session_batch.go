@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime"
@@ -45,6 +46,7 @@ type batcher struct {
 	lastID           uint64
 	waits            map[uint64]*op  // operations queued at the server, by request ID
 	staleOps         map[uint64]*op  // failed with STALE_REQUEST; an event may still bring the outcome
+	throttled        map[uint64]*op  // unfinished after RATE_LIMITED, and so no longer in awaitingResponse
 	sweeping         bool            // sweepOrphans is running
 	awaitingResponse opList          // no response at all yet; the oldest bounds the ID window
 	unfinished       opList          // no final outcome yet; the oldest bounds the acknowledged ID
@@ -52,13 +54,13 @@ type batcher struct {
 }
 
 func (b *batcher) init() {
-	b.waits, b.staleOps = make(map[uint64]*op), make(map[uint64]*op)
+	b.waits, b.staleOps, b.throttled = make(map[uint64]*op), make(map[uint64]*op), make(map[uint64]*op)
 	b.awaitingResponse.links, b.unfinished.links = awaitingResponseLinks, unfinishedLinks
 }
 
 // byID returns the unfinished operation with the given request ID, or nil.
 func (b *batcher) byID(id uint64) *op {
-	if o := b.waits[id]; o != nil {
+	if o := cmp.Or(b.waits[id], b.throttled[id]); o != nil {
 		return o
 	}
 	return b.awaitingResponse.find(id)
@@ -191,7 +193,7 @@ func (b *batch) fill(queue []*op, admit func(*op) bool) []*op {
 		if !o.finished {
 			size := o.size()
 			if b.full || len(b.ops) == maxBatchOps || len(b.ops) > 0 &&
-				(o.solo || b.bytes+size > maxBatchBytes) || !admit(o) {
+				(o.solo || o.isolated != b.ops[0].isolated || b.bytes+size > maxBatchBytes) || !admit(o) {
 				break
 			}
 			o.inFlight++
@@ -233,9 +235,7 @@ func (s *session) ackedLocked() uint64 {
 	return s.lastID
 }
 
-// send makes one attempt to execute b. After a retryable error, the operations are requeued with
-// the same IDs. After any other error they are resent one by one, to find out which of them caused
-// it.
+// send makes one attempt to execute b.
 func (s *session) send(b *batch) {
 	ops, req := b.ops, b.toProto()
 	opts := transport.CallOptions{Pool: transport.BatchPool, Timeout: transport.AttemptTimeout}
@@ -262,17 +262,8 @@ func (s *session) send(b *batch) {
 	case err == nil:
 		s.applyResponseLocked(ops, resp, timing)
 		s.moveStreamLocked()
-	case retryable(err):
-		s.retryLocked(ops, err)
-	case len(ops) > 1:
-		for _, o := range ops {
-			o.solo = true
-		}
-		s.requeueLocked(ops)
-	case ops[0].kind == opRelease || ops[0].kind == opCancel || ops[0].internal:
-		s.retryAloneLocked(ops[0], err)
 	default:
-		s.rejectLocked(ops[0], stripBatchPath(err))
+		s.batchFailedLocked(ops, err)
 	}
 	s.collecting = true // this sender drains the queues next
 }
@@ -293,20 +284,11 @@ func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timin
 		o.inFlight--
 		if e := r.GetError(); e != nil {
 			err := fromAPIError(apierror.FromProto(e))
-			if retryable(err) {
-				s.retryLocked([]*op{o}, err)
-				continue
-			}
 			if err.Reason == ReasonSessionExpired {
 				s.markLostLocked(lostReasonOf(err.Ended), err.Message, false)
 				return
 			}
-			if err.Reason == ReasonStaleRequest {
-				o.staleCount++
-			}
-			if err.Reason != ReasonStaleRequest || !s.expectsEventLocked(o) {
-				s.finishLocked(o, stripBatchPath(err))
-			}
+			s.opFailedLocked(o, err)
 			continue
 		}
 		s.applyResultLocked(o, r)
@@ -328,60 +310,4 @@ func stampOf(r *v1.OperationResult) *v1.Stamp {
 		return r.Cancel.GetStamp()
 	}
 	return nil
-}
-
-// retryLocked puts ops back at the front of the queue and suspends sending for a backoff.
-func (s *session) retryLocked(ops []*op, err error) {
-	for _, o := range ops {
-		o.lastErr = err
-	}
-	s.requeueLocked(ops)
-	if s.backingOff {
-		return
-	}
-	s.failures++
-	s.backingOff = true
-	time.AfterFunc(retryDelay(s.failures, err), func() {
-		s.lock()
-		defer s.unlock()
-		s.backingOff = false
-		s.flushLocked()
-	})
-}
-
-// retryAloneLocked retries o after its own backoff, without delaying other operations. It is for
-// cleanup such as a release, which must outlast even a non-retryable error from a misconfigured
-// proxy.
-func (s *session) retryAloneLocked(o *op, err error) {
-	o.lastErr = err
-	o.rejections++
-	time.AfterFunc(retryDelay(o.rejections, err), func() {
-		s.lock()
-		defer s.unlock()
-		s.enqueueLocked(o)
-		s.flushLocked()
-	})
-}
-
-// rejectLocked fails an operation whose whole RPC was rejected. If the operation is queued at the
-// server, or an earlier attempt may have been executed, it is also cancelled in the background.
-func (s *session) rejectLocked(o *op, err error) {
-	if o.lastErr == nil && !o.waiting || o.kind == opRenew {
-		s.finishLocked(o, err)
-		return
-	}
-	o.err = err
-	s.wakeLocked(o)
-	s.abandonLocked(o)
-}
-
-func (s *session) requeueLocked(ops []*op) {
-	var requeued []*op
-	for _, o := range ops {
-		if !o.finished && !o.enqueued {
-			o.enqueued = true
-			requeued = append(requeued, o)
-		}
-	}
-	s.retryQueue = append(requeued, s.retryQueue...)
 }

@@ -186,7 +186,7 @@ func (h *hold) expireLocked() {
 		now := h.s.clock.Now()
 		switch {
 		case h.s.validUntilLocked(h.s.deadlineMS) <= now:
-			h.s.markLostLocked(LostExpired, "the session could not be renewed in time", true)
+			h.s.expireLocked()
 		case h.validUntilLocked() <= now:
 			h.markLostLocked(LostExpired, "the lease or maximum hold time elapsed")
 		}

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -41,6 +42,9 @@ func (s *session) keepAlive() {
 		if s.ctx.Err() != nil {
 			return
 		}
+		s.lock()
+		s.renewalErr = err
+		s.unlock()
 		if err != nil {
 			failures++
 			s.checkSessionError(err)
@@ -96,7 +100,7 @@ func (s *session) checkDeadlines() {
 	}
 	now := s.clock.Now()
 	if s.validUntilLocked(s.deadlineMS) <= now {
-		s.markLostLocked(LostExpired, "the session could not be renewed in time", true)
+		s.expireLocked()
 		return
 	}
 	if !s.isAtRisk && s.riskTimeLocked() <= now {
@@ -122,6 +126,15 @@ func (s *session) checkDeadlines() {
 	}
 	s.nextCheckElapsed = elapsed + wait
 	s.checkTimer.Reset(wait)
+}
+
+// expireLocked marks the session as lost because its local deadline has passed.
+func (s *session) expireLocked() {
+	detail := "the session could not be renewed in time"
+	if s.renewalErr != nil {
+		detail += fmt.Sprintf(": %s: %v", reasonOf(s.renewalErr), s.renewalErr)
+	}
+	s.markLostLocked(LostExpired, detail, true)
 }
 
 // anchorLocked uses a response to relate cluster time to the local clock (HF-2.9), and records the

@@ -44,6 +44,9 @@ type op struct {
 	deadline  time.Duration // the caller's timeout, in session.elapsed time; 0 means none
 	timedOut  bool          // the caller was woken because deadline passed
 	solo      bool          // is sent alone, to find the cause of a rejected batch
+	isolated  bool          // is sent without acquires, which could get its batch throttled
+	parked    bool          // backing off, and none of its attempts was applied
+	uncertain bool          // an attempt had an unknown outcome
 	enqueued  bool          // is in newQueue or retryQueue
 	inFlight  int           // number of batches that contain it and have had no response
 	waiting   bool          // the server responded QUEUED
@@ -59,7 +62,7 @@ type op struct {
 	blockersTotal uint32
 	blockers      []*v1.Blocker
 	lastErr       error // error of the last attempt; nil after a response
-	rejections    int   // number of calls of retryAloneLocked
+	rejections    int   // number of calls of retryLaterLocked, whose timer references it
 	staleCount    int   // number of STALE_REQUEST responses
 
 	hold       *hold      // opAcquire: receives the grant; opConvert, opRenew: the target
@@ -253,7 +256,7 @@ func (s *session) stopWaiting(o *op) (woken bool) {
 func (s *session) abandonLocked(o *op) {
 	o.abandoned = true
 	switch {
-	case o.id == 0: // never sent
+	case o.id == 0 || o.parked: // the server has no trace of it
 		s.finishLocked(o, &Error{Reason: ReasonCancelled, Message: o.label})
 	case o.kind == opAcquire || o.kind == opConvert:
 		if o.kind == opConvert && o.downgrades() {
@@ -325,10 +328,11 @@ func (s *session) finishLocked(o *op, err error) {
 	}
 	o.finished = true
 	if !o.abandoned { // otherwise the caller has already received an error
-		o.err, o.reusable = err, !o.enqueued && o.inFlight == 0
+		o.err, o.reusable = err, !o.enqueued && o.inFlight == 0 && o.rejections == 0
 	}
 	s.markRespondedLocked(o)
 	s.unfinished.remove(o)
+	delete(s.throttled, o.id)
 	if o.waiting {
 		delete(s.waits, o.id)
 	}

@@ -84,6 +84,9 @@ func (m Mode) covers(other Mode) bool {
 	return m == other
 }
 
+// RedactedName replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8).
+const RedactedName = "$redacted"
+
 // Claim is a lock name and the mode in which it is requested or held.
 type Claim struct {
 	Name string
@@ -159,6 +162,7 @@ type GrantInfo struct {
 // HolderInfo describes one holder of a lock.
 type HolderInfo struct {
 	SessionID       uint64
+	Principal       string // empty if authentication is disabled
 	Owner           string
 	Mode            Mode
 	Implied         bool // an intention lock that results from a claim below this name
@@ -172,6 +176,7 @@ type HolderInfo struct {
 // WaiterInfo describes one request in the wait queue of a lock.
 type WaiterInfo struct {
 	SessionID uint64
+	Principal string // empty if authentication is disabled
 	Owner     string
 	RequestID uint64
 	Mode      Mode
@@ -204,6 +209,7 @@ type LockInfo struct {
 // SessionInfo describes a session.
 type SessionInfo struct {
 	ID        uint64
+	Principal string // empty if authentication is disabled
 	Namespace string
 	Metadata  string
 	TTL       time.Duration

@@ -12,6 +12,7 @@ from typing import Any
 from protobuf import Message
 
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
+from holdfast._transport.credentials import Credentials
 from holdfast._transport.transport import CallPolicy, Transport
 
 Handler = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
@@ -23,6 +24,7 @@ class FakeNode:
     def __init__(self) -> None:
         self.handler: Handler = ok()
         self.calls = 0
+        self.last_header = b""
         self.received = asyncio.Event()
         self.connections = 0
         # The loop keeps only weak references.
@@ -37,7 +39,7 @@ class FakeNode:
         self._serving.add(asyncio.current_task())
         try:
             while True:
-                header = await reader.readuntil(b"\r\n\r\n")
+                header = self.last_header = await reader.readuntil(b"\r\n\r\n")
                 (length,) = [
                     int(line.split(b":")[1])
                     for line in header.split(b"\r\n")
@@ -119,7 +121,11 @@ class TransportHarness:
 
     def new_transport(self, urls: list[str]) -> Transport:
         return Transport(
-            urls, clock=lambda: self.now, log=logging.getLogger("test"), follow=True, tls=None
+            urls,
+            clock=lambda: self.now,
+            log=logging.getLogger("test"),
+            follow=True,
+            credentials=Credentials(),
         )
 
     async def get(self, policy: CallPolicy = READ) -> None:

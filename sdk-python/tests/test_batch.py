@@ -153,7 +153,8 @@ async def test_retry_after_is_respected(monkeypatch: pytest.MonkeyPatch) -> None
         )
     )
     await run_ready_tasks()
-    assert delays == [3.0]
+    (delay,) = delays
+    assert 3 <= delay <= 3.75
 
 
 @pytest.mark.parametrize("kind", ["release", "cancel"])

@@ -13,6 +13,7 @@ from connectrpc.errors import ConnectError
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import endpoint, http
+from holdfast._transport.credentials import Credentials
 from holdfast._transport.transport import CallPolicy
 from nodes import TransportHarness
 
@@ -24,7 +25,7 @@ async def test_html_response_to_stream_leaks_no_connection(env: TransportHarness
         return 200, "text/html", b"<p>Please log in.</p>"
 
     env.nodes[0].handler = page
-    clients = endpoint.Stubs(env.urls[0], None)
+    clients = endpoint.Stubs(env.urls[0], Credentials())
     with pytest.raises(ConnectError, match="text/html"):
         await clients.lock.watch_locks(lock_pb.WatchLocksRequest()).__anext__()
     assert not clients.http._all

@@ -15,6 +15,7 @@ from holdfast._api.reads import Watcher
 from holdfast._gen.holdfast.v1.lock_pb import GetLockRequest, GetLockResponse
 from holdfast._runtime.engine import AsyncWait
 from holdfast._transport import http
+from holdfast._transport.credentials import Credentials
 from holdfast._transport.endpoint import Stubs
 from holdfast._transport.limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter
 from holdfast._transport.transport import READ, CallPolicy, Transport
@@ -22,7 +23,13 @@ from nodes import FakeNode
 
 
 def new_transport(url: str) -> Transport:
-    return Transport([url], clock=time.monotonic_ns, log=logging.getLogger(), follow=True, tls=None)
+    return Transport(
+        [url],
+        clock=time.monotonic_ns,
+        log=logging.getLogger(),
+        follow=True,
+        credentials=Credentials(),
+    )
 
 
 @pytest.fixture

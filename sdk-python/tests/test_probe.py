@@ -17,6 +17,7 @@ from holdfast._gen.holdfast.v1 import cluster_pb, errors_pb, lock_pb, session_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import http, probe
 from holdfast._transport import transport as transport_module
+from holdfast._transport.credentials import Credentials
 from holdfast._transport.transport import READ, CallPolicy, Transport
 from nodes import FakeNode, Handler, hang, ok, proto, reject_with
 
@@ -45,7 +46,9 @@ class ProbeHarness:
 
     def new_transport(self, urls: list[str]) -> Transport:
         log = logging.getLogger("test")
-        return Transport(urls, clock=lambda: self.now, log=log, follow=False, tls=None)
+        return Transport(
+            urls, clock=lambda: self.now, log=log, follow=False, credentials=Credentials()
+        )
 
     async def get(self, policy: CallPolicy = READ) -> None:
         await self.transport.call_once(

@@ -16,4 +16,4 @@ def test_backoff_doubles_with_full_jitter() -> None:
     assert 1.8 < max(samples) <= 2
     e = error(Reason.RATE_LIMITED)
     e.retry_after = 5
-    assert retry_delay(1, e) == 5
+    assert 5 <= retry_delay(1, e) <= 6.25

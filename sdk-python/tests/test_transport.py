@@ -13,6 +13,7 @@ import holdfast
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb
 from holdfast._transport import endpoint, probe
 from holdfast._transport import transport as transport_module
+from holdfast._transport.credentials import Credentials
 from holdfast._transport.endpoint import Stubs
 from holdfast._transport.transport import ATTEMPT_TIMEOUT, CallPolicy, Transport
 from nodes import READ, FakeNode, TransportHarness, drop, hang, ok, reject_with
@@ -213,7 +214,11 @@ async def test_error_reason_comes_from_detail(env: TransportHarness) -> None:
 
 async def test_redirect_from_tls_to_plaintext_is_ignored() -> None:
     transport = Transport(
-        ["https://a:1"], clock=lambda: 0, log=logging.getLogger("test"), follow=True, tls=None
+        ["https://a:1"],
+        clock=lambda: 0,
+        log=logging.getLogger("test"),
+        follow=True,
+        credentials=Credentials(),
     )
     secure = transport.endpoint("https://a:1")
     assert not transport._follow_redirect("http://a:2", secure)
@@ -270,7 +275,9 @@ async def test_proxy_rejection_rotates_endpoint(status: int, stream: bool) -> No
     urls = [await node.start() for node in nodes]
     nodes[1].handler = ok(leader=urls[0])  # The leader hint points back to the first node.
     log = logging.getLogger("test")
-    transport = Transport(urls, clock=time.monotonic_ns, log=log, follow=True, tls=None)
+    transport = Transport(
+        urls, clock=time.monotonic_ns, log=log, follow=True, credentials=Credentials()
+    )
     try:
         renewal = CallPolicy(control=True, bypass_breaker=True)
         watch = transport.stream(lambda stubs: stubs.lock.watch_locks(lock_pb.WatchLocksRequest()))

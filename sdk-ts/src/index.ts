@@ -11,6 +11,8 @@ import { Core } from "./api/core.js";
 import { type ClientOptions, resolveConfig } from "./api/options.js";
 import * as schemas from "./api/schemas.js";
 import { nodePlatform, type TlsOptions } from "./platform/node.js";
+import { Credentials } from "./transport/credentials.js";
+import { loadTls, loadToken } from "./transport/node_credentials.js";
 import { BOOLEAN, checkOptions, OBJECT, oneOf, type Rule, type Schema, STRING } from "./validate.js";
 
 export * from "./public.js";
@@ -20,9 +22,14 @@ export type { TlsOptions } from "./platform/node.js";
 export interface NodeClientOptions extends ClientOptions {
   /**
    * The CA bundle and client certificate. If it is set, every endpoint must start with `https://` (HF-11.11).
-   * Default: Node's root certificates.
+   * Default: `HOLDFAST_CACERT`, `HOLDFAST_CERT` and `HOLDFAST_KEY`, or else Node's root certificates.
    */
   tls?: TlsOptions | undefined;
+  /**
+   * A file that contains the token and may be replaced at any time, such as a Kubernetes projected token
+   * (HF-11.14). Default: `HOLDFAST_AUTH_TOKEN_FILE`. Either token option overrides both variables.
+   */
+  authTokenFile?: string | undefined;
 }
 
 const PEM: Rule = {
@@ -34,6 +41,9 @@ const TLS: Schema<TlsOptions> = {
   ca: PEM,
   cert: PEM,
   key: PEM,
+  caFile: STRING,
+  certFile: STRING,
+  keyFile: STRING,
   passphrase: STRING,
   servername: STRING,
   minVersion: oneOf("TLSv1.3", "TLSv1.2", "TLSv1.1", "TLSv1"),
@@ -42,7 +52,9 @@ const TLS: Schema<TlsOptions> = {
 
 /** Creates a client, which connects on first use. Throws `INVALID_ARGUMENT` for an unknown or invalid option. */
 export function createClient(options: NodeClientOptions): Client {
-  const { tls } = checkOptions(options, { ...schemas.CLIENT, tls: OBJECT });
-  if (tls !== undefined) checkOptions(tls, TLS, "tls.");
-  return new Client(new Core(resolveConfig(options, tls !== undefined), nodePlatform(tls)));
+  checkOptions(options, { ...schemas.CLIENT, tls: OBJECT, authTokenFile: STRING });
+  const config = resolveConfig(options);
+  const tls = loadTls(options.tls && checkOptions(options.tls, TLS, "tls."), config.endpoints);
+  const credentials = new Credentials(loadToken(options.authToken, options.authTokenFile), options.insecureAuth, tls);
+  return new Client(new Core(config, nodePlatform(tls), credentials));
 }

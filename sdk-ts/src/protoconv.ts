@@ -172,6 +172,7 @@ function holderFromProto(h: lock.Holder): HolderInfo {
     owner: h.owner,
     mode: modeFromProto(h.mode),
     implied: h.implied,
+    principal: h.principal,
     grant: grantFromProto(h.grant),
     parentGrantIds: h.parentGrantIds,
     metadata: h.metadata,
@@ -193,6 +194,7 @@ function waiterFromProto(w: lock.Waiter): WaiterInfo {
     waitLeftMs: durationFromProto(w.waitLeft),
     metadata: w.metadata,
     converts: w.converts,
+    principal: w.principal,
   };
 }
 
@@ -222,6 +224,7 @@ export function sessionFromProto(s: session.SessionInfo): SessionInfo {
     grants: s.grants,
     waiting: s.waiting,
     implicit: s.implicit,
+    principal: s.principal,
   };
 }
 
@@ -291,6 +294,7 @@ export function statusFromProto(s: cluster.GetStatusResponse): Status {
     serverVersion: s.serverVersion,
     uptimeMs: durationFromProto(s.uptime),
     healthy: s.healthy,
+    redacted: s.redacted,
   };
 }
 

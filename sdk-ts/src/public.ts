@@ -22,6 +22,8 @@ export type {
 export type { Owner } from "./api/owner.js";
 export type { AcquireSpan, Telemetry } from "./telemetry.js";
 export type {
+  AuthToken,
+  AuthTokenProvider,
   Blocker,
   Claim,
   CycleStep,
@@ -44,3 +46,4 @@ export type {
   WaiterInfo,
   WaitStep,
 } from "./types.js";
+export { REDACTED_NAME } from "./types.js";

@@ -102,6 +102,8 @@ export interface HolderInfo {
   readonly mode: Mode;
   /** Whether this is an intention claim implied by a claim on a descendant. */
   readonly implied: boolean;
+  /** The principal that owns the session; empty if authentication is disabled. */
+  readonly principal: string;
   readonly grant: GrantInfo;
   /** The grants in which this one is nested (HF-5.4). */
   readonly parentGrantIds: readonly bigint[];
@@ -125,6 +127,8 @@ export interface WaiterInfo {
   readonly metadata: string;
   /** The ID of the grant being converted, or 0 for an acquire. */
   readonly converts: bigint;
+  /** The principal that owns the session; empty if authentication is disabled. */
+  readonly principal: string;
 }
 
 /** A lock-delay tombstone, which blocks a name after its grant ended without a clean release. */
@@ -156,6 +160,8 @@ export interface SessionInfo {
   readonly waiting: number;
   /** Whether the session was created for a single detached grant and ends with it. */
   readonly implicit: boolean;
+  /** The principal that owns the session; empty if authentication is disabled. */
+  readonly principal: string;
 }
 
 /**
@@ -255,6 +261,8 @@ export interface Status {
   readonly uptimeMs: number;
   /** Whether the cluster has a leader that can reach a majority. */
   readonly healthy: boolean;
+  /** Whether the caller lacks the monitor action, so that most fields are empty (HF-15.8). */
+  readonly redacted: boolean;
 }
 
 /** A deadlock that the server resolved. */
@@ -272,3 +280,15 @@ export function formatClaims(claims: readonly Claim[]): string {
   if (names.length <= 3) return names.join(", ");
   return `${names.slice(0, 3).join(", ")} and ${names.length - 3} more`;
 }
+
+/** A bearer token and the time at which it expires, if that is known. */
+export interface AuthToken {
+  readonly token: string;
+  readonly expiresAt?: Date | undefined;
+}
+
+/** Obtains a bearer token. `signal` is aborted after 10 s, or when the client is closed. */
+export type AuthTokenProvider = (signal: AbortSignal) => string | AuthToken | Promise<string | AuthToken>;
+
+/** Replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8). */
+export const REDACTED_NAME = "$redacted";

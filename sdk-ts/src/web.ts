@@ -12,11 +12,15 @@ import { Core } from "./api/core.js";
 import { type ClientOptions, resolveConfig } from "./api/options.js";
 import * as schemas from "./api/schemas.js";
 import { webPlatform } from "./platform/browser.js";
+import { Credentials } from "./transport/credentials.js";
+import { tokenSource } from "./transport/token_source.js";
 import { checkOptions } from "./validate.js";
 
 export * from "./public.js";
 
 /** Creates a client, which connects on first use. Throws `INVALID_ARGUMENT` for an unknown or invalid option. */
 export function createClient(options: ClientOptions): Client {
-  return new Client(new Core(resolveConfig(checkOptions(options, schemas.CLIENT)), webPlatform()));
+  const { authToken, insecureAuth } = checkOptions(options, schemas.CLIENT);
+  const credentials = new Credentials(tokenSource("authToken", authToken), insecureAuth);
+  return new Client(new Core(resolveConfig(options), webPlatform(), credentials));
 }

@@ -29,7 +29,7 @@ python-lint: python-setup python-docs
 
 .PHONY: python-generate
 python-generate: python-setup $(BUF)
-	$(BUF) generate proto --path proto/holdfast/v1 --template sdk-python/buf.gen.yaml
+	$(BUF) generate proto $(SDK_PROTOS) --template sdk-python/buf.gen.yaml
 	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/python/buf.gen.yaml
 
 # Build the API reference in sdk-python/.docs. Warnings are errors.

@@ -203,10 +203,11 @@ func TestLostResponseIsNotRetriedByHTTPClient(t *testing.T) {
 	}
 }
 
-func TestBatchFollowsHTTPRedirect(t *testing.T) {
+// HF-11.14
+func TestBatchIgnoresHTTPRedirect(t *testing.T) {
 	redirect := http.RedirectHandler(serve(t, echoHandler).URL, http.StatusTemporaryRedirect)
-	if err := sendBatch(t.Context(), batchServices(t, serve(t, redirect).URL), 1); err != nil {
-		t.Error(err)
+	if err := sendBatch(t.Context(), batchServices(t, serve(t, redirect).URL), 1); err == nil {
+		t.Error("the redirect was followed")
 	}
 }
 

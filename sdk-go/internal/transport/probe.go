@@ -22,7 +22,7 @@ const (
 
 	minProbeInterval = 10 * time.Second // per endpoint
 
-	// The locks that probes read. They need not exist.
+	// The locks that probes read. They need not exist, and every principal may probe them.
 	probeLockName        = "holdfast"
 	clusterProbeLockName = "holdfast/cluster-id"
 )

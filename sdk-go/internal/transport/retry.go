@@ -28,9 +28,10 @@ func backoffCeiling(failures int) time.Duration {
 	return min(MaxBackoff, InitialBackoff<<min(max(0, failures-1), maxDoublings))
 }
 
-// RetryDelay returns Backoff(failures), or the delay that the server requested if that is longer.
+// RetryDelay returns Backoff(failures), or the delay that the server requested, plus up to 25% of
+// jitter, if that is longer.
 func RetryDelay(failures int, retryAfter time.Duration) time.Duration {
-	return max(Backoff(failures), retryAfter)
+	return max(Backoff(failures), retryAfter+time.Duration(rand.Float64()*float64(retryAfter/4)))
 }
 
 // InterruptedError is returned by Retry when its context is done.

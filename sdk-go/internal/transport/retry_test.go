@@ -22,7 +22,7 @@ func TestBackoff(t *testing.T) {
 			t.Errorf("%d failures: between %v and %v", failures, low, high)
 		}
 	}
-	if d := RetryDelay(1, time.Minute); d != time.Minute {
-		t.Errorf("delay = %v, want the minute that the server requested", d)
+	if d := RetryDelay(1, time.Minute); d < time.Minute || d > 75*time.Second {
+		t.Errorf("delay = %v, want the minute that the server requested, plus jitter", d)
 	}
 }

@@ -108,7 +108,7 @@ func (t *Transport) finishStream(ctx context.Context, ep *Endpoint, pool PoolKin
 		ep.recordFailure(t.cfg.Clock.Now(), pool)
 	}
 	redirected := e.Reason == apierror.NotLeader && t.followRedirect(e.Leader, ep)
-	if e.EndpointSpecific() && !redirected && e.Reason != apierror.RateLimited {
+	if e.EndpointSpecific() && !redirected {
 		t.rotate(ep, e)
 	}
 	return e

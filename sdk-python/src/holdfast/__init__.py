@@ -58,7 +58,9 @@ from ._errors import (
     WaitLimitError,
 )
 from ._names import escape_segment
+from ._transport.credentials import TLSFiles
 from ._types import (
+    REDACTED_NAME,
     Blocker,
     Claim,
     CycleStep,
@@ -80,6 +82,7 @@ from ._types import (
 __version__ = "0.1.0"
 
 __all__ = [
+    "REDACTED_NAME",
     "AcquireOptions",
     "Admin",
     "AsyncAdmin",
@@ -149,6 +152,7 @@ __all__ = [
     "StaleRequestError",
     "Stamp",
     "Status",
+    "TLSFiles",
     "TombstoneInfo",
     "UnauthenticatedError",
     "UnavailableError",

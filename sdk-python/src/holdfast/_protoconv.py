@@ -207,6 +207,7 @@ def holder_from_proto(msg: lock_pb.Holder) -> HolderInfo:
         msg.session_metadata,
         duration_from_proto(msg.age),
         tuple(msg.parent_grant_ids),
+        msg.principal,
     )
 
 
@@ -223,6 +224,7 @@ def waiter_from_proto(msg: lock_pb.Waiter) -> WaiterInfo:
         duration_from_proto(msg.wait_left),
         msg.metadata,
         msg.converts,
+        msg.principal,
     )
 
 
@@ -252,6 +254,7 @@ def session_from_proto(msg: session_pb.SessionInfo) -> SessionInfo:
         msg.grants,
         msg.waiting,
         msg.implicit,
+        msg.principal,
     )
 
 

@@ -5,6 +5,9 @@ from __future__ import annotations
 import enum
 from dataclasses import dataclass
 
+REDACTED_NAME = "$redacted"
+"""Replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8)."""
+
 
 class Mode(enum.Enum):
     """How a lock is held. Two owners may hold a name together only in compatible modes."""
@@ -115,6 +118,8 @@ class HolderInfo:
     age: float
     parent_grant_ids: tuple[int, ...]
     """IDs of the grants in which this grant is nested, in ascending order (HF-5.4)."""
+    principal: str
+    """The principal that owns the session; empty if authentication is disabled."""
 
 
 @dataclass(frozen=True)
@@ -133,6 +138,8 @@ class WaiterInfo:
     metadata: str
     converts: int
     """The ID of the grant that is being converted, or 0 for an acquire."""
+    principal: str
+    """The principal that owns the session; empty if authentication is disabled."""
 
 
 @dataclass(frozen=True)
@@ -170,6 +177,8 @@ class SessionInfo:
     waiting: int
     implicit: bool
     """Whether the session was created for a single detached grant and ends with it."""
+    principal: str
+    """The principal that owns the session; empty if authentication is disabled."""
 
 
 @dataclass(frozen=True)

@@ -18,6 +18,7 @@ import { acquireOp, convertOp, renewOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
 import type { Hold, Op, SessionView } from "../session/state.js";
 import { ClusterCheck } from "../transport/cluster_check.js";
+import { Credentials } from "../transport/credentials.js";
 import { type Call, parseEndpoint } from "../transport/endpoint.js";
 import { type CallPolicy, OPEN } from "../transport/policy.js";
 import { backoff } from "../transport/retry.js";
@@ -59,19 +60,20 @@ export class Core {
   constructor(
     readonly config: Config,
     readonly platform: Platform,
+    private readonly credentials = new Credentials(),
   ) {
     this.#baseUrls = config.endpoints.map((endpoint) => this.baseUrl(endpoint));
     this.scope = platform.createContext<Scope>();
     this.log = safeLogger(config.logger);
-    this.clusterCheck = new ClusterCheck(new Set(this.#baseUrls), platform, this.log, this.lifetime.signal);
+    this.clusterCheck = new ClusterCheck(new Set(this.#baseUrls), platform, credentials, this.log, this.lifetime.signal);
     const warning = shortTtlWarning(config.ttlMs);
     if (warning !== undefined) this.log.warn?.(warning);
   }
 
-  /** Parses an endpoint, and rejects a plaintext one if the client has TLS options (HF-11.11). */
+  /** Parses an endpoint, and rejects a plaintext one if the client has TLS options or a token. */
   baseUrl(endpoint: string): string {
-    const url = parseEndpoint(endpoint);
-    if (!this.config.requireTls || url.startsWith("https://")) return url;
+    const url = this.credentials.checkEndpoint(parseEndpoint(endpoint));
+    if (!this.credentials.tls || url.startsWith("https://")) return url;
     throw invalidArgument(
       "endpoints",
       `${JSON.stringify(endpoint)} must start with https:// because the tls option is set`,
@@ -85,7 +87,8 @@ export class Core {
   /** The transport, created on first use. Throws `CLOSED` after the client is closed. */
   get transport(): Transport {
     if (this.lifetime.signal.aborted) throw this.lifetime.signal.reason;
-    this.#transport ??= new Transport(this.#baseUrls, this.platform, this.log, this.config.followLeader);
+    const { followLeader } = this.config;
+    this.#transport ??= new Transport(this.#baseUrls, this.platform, this.log, followLeader, this.credentials);
     return this.#transport;
   }
 

@@ -3,7 +3,7 @@ import { HoldfastError, invalidArgument } from "../errors.js";
 import type { Logger } from "../logger.js";
 import type { AcquireParams } from "../session/requests.js";
 import type { Telemetry } from "../telemetry.js";
-import { type DeadlockAction, type Mode, MODES } from "../types.js";
+import { type AuthTokenProvider, type DeadlockAction, type Mode, MODES } from "../types.js";
 import type { Handle } from "./handle.js";
 import type { Owner } from "./owner.js";
 
@@ -39,6 +39,14 @@ export interface ClientOptions {
    * `endpoints` is probed first. Disable this if all calls must go through a proxy. Default: true.
    */
   followLeader?: boolean | undefined;
+  /**
+   * An API token or JWT, or a function that obtains one. Its result is cached, and refreshed in the background
+   * after half of its lifetime, or 1 minute without an expiry (HF-11.14). "" sends no token. Default:
+   * `HOLDFAST_AUTH_TOKEN` in Node, none in browsers.
+   */
+  authToken?: string | AuthTokenProvider | undefined;
+  /** Allows sending the token to `http://` endpoints on other machines, as in a service mesh. Default: false. */
+  insecureAuth?: boolean | undefined;
   /** The destination of log messages, such as `console`. Default: no logging. */
   logger?: Logger | undefined;
   /** Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default: none. */
@@ -127,7 +135,6 @@ export interface WatchOptions {
 /** Client options with defaults applied. */
 export interface Config {
   readonly endpoints: readonly string[];
-  readonly requireTls: boolean;
   readonly namespace: string;
   readonly ttlMs: number;
   readonly metadata: string;
@@ -138,7 +145,7 @@ export interface Config {
   readonly telemetry: Telemetry | undefined;
 }
 
-export function resolveConfig(options: ClientOptions, requireTls = false): Config {
+export function resolveConfig(options: ClientOptions): Config {
   const configured: ClientOptions["endpoints"] | undefined = options.endpoints; // JavaScript callers may omit it
   const endpoints = typeof configured === "string" ? [configured] : (configured ?? []);
   if (endpoints.length === 0) {
@@ -153,7 +160,6 @@ export function resolveConfig(options: ClientOptions, requireTls = false): Confi
   }
   return {
     endpoints,
-    requireTls,
     namespace: options.namespace ?? "",
     ttlMs,
     metadata: options.metadata ?? "",

@@ -24,6 +24,8 @@ export const CLIENT: Schema<ClientOptions> = {
   callTimeoutMs: MILLISECONDS,
   safetyMarginMs: MILLISECONDS,
   followLeader: BOOLEAN,
+  authToken: { expected: "a string or a function", accepts: (v) => typeof v === "string" || typeof v === "function" },
+  insecureAuth: BOOLEAN,
   logger: {
     expected: "an object with an info, warn or error method",
     accepts: (v) => ["info", "warn", "error"].some((level) => hasMethod(v, level)),

@@ -20,7 +20,14 @@ import { startTimer } from "./timers.js";
 export type TlsOptions = Pick<
   ConnectionOptions,
   "ca" | "cert" | "key" | "passphrase" | "servername" | "minVersion" | "rejectUnauthorized"
->;
+> & {
+  /** A PEM file that replaces `ca`. When any file changes, the client reconnects and keeps its locks (HF-11.15). */
+  caFile?: string | undefined;
+  /** A PEM file that replaces `cert`. */
+  certFile?: string | undefined;
+  /** A PEM file that replaces `key`. Default: `certFile`. */
+  keyFile?: string | undefined;
+};
 
 /** HTTP/2 pings detect an unresponsive peer while a stream is open. */
 const PING_INTERVAL_MS = 10_000;
@@ -121,7 +128,7 @@ class NodeConnectionPool implements ConnectionPool {
 
   constructor(
     private readonly baseUrl: string,
-    private readonly tls: TlsOptions,
+    private readonly tls: () => TlsOptions,
   ) {}
 
   #connection(channel: Channel): Connection {
@@ -149,7 +156,7 @@ class NodeConnectionPool implements ConnectionPool {
     let closed = false;
     const createConnection = (url: URL): Socket => {
       if (closed) throw new Error("closed"); // Connect redials if it is closed during a ping
-      const socket = unrefPermanently(dial(url, this.tls));
+      const socket = unrefPermanently(dial(url, this.tls()));
       sockets.add(socket);
       socket.once("end", () => {
         // Connect waits for a ping response or an error, and does not notice a clean close.
@@ -186,7 +193,7 @@ class NodeConnectionPool implements ConnectionPool {
   #http1(): Connection {
     const options = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, lookup };
     const agent = this.baseUrl.startsWith("https:")
-      ? new NoDelayTlsAgent({ ...options, ...this.tls })
+      ? new NoDelayTlsAgent({ ...options, ...this.tls() })
       : new PlainAgent(options);
     const transport = createConnectTransport({
       baseUrl: this.baseUrl,
@@ -239,7 +246,7 @@ export function systemClock(platform: NodeJS.Platform = process.platform): Clock
   return platform === "linux" ? bootClock(() => os.uptime() * 1000) : suspendDetectingClock();
 }
 
-export function nodePlatform(tls: TlsOptions = {}): Platform {
+export function nodePlatform(tls: () => TlsOptions = () => ({})): Platform {
   return {
     clock: systemClock(),
     defer: (fn) => void setImmediate(fn),

@@ -25,6 +25,7 @@ import { BATCH } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
 import type { Timing } from "../transport/transport.js";
 import { isDowngrade } from "./downgrade.js";
+import { isUpgrade } from "./outcome.js";
 import { maxEncodedSize } from "./requests.js";
 import type { Session } from "./session.js";
 import { Op } from "./state.js";
@@ -144,6 +145,7 @@ export class Batcher {
           continue;
         }
         if (full || ops.length === MAX_BATCH_OPS || (ops.length > 0 && op.sendAlone)) break;
+        if (ops.length > 0 && op.isolated !== ops[0]!.isolated) break;
         size += maxEncodedSize(op);
         if (ops.length > 0 && size > MAX_BATCH_BYTES) break;
         if (op.needsId && !this.#assignId(op)) break;
@@ -210,17 +212,55 @@ export class Batcher {
   }
 
   #handleFailure(ops: Op[], failure: HoldfastError | undefined): void {
-    if (isRetryable(failure)) {
+    if (failure?.reason === "RATE_LIMITED") {
+      this.#throttle(ops, failure);
+    } else if (failure?.reason === "UNAUTHENTICATED") {
+      // Fail new requests, and keep the rest for a corrected credential (HF-11.16).
+      const kept = (op: Op): boolean => op.mandatory || op.waiting;
+      this.#retryLater(ops.filter(kept), failure);
+      for (const op of ops) if (!kept(op)) this.#reject(op, failure);
+    } else if (isRetryable(failure)) {
       this.#retryWithBackoff(ops, failure);
     } else if (ops.length > 1) {
       for (const op of ops) op.sendAlone = true;
       this.#requeue(ops);
     } else {
-      for (const op of ops) {
-        if (op.isCleanup || op.internal) this.#retryRejected(op, failure);
-        else this.#reject(op, stripBatchPath(failure));
-      }
+      this.#reject(ops[0]!, stripBatchPath(failure));
     }
+  }
+
+  #handleOpError(op: Op, e: HoldfastError): void {
+    if (e.reason === "RATE_LIMITED") {
+      this.#throttle([op], e);
+    } else if (e.reason === "PERMISSION_DENIED" || (e.reason === "QUOTA_EXCEEDED" && acquires(op))) {
+      this.#reject(op, stripBatchPath(e)); // these say nothing about earlier attempts
+    } else if (e.reason !== "STALE_REQUEST") {
+      if (isRetryable(e)) this.#retryWithBackoff([op], e);
+      else this.finish(op, stripBatchPath(e));
+    } else if (acquires(op) && op.rejections > 0 && !(op.uncertain || op.waiting || op.abandoned)) {
+      // Every attempt was throttled, so a new request ID is safe.
+      this.unfinished.delete(op.id);
+      op.id = 0;
+      this.enqueue(op);
+    } else {
+      op.staleResponses++;
+      if (!this.session.events.willDeliver(op)) this.finish(op, e);
+    }
+  }
+
+  /**
+   * Backs off acquires outside the request ID window, so that they delay nothing else (HF-11.18). Operations that
+   * merely shared their call are resent immediately, without them.
+   */
+  #throttle(ops: Op[], e: HoldfastError): void {
+    for (const op of ops) {
+      op.uncertain ||= e.cause !== undefined; // only Holdfast's own rejection guarantees no effect
+      if (acquires(op)) this.markResponded(op);
+      else op.isolated = true;
+    }
+    const throttled = ops.filter(acquires);
+    this.#retryLater(throttled.length > 0 ? throttled : ops, e);
+    if (throttled.length > 0) this.#requeue(ops.filter((op) => op.isolated));
   }
 
   #handleResponse(ops: Op[], response: ExecuteResponse, timing: Timing): void {
@@ -236,10 +276,7 @@ export class Batcher {
           this.session.markLost(lostReasonFromName(e.ended), e.message, false);
           return;
         }
-        if (e.reason === "STALE_REQUEST") op.staleResponses++;
-        if (e.reason === "STALE_REQUEST" && this.session.events.willDeliver(op)) continue;
-        if (isRetryable(e)) this.#retryWithBackoff([op], e);
-        else this.finish(op, stripBatchPath(e));
+        if (!op.done) this.#handleOpError(op, e);
       } else {
         this.markResponded(op);
         op.lastFailure = undefined;
@@ -252,7 +289,10 @@ export class Batcher {
 
   /** Requeues operations at the front and suspends all sending for the backoff period. */
   #retryWithBackoff(ops: Op[], e: HoldfastError): void {
-    for (const op of ops) op.lastFailure = e;
+    for (const op of ops) {
+      op.lastFailure = e;
+      op.uncertain = true;
+    }
     this.#requeue(ops);
     if (this.#backingOff) return;
     this.#failures++;
@@ -263,28 +303,39 @@ export class Batcher {
     });
   }
 
-  /**
-   * Retries a rejected release, cancel or internal operation without delaying other operations. A
-   * proxy may reject requests temporarily, and giving up would leak a grant or a queue entry.
-   */
-  #retryRejected(op: Op, e: HoldfastError | undefined): void {
-    op.lastFailure = e;
-    op.rejections++;
-    this.#schedule(retryDelay(op.rejections, e), () => this.enqueue(op));
+  /** Retries operations after their own backoff, without delaying others. */
+  #retryLater(ops: Op[], e: HoldfastError | undefined): void {
+    if (ops.length === 0) return;
+    for (const op of ops) {
+      op.lastFailure = e;
+      op.rejections++;
+      op.parked = acquires(op) && !(op.uncertain || op.waiting);
+      if (op.parked && op.abandoned) this.finish(op, e);
+    }
+    this.#schedule(retryDelay(ops[0]!.rejections, e), () => {
+      for (const op of ops) {
+        op.parked = false;
+        // Skip an acquire that a cancel will settle, and a cancel with nothing to settle.
+        if (!(op.abandoned && acquires(op)) && !op.target?.done) this.enqueue(op);
+      }
+    });
   }
 
   /**
-   * Fails an operation whose whole call was rejected. If the operation is waiting on the server, or
-   * an earlier attempt may have been applied, it is also cancelled in the background.
+   * Handles a non-retryable rejection that the server has not recorded. A mandatory operation must outlast it,
+   * because a credential or proxy may be corrected. Any other fails, and is also cancelled in the background if it
+   * may have taken effect.
    */
   #reject(op: Op, e: HoldfastError | undefined): void {
-    if ((op.lastFailure === undefined && !op.waiting) || op.request.case === "renew") {
+    if (op.mandatory) {
+      this.#retryLater([op], e);
+    } else if (!(op.uncertain || op.waiting) || op.request.case === "renew") {
       this.finish(op, e);
-      return;
+    } else if (!op.done && !op.abandoned) {
+      op.error = e;
+      this.abandon(op);
+      op.onDone?.();
     }
-    op.error = e;
-    this.abandon(op);
-    op.onDone?.();
   }
 
   #requeue(ops: readonly Op[]): void {
@@ -340,14 +391,19 @@ export class Batcher {
   /** Cancels an operation whose caller has stopped waiting (HF-7.5). */
   abandon(op: Op): void {
     op.abandoned = true;
-    if (op.id === 0) {
-      this.finish(op, new HoldfastError("CANCELLED", op.label)); // never sent, so there is nothing to undo
+    if (op.id === 0 || op.parked) {
+      this.finish(op, new HoldfastError("CANCELLED", op.label)); // never applied, so there is nothing to undo
     } else if (op.request.case === "acquire" || op.request.case === "convert") {
       // The downgrade may already have been applied. Assume so until the cancel's result arrives.
       if (op.hold !== undefined && isDowngrade(op)) this.session.downgrades.begin(op.hold.id);
       this.enqueue(Op.cancel(op));
     }
   }
+}
+
+/** Reports whether an operation asks for more than its owner holds. */
+function acquires(op: Op): boolean {
+  return op.request.case === "acquire" || isUpgrade(op);
 }
 
 function earliestStamp(results: readonly OperationResult[]): Stamp | undefined {

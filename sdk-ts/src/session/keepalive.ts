@@ -9,6 +9,8 @@ import type { Session } from "./session.js";
 
 /** Renews a session a third of its TTL after the last command, and retries failures with backoff. */
 export class Keepalive {
+  /** The error of the latest renewal, if it failed. */
+  lastError: unknown;
   /** Interrupts the current sleep. */
   #wakeup: AbortController | undefined;
 
@@ -34,11 +36,13 @@ export class Keepalive {
           session.lifetime.signal,
         );
         failures = 0;
+        this.lastError = undefined;
         session.updateAnchor(timing, response.stamp, response.deadlines);
         session.checkEpoch(response.cluster);
         session.events.moveIfWaiting();
       } catch (e) {
         failures++;
+        this.lastError = e;
         session.handleError(e);
       }
     }

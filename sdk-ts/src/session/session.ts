@@ -138,7 +138,9 @@ export class Session implements SessionView {
   /** Reports whether the session is alive, first expiring it if its deadline has passed (HF-11.2). */
   alive(): boolean {
     if (this.ended === undefined && this.validUntil() <= this.context.platform.clock()) {
-      this.markLost("expired", "not renewed before its deadline", true);
+      const e = this.keepalive.lastError;
+      const cause = HoldfastError.is(e) ? `: ${e.reason}: ${e.message}` : "";
+      this.markLost("expired", `not renewed before its deadline${cause}`, true);
     }
     return this.ended === undefined;
   }

@@ -70,6 +70,12 @@ export class Op {
   id = 0;
   /** Set after a whole batch is rejected, to isolate the operation that caused the rejection. */
   sendAlone = false;
+  /** Whether to send the operation without acquires, which could get its batch throttled. */
+  isolated = false;
+  /** Whether an attempt had an unknown outcome. */
+  uncertain = false;
+  /** Whether the operation is backing off, and none of its attempts was applied. */
+  parked = false;
   /** Whether the operation is in one of the batcher's send queues. */
   enqueued = false;
   /** Whether the server has responded with `QUEUED`. */
@@ -88,7 +94,7 @@ export class Op {
   error: HoldfastError | undefined;
   /** The error of the last attempt to send the operation. */
   lastFailure: HoldfastError | undefined;
-  /** Number of rejected calls that contained only this operation. */
+  /** Number of throttled or rejected attempts, which sets the operation's own backoff. */
   rejections = 0;
   /** Number of `STALE_REQUEST` responses. */
   staleResponses = 0;
@@ -119,9 +125,9 @@ export class Op {
     return this.request.case !== "acquire" && this.request.case !== "convert";
   }
 
-  /** Whether the operation frees server state, which would leak if the operation were dropped. */
-  get isCleanup(): boolean {
-    return this.request.case === "release" || this.request.case === "cancel";
+  /** Whether giving up on the operation could leak a grant or a queue entry. */
+  get mandatory(): boolean {
+    return this.request.case === "release" || this.request.case === "cancel" || this.internal;
   }
 
   get needsId(): boolean {

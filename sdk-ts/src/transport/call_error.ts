@@ -68,7 +68,9 @@ export function callError(e: unknown, baseUrl: string, stream = false): Holdfast
  * should try another endpoint.
  */
 export function mayBeProxyRejection(e: unknown): e is HoldfastError {
-  return HoldfastError.is(e, "INTERNAL", "PERMISSION_DENIED", "UNAUTHENTICATED");
+  // Holdfast's own policy is the same on every node.
+  if (HoldfastError.is(e, "PERMISSION_DENIED")) return e.cause !== undefined;
+  return HoldfastError.is(e, "INTERNAL", "UNAUTHENTICATED");
 }
 
 /** Returns the error for a request or response that was lost in transit. */

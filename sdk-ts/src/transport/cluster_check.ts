@@ -6,6 +6,7 @@ import { LockService } from "../gen/holdfast/v1/lock_pb.js";
 import type { Logger } from "../logger.js";
 import { Deadline, raceAbort, sleep } from "../platform/abort.js";
 import type { Platform } from "../platform/platform.js";
+import type { Credentials } from "./credentials.js";
 
 const PROBE_NAME = "holdfast/cluster-id";
 const PROBE_TIMEOUT_MS = 3000;
@@ -24,6 +25,7 @@ export class ClusterCheck {
   constructor(
     private readonly baseUrls: ReadonlySet<string>,
     private readonly platform: Platform,
+    private readonly credentials: Credentials,
     private readonly log: Logger,
     private readonly closed: AbortSignal,
   ) {
@@ -67,7 +69,8 @@ export class ClusterCheck {
     const deadline = new Deadline(PROBE_TIMEOUT_MS, [this.closed]);
     try {
       await raceAbort(deadline.signal, pool.connected("control"));
-      const locks = createClient(LockService, pool.transport("control"));
+      await this.credentials.ready(deadline.signal);
+      const locks = createClient(LockService, this.credentials.attachTo(pool.transport("control")));
       const response = await locks.getLock({ name: PROBE_NAME, stale: true }, { signal: deadline.signal });
       return response.cluster?.clusterId ?? "";
     } catch {

@@ -8,6 +8,7 @@ import { LockService } from "../gen/holdfast/v1/lock_pb.js";
 import { SessionService } from "../gen/holdfast/v1/session_pb.js";
 import type { Channel, ConnectionPool, Platform } from "../platform/platform.js";
 import type { Breaker } from "./breaker.js";
+import type { Credentials } from "./credentials.js";
 
 /** How long an endpoint is not followed as the leader after a network failure. */
 const COOLDOWN_MS = 10_000;
@@ -38,6 +39,7 @@ export class Endpoint {
   readonly #pool: ConnectionPool;
   readonly #services = new Map<Channel, Services>();
   readonly #lastRedialAt = new Map<Channel, number>();
+  #tls: object | undefined;
   #redialBackoffMs = INITIAL_REDIAL_BACKOFF_MS;
   #cooldownUntil = Number.NEGATIVE_INFINITY;
 
@@ -45,14 +47,17 @@ export class Endpoint {
     readonly baseUrl: string,
     readonly breaker: Breaker,
     platform: Platform,
+    readonly credentials: Credentials,
   ) {
+    this.#tls = credentials.tls?.();
     this.#pool = platform.connect(baseUrl);
   }
 
   services(channel: Channel): Services {
+    this.#followTls();
     let services = this.#services.get(channel);
     if (services === undefined) {
-      const transport = this.#pool.transport(channel);
+      const transport = this.credentials.attachTo(this.#pool.transport(channel));
       services = {
         lock: createClient(LockService, transport),
         session: createClient(SessionService, transport),
@@ -65,7 +70,17 @@ export class Endpoint {
   }
 
   connected(channel: Channel): Promise<unknown> {
+    this.#followTls();
     return this.#pool.connected(channel);
+  }
+
+  /** Reconnects if the TLS files have changed, because a connection keeps the certificate of its handshake. */
+  #followTls(): void {
+    const tls = this.credentials.tls?.();
+    if (tls === this.#tls) return;
+    this.#tls = tls;
+    this.#services.clear();
+    for (const channel of ["control", "data", "batch"] as const) this.#pool.redial(channel);
   }
 
   recordResponse(): void {

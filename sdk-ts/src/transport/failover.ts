@@ -109,6 +109,8 @@ export class Failover {
     const unlink = linkAbort(this.#closed.signal, controller);
     const timer = startTimer(() => controller.abort(), timeoutMs);
     try {
+      await endpoint.credentials.ready(signal);
+      signal.throwIfAborted();
       const { cluster } = await raceAbort(
         signal,
         endpoint.services("control").cluster.awaitLeader({ afterTerm }, { signal }),

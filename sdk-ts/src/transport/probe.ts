@@ -14,7 +14,7 @@ const MIN_PROBE_INTERVAL_MS = 10_000;
 /** How often a long-running call checks whether its endpoint is due for a probe. */
 const MONITOR_INTERVAL_MS = 1000;
 
-/** A stale read needs no quorum. The lock name is arbitrary. */
+/** A stale read needs no quorum. The server lets every principal probe this name. */
 const staleRead: Call<object> = (s, signal) => s.lock.getLock({ name: "holdfast", stale: true }, { signal });
 
 /** Decides when to probe an endpoint. `send` makes the call and records its result. */

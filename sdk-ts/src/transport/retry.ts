@@ -14,8 +14,8 @@ export function backoff(failures: number): number {
   return Math.random() * maxBackoff(failures);
 }
 
-/** Returns the backoff, or the retry delay that the server recommended if that is longer. */
+/** Returns the backoff, or the retry delay that the server recommended, plus up to 25%, if that is longer. */
 export function retryDelay(failures: number, e: unknown): number {
   const wait = backoff(failures);
-  return e instanceof HoldfastError ? Math.max(wait, e.retryAfterMs) : wait;
+  return e instanceof HoldfastError ? Math.max(wait, e.retryAfterMs * (1 + Math.random() / 4)) : wait;
 }

@@ -8,6 +8,7 @@ import { startTimer } from "../platform/timers.js";
 import { AdaptiveTimeout } from "./adaptive_timeout.js";
 import { type Attempt, Breaker, classify } from "./breaker.js";
 import { callError, mayBeProxyRejection, networkError } from "./call_error.js";
+import { Credentials } from "./credentials.js";
 import { type Call, Endpoint, parseEndpoint, type Services } from "./endpoint.js";
 import { Failover } from "./failover.js";
 import { Limiter, MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK } from "./limiter.js";
@@ -60,6 +61,7 @@ export class Transport {
     private readonly platform: Platform,
     private readonly log: Logger,
     private readonly followLeader: boolean,
+    private readonly credentials = new Credentials(),
     private readonly streamIdleTimeoutMs = STREAM_IDLE_TIMEOUT_MS,
   ) {
     this.#endpoints = [...new Set(baseUrls)].map((baseUrl) => this.endpoint(baseUrl));
@@ -82,7 +84,7 @@ export class Transport {
       const breaker = new Breaker(this.platform.clock, (from, to) => {
         this.log.info?.(`circuit breaker for ${baseUrl} changed from ${from} to ${to}`);
       });
-      endpoint = new Endpoint(baseUrl, breaker, this.platform);
+      endpoint = new Endpoint(baseUrl, breaker, this.platform, this.credentials);
       this.#byUrl.set(baseUrl, endpoint);
     }
     return endpoint;
@@ -131,7 +133,7 @@ export class Transport {
     if (leader === "" || !this.followLeader) return undefined;
     let baseUrl: string;
     try {
-      baseUrl = parseEndpoint(leader);
+      baseUrl = this.credentials.checkEndpoint(parseEndpoint(leader));
     } catch {
       return undefined;
     }
@@ -208,8 +210,17 @@ export class Transport {
     endpoint.observeTerm(ref.term);
   }
 
-  /** Calls the preferred endpoint and follows `NOT_LEADER` redirects. Other failures are not retried. */
-  async callOnce<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+  /** Calls the preferred endpoint, following redirects and changed credentials. Other failures are not retried. */
+  callOnce<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+    return this.credentials.call(policy, signal, () => this.#route(policy, call, signal));
+  }
+
+  /** Calls a specific endpoint, regardless of its breaker. */
+  attempt<T extends object>(at: Endpoint, policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+    return this.credentials.call(policy, signal, () => this.#attempt(at, policy, call, signal));
+  }
+
+  async #route<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
     // Do not reconnect if the client was closed while the call waited for a permit.
     if (signal?.aborted) throw cancelledError(signal);
     for (let redirects = 0; ; redirects++) {
@@ -218,7 +229,7 @@ export class Transport {
       const controller = new AbortController();
       const untrack = this.#failover.track(endpoint, () => controller.abort());
       try {
-        return await this.attempt(endpoint, policy, call, signal, controller);
+        return await this.#attempt(endpoint, policy, call, signal, controller);
       } catch (e) {
         failure = e;
         if (!isRetryable(e) && !mayBeProxyRejection(e)) throw e;
@@ -239,7 +250,7 @@ export class Transport {
   }
 
   /** Makes one attempt at one endpoint. Aborting `controller` fails it with a network error. */
-  async attempt<T extends object>(
+  async #attempt<T extends object>(
     endpoint: Endpoint,
     policy: CallPolicy,
     call: Call<T>,
@@ -321,7 +332,16 @@ export class Transport {
    * stops. A stream on the `control` channel is the session's event stream, which `moveEventStream`
    * can also end.
    */
-  async *stream<T extends object>(
+  stream<T extends object>(
+    channel: Channel,
+    open: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
+    signal: AbortSignal,
+    awaited?: () => boolean,
+  ): AsyncGenerator<T, void, undefined> {
+    return this.credentials.stream(signal, () => this.#stream(channel, open, signal, awaited));
+  }
+
+  async *#stream<T extends object>(
     channel: Channel,
     open: (services: Services, signal: AbortSignal) => AsyncIterable<T>,
     signal: AbortSignal,
@@ -361,6 +381,8 @@ export class Transport {
       failure = timedOut
         ? networkError(`${endpoint.baseUrl}: stream timed out`, undefined)
         : callError(e, endpoint.baseUrl, true);
+      // The stream outlived its credential. The caller resumes it with the current one.
+      if (attempt === undefined && HoldfastError.is(failure, "UNAUTHENTICATED")) return;
       this.#handleStreamFailure(endpoint, channel, failure as HoldfastError);
       throw failure;
     } finally {
@@ -388,6 +410,7 @@ export class Transport {
   close(): void {
     this.stopProbes();
     this.#failover.close();
+    this.credentials.close();
     for (const endpoint of this.#byUrl.values()) endpoint.close();
   }
 }

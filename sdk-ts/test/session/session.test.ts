@@ -281,7 +281,7 @@ describe("batches", () => {
     t.mock.timers.tick(2999);
     await settle();
     assert.equal(f.server.batches.length, 1);
-    t.mock.timers.tick(1);
+    t.mock.timers.tick(751); // the jitter is at most 25%
     await settle();
     assert.equal(f.server.batches.length, 2);
   });

@@ -58,6 +58,8 @@ class Status:
     uptime: float
     healthy: bool
     """Whether the cluster has a leader that can reach a quorum."""
+    redacted: bool
+    """Whether the caller lacks the monitor action, so that most fields are empty (HF-15.8)."""
 
 
 @dataclass(frozen=True)
@@ -129,7 +131,7 @@ class AdminCalls:
 
         if not endpoint:
             return _status_from_proto(await self._call("status", rpc))
-        base = parse_endpoint(endpoint)
+        base = self._core.credentials.check_endpoint(parse_endpoint(endpoint))
 
         async def call_endpoint(transport: Transport) -> Any:
             response, _ = await transport.attempt(transport.endpoint(base), CallPolicy(), rpc)
@@ -204,6 +206,7 @@ def _status_from_proto(status: cluster_pb.GetStatusResponse) -> Status:
         status.server_version,
         duration_from_proto(status.uptime),
         status.healthy,
+        status.redacted,
     )
 
 

@@ -53,6 +53,7 @@ class AsyncClient:
         `InvalidArgumentError` if there are no endpoints or one is malformed.
         """
         self._core = create_core(endpoints, options)
+        self._core.asynchronous = True
 
     def lock(self, name: str, **defaults: Unpack[AcquireOptions]) -> AsyncLock:
         """Return an exclusive lock on `name`, without acquiring it.

@@ -17,6 +17,8 @@ from .._protoconv import mode_to_proto
 from .._runtime.engine import Latch
 from .._runtime.threads import on_callers_hub
 from .._session.state import HandleState
+from .._transport.credentials import TLSFiles
+from .._transport.token_sources import FilePath, TokenCallback
 from .._types import Claim, DeadlockAction, Mode, label
 from .core import Core
 from .handle import check, ensure_held, enter
@@ -82,7 +84,16 @@ class ClientOptions(TypedDict, total=False):
       0.
     - `follow_leader`: connect directly to the leader. An address that is not a configured endpoint
       is probed first. Disable this if all traffic must go through a proxy. Default: True.
-    - `tls`: TLS settings. If set, every endpoint must start with `https://`. Default: system roots.
+    - `tls`: an `SSLContext` or `TLSFiles`. If set, every endpoint must start with `https://`.
+      Default: `HOLDFAST_CACERT`, `HOLDFAST_CERT` and `HOLDFAST_KEY`, or else system roots.
+    - `auth_token`: an API token or JWT, or a function that returns one or `(token, expiry)`, where
+      `expiry` is a `datetime` or Unix time. The result is cached and refreshed in the background
+      (HF-11.14). The function runs on its own thread, or on the event loop of an `AsyncClient` if
+      it is async. "" sends no token. Default: `HOLDFAST_AUTH_TOKEN`.
+    - `auth_token_file`: a file that contains the token and may be replaced at any time. Default:
+      `HOLDFAST_AUTH_TOKEN_FILE`. Either token option overrides both variables.
+    - `insecure_auth`: allow sending the token to `http://` endpoints on other machines, for
+      example through a service mesh. Default: False.
     - `logger`: receives the client's diagnostics. Its handlers run on the thread that renews the
       session, so put slow ones behind a `QueueHandler`. Default: the `holdfast` logger.
     - `tracer_provider`, `meter_provider`: OpenTelemetry providers. Default: the global ones.
@@ -94,7 +105,10 @@ class ClientOptions(TypedDict, total=False):
     call_timeout: Seconds
     safety_margin: Seconds
     follow_leader: bool
-    tls: ssl.SSLContext | None
+    tls: ssl.SSLContext | TLSFiles | None
+    auth_token: str | TokenCallback | None
+    auth_token_file: FilePath | None
+    insecure_auth: bool
     logger: logging.Logger
     tracer_provider: Any
     meter_provider: Any

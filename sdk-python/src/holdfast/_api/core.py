@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import secrets
 import sys
@@ -19,6 +20,7 @@ from .._runtime.threads import native_rlock
 from .._session.session import Session
 from .._session.state import Op, OwnerState
 from .._transport.cluster_check import ClusterCheck
+from .._transport.credentials import Credentials, load_tls, load_token
 from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.transport import CallPolicy, Transport
 from .exit import release_at_exit
@@ -44,6 +46,14 @@ class Core:
         self._bases = list(dict.fromkeys(parse_endpoint(e) for e in config.endpoints))
         _validate(config)
         self.config = config
+        self.credentials = Credentials(
+            load_token(config.auth_token, config.auth_token_file),
+            load_tls(config.tls, self._bases),
+            config.insecure_auth,
+        )
+        for base in self._bases:
+            self.credentials.check_endpoint(base)
+        self.asynchronous = False  # whether callers leave their event loop running while they wait
         self.telemetry = Telemetry(config.tracer_provider, config.meter_provider)
         self._pid = os.getpid()
         self._reset()
@@ -57,7 +67,7 @@ class Core:
         self._session_attempt: SessionAttempt | None = None
         self.sessions: weakref.WeakSet[Session] = weakref.WeakSet()
         self._owners: weakref.WeakKeyDictionary[Identity, OwnerState] = weakref.WeakKeyDictionary()
-        self._cluster_check = ClusterCheck(self._bases, self.config.tls, self.config.logger)
+        self._cluster_check = ClusterCheck(self._bases, self.credentials, self.config.logger)
 
     def check_fork(self) -> None:
         """Detect a fork that bypassed Python's fork hooks. Every entry point calls this."""
@@ -76,11 +86,16 @@ class Core:
         for session in sessions:
             _inherited.append((session,))
             session.after_fork()
+        if self.credentials.callback is not None:
+            self.credentials.callback.after_fork()
         self._reset()
         self._closed = closed
 
     def start(self) -> tuple[Engine, Transport]:
         """Return the engine and the transport, creating them on first use."""
+        if self.asynchronous and self.credentials.callback is not None and not in_engine():
+            with contextlib.suppress(RuntimeError):  # no running loop
+                self.credentials.callback.loop = asyncio.get_running_loop()
         with self.lock:
             if self._closed:
                 raise ClosedError("the client is closed")
@@ -91,7 +106,7 @@ class Core:
                     clock=config.clock,
                     log=config.logger,
                     follow=config.follow_leader,
-                    tls=config.tls,
+                    credentials=self.credentials,
                     idle_timeout=config.stream_idle_timeout,
                 )
                 self._engine, self._transport = Engine("holdfast"), transport
@@ -292,13 +307,6 @@ def _validate(config: Config) -> None:
             field="endpoints",
             hint='Client("http://127.0.0.1:7480")',
         )
-    for endpoint in config.endpoints:
-        if config.tls is not None and not parse_endpoint(endpoint).startswith("https://"):
-            raise InvalidArgumentError(
-                f"endpoints: {endpoint!r} would connect in plaintext although tls is set",
-                field="endpoints",
-                hint="start every endpoint with https://",
-            )
     if config.safety_margin < 0 or (
         config.safety_margin > 0 and config.safety_margin >= config.ttl / 2
     ):

@@ -14,6 +14,8 @@ from .._errors import InvalidArgumentError
 from .._runtime.clock import Clock, system_clock
 from .._runtime.engine import Latch
 from .._session.requests import RequestOptions
+from .._transport.credentials import TLSFiles
+from .._transport.token_sources import FilePath, TokenCallback
 from .._transport.transport import STREAM_IDLE_TIMEOUT
 
 if TYPE_CHECKING:
@@ -76,7 +78,10 @@ class Config:
     call_timeout: float = DEFAULT_CALL_TIMEOUT
     safety_margin: float = 0.0
     follow_leader: bool = True
-    tls: ssl.SSLContext | None = None
+    tls: ssl.SSLContext | TLSFiles | None = None
+    auth_token: str | TokenCallback | None = field(default=None, repr=False)
+    auth_token_file: FilePath | None = None
+    insecure_auth: bool = False
     logger: logging.Logger = field(default_factory=lambda: logging.getLogger("holdfast"))
     tracer_provider: Any = None
     meter_provider: Any = None

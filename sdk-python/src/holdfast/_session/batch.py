@@ -34,6 +34,7 @@ from .._protoconv import error_from_proto, lost_reason_from_name
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
 from .._transport.transport import CallPolicy, Timing
+from .downgrade import is_upgrade
 from .state import Op, OpKind
 
 if TYPE_CHECKING:
@@ -149,6 +150,8 @@ class Batcher:
                     continue
                 if full or len(ops) == MAX_BATCH_OPS or (ops and op.send_alone):
                     break
+                if ops and op.isolated != ops[0].isolated:
+                    break
                 size += op.size
                 if ops and size > MAX_BATCH_BYTES:
                     break
@@ -207,16 +210,8 @@ class Batcher:
             if failure is None and response is not None:
                 self._apply_response(ops, response, timing)
                 self._session.listener.move_if_waiting()
-            elif retryable(failure):
-                self._retry(ops, failure)
-            elif len(ops) > 1:
-                for op in ops:
-                    op.send_alone = True
-                self._requeue(ops)
-            elif ops[0].kind in CLEANUP_OPS or ops[0].internal:
-                self._retry_alone(ops[0], failure)
-            else:
-                self._reject(ops[0], _strip_batch_path(failure))
+            elif failure is not None:
+                self._on_batch_error(ops, failure)
             if self.in_flight == 0:
                 self._session.early_losses.clear()
         self._flush()
@@ -237,20 +232,73 @@ class Batcher:
                 self.finish(op, err)
             elif r.result.field == "error":
                 e = error_from_proto(r.result.value)
-                if retryable(e):
-                    self._retry([op], e)
-                elif isinstance(e, SessionExpiredError):
+                if isinstance(e, SessionExpiredError):
                     self._session.mark_lost(
                         lost_reason_from_name(e.ended), e.message, notify_server=False
                     )
                     return
-                elif not (isinstance(e, StaleRequestError) and self._should_await_event(op)):
-                    self.finish(op, _strip_batch_path(e))
+                if not op.final:
+                    self._on_op_error(op, e)
             else:
                 self.record_response(op)
                 op.last_error = None
                 if not op.final:  # An event may have delivered the outcome first.
                     self._session.outcomes.on_result(op, r.result.value)
+
+    def _on_batch_error(self, ops: list[Op], e: HoldfastError) -> None:
+        if e.reason is Reason.RATE_LIMITED:
+            self._throttle(ops, e)
+        elif retryable(e):
+            self._retry(ops, e)
+        elif e.reason is Reason.UNAUTHENTICATED:
+            # Fail new requests, and keep the rest for a corrected credential (HF-11.16).
+            self._retry_later([op for op in ops if _mandatory(op) or op.waiting], e)
+            for op in ops:
+                if not (_mandatory(op) or op.waiting):
+                    self._reject(op, copy_error(e))
+        elif len(ops) > 1:
+            for op in ops:
+                op.send_alone = True
+            self._requeue(ops)
+        else:
+            self._reject(ops[0], _strip_batch_path(e))
+
+    def _on_op_error(self, op: Op, e: HoldfastError) -> None:
+        if e.reason is Reason.RATE_LIMITED:
+            self._throttle([op], e)
+        elif retryable(e):
+            self._retry([op], e)
+        elif e.reason is Reason.PERMISSION_DENIED or (
+            e.reason is Reason.QUOTA_EXCEEDED and _acquires(op)
+        ):
+            self._reject(op, _strip_batch_path(e))  # These say nothing about earlier attempts.
+        elif e.reason is not Reason.STALE_REQUEST:
+            self.finish(op, _strip_batch_path(e))
+        elif _acquires(op) and op.rejections and not (op.uncertain or op.waiting or op.abandoned):
+            # Every attempt was throttled, so a new request ID is safe.
+            del self.unfinished[op.id]
+            op.id = 0
+            self.enqueue(op)
+        elif not self._should_await_event(op):
+            self.finish(op, e)
+
+    def _throttle(self, ops: list[Op], e: HoldfastError) -> None:
+        """Back off acquires outside the ID window, so that they delay nothing else (HF-11.18).
+
+        Operations that merely shared their call are resent immediately, without them.
+        """
+        acquires, others = [], []
+        for op in ops:
+            op.uncertain |= e.__cause__ is not None  # Only Holdfast itself guarantees no effect.
+            if _acquires(op):
+                self.record_response(op)
+                acquires.append(op)
+            else:
+                op.isolated = True
+                others.append(op)
+        self._retry_later(acquires or others, e)
+        if acquires:
+            self._requeue(others)
 
     def _should_await_event(self, op: Op) -> bool:
         """Count a STALE_REQUEST response, and report whether to keep waiting for an event."""
@@ -260,7 +308,7 @@ class Batcher:
     def _retry(self, ops: list[Op], e: HoldfastError | None) -> None:
         """Requeue operations at the front, and pause all sending for a backoff."""
         for op in ops:
-            op.last_error = e
+            op.last_error, op.uncertain = e, True
         self._requeue(ops)
         if self._paused:
             return
@@ -273,34 +321,40 @@ class Batcher:
 
         self._session.engine.loop.call_later(retry_delay(self._failures, e), resume)
 
-    def _retry_alone(self, op: Op, e: HoldfastError | None) -> None:
-        """Retry a mandatory operation after a backoff, without delaying other operations.
-
-        A proxy may reject it temporarily. Dropping a release or a cancel would leak a lock.
-        """
-        op.last_error = e
-        op.rejections += 1
+    def _retry_later(self, ops: list[Op], e: HoldfastError | None) -> None:
+        """Retry operations after their own backoff, without delaying others."""
+        for op in ops:
+            op.last_error = e
+            op.rejections += 1
+            op.parked = _acquires(op) and not (op.uncertain or op.waiting)
+            if op.parked and op.abandoned:
+                self.finish(op, e)
 
         def resume() -> None:
             with self._session.lock:
-                if self._session.ended is None:
-                    self.enqueue(op)
+                for op in ops:
+                    op.parked = False
+                    if self._session.ended is None and not _obsolete(op):
+                        self.enqueue(op)
             self._flush()
 
-        self._session.engine.loop.call_later(retry_delay(op.rejections, e), resume)
+        if ops:
+            self._session.engine.loop.call_later(retry_delay(ops[0].rejections, e), resume)
 
     def _reject(self, op: Op, e: HoldfastError | None) -> None:
-        """Fail an operation whose entire `Execute` call was rejected.
+        """Handle a non-retryable rejection that the server has not recorded.
 
-        If it is queued on the server, or an earlier attempt may have taken effect, it is also
-        cancelled in the background.
+        A mandatory operation must outlast it, because a credential or proxy may be corrected. Any
+        other fails, and is also cancelled in the background if it may have taken effect.
         """
-        if (op.last_error is None and not op.waiting) or op.kind is OpKind.RENEW:
+        if _mandatory(op):
+            self._retry_later([op], e)
+        elif not (op.uncertain or op.waiting) or op.kind is OpKind.RENEW:
             self.finish(op, e)
-            return
-        op.error = e
-        self.abandon(op)
-        op.done.set()
+        elif not op.final:
+            op.error = e
+            self.abandon(op)
+            op.done.set()
 
     def _requeue(self, ops: list[Op]) -> None:
         requeued = [op for op in ops if not op.final and not op.in_send_queue]
@@ -349,12 +403,27 @@ class Batcher:
         """Cancel an operation whose caller has stopped waiting (HF-7.5)."""
         if op.final or op.abandoned:
             return
-        if op.id > 0 and op.kind in (OpKind.ACQUIRE, OpKind.CONVERT):
+        if op.id > 0 and not op.parked and op.kind in (OpKind.ACQUIRE, OpKind.CONVERT):
             self.enqueue(Op(OpKind.CANCEL, op.owner, op.label, lock_pb.CancelRequest(), target=op))
             self.schedule_flush()
         op.abandoned = True
-        if op.id == 0:  # never sent
+        if op.id == 0 or op.parked:  # The server has no trace of it.
             self.finish(op, error(Reason.CANCELLED, op.label))
+
+
+def _acquires(op: Op) -> bool:
+    """Report whether an operation asks for more than its owner holds."""
+    return op.kind is OpKind.ACQUIRE or (op.kind is OpKind.CONVERT and is_upgrade(op))
+
+
+def _obsolete(op: Op) -> bool:
+    """Report whether this is an acquire that a cancel will settle, or a cancel with nothing to do."""
+    return op.target.final if op.target is not None else op.abandoned and _acquires(op)
+
+
+def _mandatory(op: Op) -> bool:
+    """Report whether giving up on an operation could leak a grant or a queue entry."""
+    return op.kind in CLEANUP_OPS or op.internal
 
 
 def _strip_batch_path(e: HoldfastError | None) -> HoldfastError | None:

@@ -26,6 +26,7 @@ class KeepAlive:
 
     def __init__(self, session: Session) -> None:
         self._session = session
+        self.last_error: HoldfastError | None = None  # of the latest renewal
 
     async def run(self) -> None:
         """Renew the session until the task is cancelled."""
@@ -52,10 +53,10 @@ class KeepAlive:
             try:
                 response, timing = await self._session.transport.call_once(policy, renew)
             except HoldfastError as e:
-                failures += 1
+                failures, self.last_error = failures + 1, e
                 self._session.handle_error(e)
                 continue
-            failures = 0
+            failures, self.last_error = 0, None
             self._session.update_anchor(timing, response.stamp, response.deadlines)
             self._session.check_epoch(response.cluster)
             self._session.listener.move_if_waiting()

@@ -199,9 +199,7 @@ class Session:
                     self.end(self.ended, LostReason.EXPIRED, self.ended.message)
                 return None
             if self.valid_until(self.expires_ms) <= now:
-                self.mark_lost(
-                    LostReason.EXPIRED, "the session was not renewed in time", notify_server=True
-                )
+                self.expire()
                 return None
             overdue = self.renewed_at + self.ttl // 2
             if not self.at_risk.is_set() and overdue <= now:
@@ -251,6 +249,13 @@ class Session:
                     f"the cluster was restored (epoch {ref.epoch})",
                     notify_server=False,
                 )
+
+    def expire(self) -> None:
+        """Mark the session as lost because its local deadline has passed."""
+        detail = "the session was not renewed in time"
+        if (e := self.keepalive.last_error) is not None:
+            detail += f": {e.reason.value}: {e}"
+        self.mark_lost(LostReason.EXPIRED, detail, notify_server=True)
 
     def mark_lost(self, reason: LostReason, detail: str, *, notify_server: bool) -> None:
         """End the session permanently: its grants are lost and its operations fail.

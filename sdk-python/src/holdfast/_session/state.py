@@ -65,6 +65,7 @@ class SessionContext(Protocol):
     def extend_deadline(self, deadlines: types_pb.Deadlines) -> None: ...
     def reschedule_check(self) -> None: ...
     def mark_lost(self, reason: LostReason, detail: str, *, notify_server: bool) -> None: ...
+    def expire(self) -> None: ...
     def notify_loss(self, hold: Hold) -> None: ...
 
 
@@ -116,6 +117,9 @@ class Op:
     finished: Latch = field(default_factory=Latch)  # set when `final` becomes true
     id: int = 0
     send_alone: bool = False  # send in its own batch, to find the cause of a rejected batch
+    isolated: bool = False  # send without acquires, which could get its batch throttled
+    parked: bool = False  # backing off, and none of its attempts was applied
+    uncertain: bool = False  # an attempt had an unknown outcome
     in_send_queue: bool = False  # in one of the batcher's send queues
     waiting: bool = False  # the server has responded with QUEUED
     internal: bool = False  # issued by the session itself, and retried even if rejected
@@ -126,7 +130,7 @@ class Op:
     final: bool = False
     error: HoldfastError | None = None
     last_error: HoldfastError | None = None  # error of the latest attempt
-    rejections: int = 0  # non-retryable failures when sent alone, e.g. from a proxy
+    rejections: int = 0  # throttled or rejected attempts, which set its own backoff
     stale_responses: int = 0  # number of STALE_REQUEST responses
     position: int = 0  # last reported position in the wait queue
     blockers: tuple[types_pb.Blocker, ...] = ()
@@ -328,9 +332,7 @@ class Hold:
             if self.session.ended is not None:  # Session.end was interrupted.
                 self.mark_lost(LostReason.EXPIRED, self.session.ended.message)
             elif self.session.valid_until(self.session.expires_ms) <= now:
-                self.session.mark_lost(
-                    LostReason.EXPIRED, "the session was not renewed in time", notify_server=True
-                )
+                self.session.expire()
             elif self.valid_until() <= now:
                 self.session.pending_releases[self.id] = self
                 self.mark_lost(LostReason.EXPIRED, "the lease or max hold time expired")

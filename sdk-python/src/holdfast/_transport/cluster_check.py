@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-import ssl
 
 from .._errors import Reason, error
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._runtime.engine import with_timeout
+from .credentials import Credentials
 from .endpoint import Stubs
 from .errors import unwrap_cancellation
 from .transport import ATTEMPT_TIMEOUT
@@ -22,9 +22,9 @@ INTERVAL = 1.0  # min seconds between checks while the IDs differ
 class ClusterCheck:
     """Runs in the engine. Other threads may only read `passed`."""
 
-    def __init__(self, bases: list[str], tls: ssl.SSLContext | None, log: logging.Logger) -> None:
+    def __init__(self, bases: list[str], credentials: Credentials, log: logging.Logger) -> None:
         self.passed = len(bases) < 2  # whether `verify` may be skipped from now on
-        self._bases, self._tls, self._log = bases, tls, log
+        self._bases, self._credentials, self._log = bases, credentials, log
         self._ready = asyncio.Event()
         self._task: asyncio.Task[None] | None = None  # the loop keeps only a weak reference
         self._next_at = -math.inf
@@ -69,8 +69,9 @@ class ClusterCheck:
 
         A temporary connection keeps routing and circuit breakers unaffected.
         """
-        stubs = Stubs(base, self._tls)
+        stubs = Stubs(base, self._credentials)
         try:
+            await self._credentials.get(ATTEMPT_TIMEOUT)
             call = stubs.lock.get_lock(GetLockRequest(name=PROBE_NAME, stale=True))
             cluster = (await with_timeout(unwrap_cancellation(call), ATTEMPT_TIMEOUT)).cluster
         except Exception:

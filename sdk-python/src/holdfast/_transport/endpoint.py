@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -11,6 +10,7 @@ from pyqwest import Client as HTTPClient
 
 from .._errors import InvalidArgumentError
 from .breaker import Breaker
+from .credentials import Credentials
 from .http import ConnectionPool
 from .services import (
     AdminServiceClient,
@@ -54,8 +54,8 @@ def parse_endpoint(text: str) -> str:
 class Stubs:
     """The service stubs of one endpoint, which share a connection pool."""
 
-    def __init__(self, base: str, tls: ssl.SSLContext | None) -> None:
-        self.http = ConnectionPool(base, tls)
+    def __init__(self, base: str, credentials: Credentials) -> None:
+        self.http = ConnectionPool(base, credentials)
         self.redialled_at: int | None = None  # when the pool was last reset, ns
         options: dict[str, Any] = {
             "http_client": HTTPClient(self.http),
@@ -72,9 +72,9 @@ class Stubs:
 class Endpoint:
     """One node's address, with its circuit breaker and separate control and data connections."""
 
-    def __init__(self, base: str, breaker: Breaker, tls: ssl.SSLContext | None) -> None:
-        self.base, self.breaker = base, breaker
-        self.control, self.data = Stubs(base, tls), Stubs(base, tls)
+    def __init__(self, base: str, breaker: Breaker, credentials: Credentials) -> None:
+        self.base, self.breaker, self.credentials = base, breaker, credentials
+        self.control, self.data = Stubs(base, credentials), Stubs(base, credentials)
         self.next_stream_move_at = 0  # earliest time at which the event stream may move here, ns
         self.reachable = False  # configured or has responded, and has not failed since
         self.term = 0  # the highest Raft term that it is known to have reached

@@ -63,7 +63,9 @@ def may_be_proxy_error(e: HoldfastError) -> bool:
 
     If so, the next call should use another endpoint.
     """
-    return e.reason in (Reason.INTERNAL, Reason.PERMISSION_DENIED, Reason.UNAUTHENTICATED)
+    if e.reason is Reason.PERMISSION_DENIED:
+        return e.__cause__ is not None  # Holdfast's own policy is the same on every node.
+    return e.reason in (Reason.INTERNAL, Reason.UNAUTHENTICATED)
 
 
 V = TypeVar("V")

@@ -119,6 +119,7 @@ class Failover:
     async def _poll(self, endpoint: Endpoint, after_term: int, limit: float) -> ClusterRef | None:
         """Call AwaitLeader without affecting breakers, timeouts or the errors that callers see."""
         try:
+            await endpoint.credentials.get(limit)
             call = endpoint.control.cluster.await_leader(AwaitLeaderRequest(after_term=after_term))
             ref = (await with_timeout(unwrap_cancellation(call), limit)).cluster
         except Exception:

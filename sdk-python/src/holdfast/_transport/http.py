@@ -22,6 +22,7 @@ from pyqwest import Headers, Request, Response
 
 from .._runtime.engine import AsyncWait, Latch, with_timeout
 from .._runtime.threads import start_thread, unpatched
+from .credentials import Credentials
 
 CONNECT_TIMEOUT = 12.0  # seconds; equals the max attempt timeout (ADR 36)
 ADDRESS_SWEEP_TIMEOUT = 2.0  # seconds within which every address of a host is tried
@@ -35,13 +36,14 @@ KEEP_ALIVE_AFTER = 5  # idle seconds before and between TCP keepalive probes
 class ConnectionPool:
     """The connections to one endpoint. Each call in flight has its own connection."""
 
-    def __init__(self, base_url: str, tls: ssl.SSLContext | None = None) -> None:
+    def __init__(self, base_url: str, credentials: Credentials) -> None:
         url = urlsplit(base_url)
         self._host = url.hostname or ""
         self._secure = url.scheme == "https"
         self._port = url.port or (443 if self._secure else 80)
         self._authority = url.netloc
-        self._context = tls
+        self._credentials = credentials
+        self._context: ssl.SSLContext | None = None
         self._idle: list[_Connection] = []
         self._all: set[_Connection] = set()
         self._generation = 0
@@ -50,6 +52,10 @@ class ConnectionPool:
 
     async def execute(self, request: Request) -> Response:
         """Send a request and return its streaming response. Implements pyqwest's transport."""
+        tls = self._credentials.cached().tls
+        if tls is not None and tls is not self._context:
+            self._context = tls
+            self.redial()  # A connection keeps the certificate of its handshake (HF-11.15).
         connection = await self._checkout()
         try:
             return await self._exchange(connection, request)
@@ -65,6 +71,8 @@ class ConnectionPool:
         headers = [(name, value) for name, value in request.headers.items()]
         headers.append(("host", self._authority))
         headers.append(("content-length", str(len(body))))
+        if token := self._credentials.cached().token:
+            headers.append(("authorization", f"Bearer {token}"))
         response = await connection.send_request(request.method, url.path, headers, body)
         response_headers = Headers(
             [(n.decode("ascii"), v.decode("latin-1")) for n, v in response.headers]

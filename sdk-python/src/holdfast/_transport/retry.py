@@ -21,6 +21,8 @@ def backoff(failures: int) -> float:
 
 
 def retry_delay(failures: int, e: BaseException | None) -> float:
-    """Return a backoff in seconds, or the error's `retry_after` if that is longer."""
+    """Return a backoff in seconds, or the error's jittered `retry_after` if that is longer."""
     wait = backoff(failures)
-    return max(wait, e.retry_after) if isinstance(e, HoldfastError) else wait
+    return (
+        max(wait, e.retry_after * random.uniform(1, 1.25)) if isinstance(e, HoldfastError) else wait
+    )

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
@@ -20,6 +19,7 @@ from .._errors import (
     NotLeaderError,
     RateLimitedError,
     Reason,
+    UnauthenticatedError,
     error,
     retryable,
 )
@@ -29,6 +29,7 @@ from .._runtime.clock import Clock
 from .._runtime.engine import with_timeout
 from .adaptive_timeout import AdaptiveTimeout
 from .breaker import Attempt, Breaker, Verdict, classify
+from .credentials import Credentials
 from .endpoint import Endpoint, Stubs, parse_endpoint
 from .errors import may_be_proxy_error, translate_error, unwrap_cancellation
 from .failover import Failover
@@ -43,7 +44,7 @@ ADMIN_TIMEOUT = 30.0
 MAX_REDIRECTS = 3  # consecutive NOT_LEADER redirects followed without a backoff
 # Min ns between moves of the event stream to one endpoint, which may be rejecting streams.
 STREAM_MOVE_INTERVAL = 10 * 10**9
-PROBE_LOCK_NAME = "holdfast"  # arbitrary
+PROBE_LOCK_NAME = "holdfast"  # the server lets every principal probe this name
 STREAM_OPEN_TIMEOUT = 5.0  # keeps a hung stream from occupying a half-open breaker
 STREAM_IDLE_TIMEOUT = 20.0  # the server sends a message at least every 10 s
 
@@ -101,10 +102,10 @@ class Transport:
         clock: Clock,
         log: logging.Logger,
         follow: bool,
-        tls: ssl.SSLContext | None,
+        credentials: Credentials,
         idle_timeout: float = STREAM_IDLE_TIMEOUT,
     ) -> None:
-        self._clock, self._log, self._follow, self._tls = clock, log, follow, tls
+        self._clock, self._log, self._follow, self.credentials = clock, log, follow, credentials
         self._idle_timeout = idle_timeout
         self._known: dict[str, Endpoint] = {}
         self._endpoints = list(dict.fromkeys(self.endpoint(base) for base in endpoints))
@@ -129,7 +130,7 @@ class Transport:
             def changed(before: str, now: str) -> None:
                 self._log.info("circuit breaker of %s: now %s, was %s", base, now, before)
 
-            self._known[base] = Endpoint(base, Breaker(base, changed), self._tls)
+            self._known[base] = Endpoint(base, Breaker(base, changed), self.credentials)
         return self._known[base]
 
     def _pick(self, bypass_breaker: bool) -> tuple[Endpoint, Attempt | None]:
@@ -176,7 +177,7 @@ class Transport:
         if not leader or not self._follow:
             return None
         try:
-            base = parse_endpoint(leader)
+            base = self.credentials.check_endpoint(parse_endpoint(leader))
         except InvalidArgumentError:
             return None
         if source.base.startswith("https://") and not base.startswith("https://"):
@@ -207,7 +208,7 @@ class Transport:
             self.prober.start(endpoint)
 
     async def _probe(self, endpoint: Endpoint) -> None:
-        """Send a cheap stale read. `attempt` updates the endpoint's health."""
+        """Send a cheap stale read. `_attempt` updates the endpoint's health."""
         request = GetLockRequest(name=PROBE_LOCK_NAME, stale=True)
         await self.attempt(endpoint, PROBE, lambda stubs: stubs.lock.get_lock(request))
 
@@ -250,14 +251,25 @@ class Transport:
         self._epoch, self.last_error = ref.epoch, None
 
     async def call_once(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
-        """Make one attempt on the preferred endpoint, following NOT_LEADER redirects."""
+        """Make one attempt on the preferred endpoint, following redirects and new credentials."""
+        return await self.credentials.call(
+            lambda: self._route(policy, call), policy.max_timeout, policy.long_running
+        )
+
+    async def attempt(
+        self, endpoint: Endpoint, policy: CallPolicy, call: Call[T]
+    ) -> tuple[T, Timing]:
+        """Make one attempt on a specific endpoint, regardless of its breaker."""
+        return await self.credentials.call(lambda: self._attempt(endpoint, policy, call))
+
+    async def _route(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
         redirects = 0
         while True:
             endpoint, attempt = self._pick(policy.bypass_breaker)
             failure: BaseException | None = None
             aborted = self._failover.track(endpoint)
             try:
-                return await self.attempt(endpoint, policy, call, aborted)
+                return await self._attempt(endpoint, policy, call, aborted)
             except HoldfastError as e:
                 failure = e
                 if not retryable(e) and not may_be_proxy_error(e):
@@ -279,7 +291,7 @@ class Transport:
                 if attempt is not None:
                     endpoint.breaker.report(attempt, classify(failure))
 
-    async def attempt(
+    async def _attempt(
         self, endpoint: Endpoint, policy: CallPolicy, call: Call[T], *aborts: asyncio.Future[None]
     ) -> tuple[T, Timing]:
         """Make one call to one endpoint. It times out early when any of `aborts` completes."""
@@ -354,6 +366,23 @@ class Transport:
         `events` marks the session's event stream, which `move_event_stream` may close. `awaited`
         reports whether a caller currently depends on the stream (default: always).
         """
+        used = await self.credentials.get()
+        for retried in (False, True):
+            try:
+                async with contextlib.aclosing(self._stream(rpc, events, awaited)) as messages:
+                    async for message in messages:
+                        yield message
+                return
+            except UnauthenticatedError:
+                if retried or await self.credentials.get(rejected=used) == used:
+                    raise
+
+    async def _stream(
+        self,
+        rpc: Callable[[Stubs], AsyncIterator[T]],
+        events: bool,
+        awaited: Callable[[], bool] | None,
+    ) -> AsyncGenerator[T, None]:
         if not events:
             await self._start_limiter.stagger()
         endpoint, attempt = self._pick(False)
@@ -387,6 +416,8 @@ class Transport:
                 failure = asyncio.CancelledError()  # The breaker does not count cancellations.
                 return
             failure = translate_error(e)
+            if attempt is None and isinstance(failure, UnauthenticatedError):
+                return  # The stream outlived its credential. The caller resumes it.
             self._on_stream_error(endpoint, failure)
             raise failure from failure.__cause__
         except BaseException as e:

@@ -317,7 +317,7 @@ export enum ErrorReason {
   PERMISSION_DENIED = 50,
 
   /**
-   * The caller did not present valid credentials. The server does not authenticate callers yet.
+   * The caller did not present valid credentials. The request had no effect (HF-15.5).
    * Code: unauthenticated.
    * Retry: with valid credentials.
    * Example: no credentials.

@@ -26,6 +26,7 @@ export const file_holdfast_v1_types: GenFile = /*@__PURE__*/
 export type Claim = Message<"holdfast.v1.Claim"> & {
   /**
    * Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
+   * In a response, a name that the caller may not read is replaced by `$redacted` (HF-15.8).
    *
    * @generated from field: string name = 1;
    */
@@ -236,7 +237,8 @@ export const GrantSchema: GenMessage<Grant> = /*@__PURE__*/
  */
 export type Blocker = Message<"holdfast.v1.Blocker"> & {
   /**
-   * Lock name on which the conflict occurs.
+   * Lock name on which the conflict occurs. It is `$redacted` if the caller may not read that name,
+   * in which case only `mode` and `kind` are also set (HF-15.8).
    *
    * @generated from field: string name = 1;
    */
@@ -313,7 +315,8 @@ export type CycleStep = Message<"holdfast.v1.CycleStep"> & {
   owner: string;
 
   /**
-   * Lock name on which this owner waits for the next owner in the cycle.
+   * Lock name on which this owner waits for the next owner in the cycle. It is `$redacted` if the
+   * caller may not read that name, in which case only `mode` is also set (HF-15.8).
    *
    * @generated from field: string name = 3;
    */
@@ -522,7 +525,8 @@ export enum Outcome {
   SESSION_ENDED = 7,
 
   /**
-   * An operator revoked the session while the request was queued.
+   * An operator revoked the session while the request was queued. If there is no end reason, the
+   * session is still open, but a new policy does not allow the request (HF-15.3).
    *
    * @generated from enum value: OUTCOME_REVOKED = 8;
    */

@@ -326,7 +326,7 @@ class ErrorReason(Enum):
             ERROR_REASON_PERMISSION_DENIED = 50
             ```
         UNAUTHENTICATED:
-            The caller did not present valid credentials. The server does not authenticate callers yet.
+            The caller did not present valid credentials. The request had no effect (HF-15.5).
             Code: unauthenticated.
             Retry: with valid credentials.
             Example: no credentials.

@@ -33,6 +33,7 @@ class Claim(Message[_ClaimFields]):
     Attributes:
         name:
             Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
+            In a response, a name that the caller may not read is replaced by `$redacted` (HF-15.8).
 
             ```proto
             string name = 1;
@@ -312,7 +313,8 @@ class Blocker(Message[_BlockerFields]):
 
     Attributes:
         name:
-            Lock name on which the conflict occurs.
+            Lock name on which the conflict occurs. It is `$redacted` if the caller may not read that name,
+            in which case only `mode` and `kind` are also set (HF-15.8).
 
             ```proto
             string name = 1;
@@ -404,7 +406,8 @@ class CycleStep(Message[_CycleStepFields]):
             string owner = 2;
             ```
         name:
-            Lock name on which this owner waits for the next owner in the cycle.
+            Lock name on which this owner waits for the next owner in the cycle. It is `$redacted` if the
+            caller may not read that name, in which case only `mode` is also set (HF-15.8).
 
             ```proto
             string name = 3;
@@ -629,7 +632,8 @@ class Outcome(Enum):
             OUTCOME_SESSION_ENDED = 7
             ```
         REVOKED:
-            An operator revoked the session while the request was queued.
+            An operator revoked the session while the request was queued. If there is no end reason, the
+            session is still open, but a new policy does not allow the request (HF-15.3).
 
             ```proto
             OUTCOME_REVOKED = 8

@@ -9,6 +9,9 @@ import java.util.Objects;
  * @param mode the mode
  */
 public record Claim(String name, Mode mode) {
+  /** Replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8). */
+  public static final String REDACTED_NAME = "$redacted";
+
   /**
    * Creates a claim. Neither argument may be null.
    *

@@ -5,9 +5,11 @@ import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Segments;
 import dev.holdfast.internal.transport.GrpcVersions;
 import io.opentelemetry.api.OpenTelemetry;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.Callable;
 import java.util.concurrent.Executor;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
@@ -165,6 +167,74 @@ public final class Holdfast {
     }
 
     /**
+     * Configures TLS from PEM files, in place of trust and key managers. When the files change, the client reconnects
+     * and keeps its locks (HF-11.15). Every endpoint must start with {@code https://}. Without any TLS option, the
+     * client uses {@code HOLDFAST_CACERT}, {@code HOLDFAST_CERT} and {@code HOLDFAST_KEY}.
+     *
+     * @param ca the CA bundle, or null for the system roots
+     * @param cert the client certificate, or null for none
+     * @param key its unencrypted private key, or null if {@code cert} contains it
+     * @return this builder
+     */
+    public Builder tlsFiles(Path ca, Path cert, Path key) {
+      config.tlsFiles = new Config.TlsFiles(ca, cert, key);
+      return this;
+    }
+
+    /**
+     * Authenticates with a fixed token (HF-11.14). The last of the token options applies. Without any, the client uses
+     * {@code HOLDFAST_AUTH_TOKEN} or {@code HOLDFAST_AUTH_TOKEN_FILE}.
+     *
+     * @param token an API token or JWT, or an empty string to send none
+     * @return this builder
+     */
+    public Builder authToken(String token) {
+      return tokenSource(Objects.requireNonNull(token, "token"), null, null);
+    }
+
+    /**
+     * Authenticates with a token file that may be replaced at any time, such as a Kubernetes projected token. If it
+     * becomes missing or empty, the last token stays in use.
+     *
+     * @param file a file that contains the token
+     * @return this builder
+     */
+    public Builder authTokenFile(Path file) {
+      return tokenSource(null, Objects.requireNonNull(file, "file"), null);
+    }
+
+    /**
+     * Authenticates with a token from a callback. The client caches it, and refreshes it in the background after half
+     * of its lifetime (1 minute without an expiry). A slow or failing provider delays nothing while the cached token is
+     * valid.
+     *
+     * @param provider runs on its own thread, may block, and is interrupted after 10 s
+     * @return this builder
+     */
+    public Builder authTokenProvider(Callable<AuthToken> provider) {
+      return tokenSource(null, null, Objects.requireNonNull(provider, "provider"));
+    }
+
+    private Builder tokenSource(String token, Path file, Callable<AuthToken> provider) {
+      config.authToken = token;
+      config.authTokenFile = file;
+      config.authTokenProvider = provider;
+      return this;
+    }
+
+    /**
+     * Allows sending the token to {@code http://} endpoints on other machines. Use it only if something else, such as
+     * a service mesh, encrypts the traffic.
+     *
+     * @param allow whether to enable the option (default: false)
+     * @return this builder
+     */
+    public Builder insecureAuth(boolean allow) {
+      config.insecureAuth = allow;
+      return this;
+    }
+
+    /**
      * Sets the executor that completes futures and calls listeners. If it rejects a task or runs it on the
      * submitting thread, the task moves to a new daemon thread so that it cannot delay renewals.
      *
@@ -192,7 +262,7 @@ public final class Holdfast {
      * Creates the client. It connects on first use.
      *
      * @return the client
-     * @throws dev.holdfast.errors.InvalidArgumentException if an option is out of range
+     * @throws dev.holdfast.errors.InvalidArgumentException if an option or a credential is invalid
      * @throws IllegalStateException if the application's gRPC libraries have mismatched versions
      */
     public HoldfastClient build() {

@@ -16,6 +16,7 @@ import java.util.List;
  * @param sessionMetadata metadata of the session
  * @param age time since it was granted
  * @param parentGrantIds IDs of the grants in which this grant is nested, in ascending order (HF-5.4)
+ * @param principal the principal that owns the session; empty if authentication is disabled
  */
 public record HolderInfo(
     long sessionId,
@@ -26,4 +27,5 @@ public record HolderInfo(
     String metadata,
     String sessionMetadata,
     Duration age,
-    List<Long> parentGrantIds) {}
+    List<Long> parentGrantIds,
+    String principal) {}

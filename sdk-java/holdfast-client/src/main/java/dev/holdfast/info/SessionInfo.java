@@ -14,6 +14,7 @@ import java.time.Duration;
  * @param grants the number of grants held
  * @param waiting the number of waiting requests
  * @param implicit whether the session was created for a single detached grant
+ * @param principal the principal that owns the session; empty if authentication is disabled
  */
 public record SessionInfo(
     long id,
@@ -24,4 +25,5 @@ public record SessionInfo(
     Duration age,
     int grants,
     int waiting,
-    boolean implicit) {}
+    boolean implicit,
+    String principal) {}

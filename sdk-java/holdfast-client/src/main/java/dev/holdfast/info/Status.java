@@ -21,6 +21,7 @@ import java.util.List;
  * @param serverVersion version of the server
  * @param uptime time since the node started
  * @param healthy whether there is a leader that reaches a majority
+ * @param redacted whether the caller lacks the monitor action, so that most fields are empty (HF-15.8)
  */
 public record Status(
     String clusterId,
@@ -37,4 +38,5 @@ public record Status(
     long waiting,
     String serverVersion,
     Duration uptime,
-    boolean healthy) {}
+    boolean healthy,
+    boolean redacted) {}

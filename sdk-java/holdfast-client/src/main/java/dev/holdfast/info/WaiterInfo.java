@@ -19,6 +19,7 @@ import java.util.List;
  * @param waitLeft time left until its wait limit
  * @param metadata the client-supplied metadata
  * @param converts grant that is being converted; 0 for an acquire
+ * @param principal the principal that owns the session; empty if authentication is disabled
  */
 public record WaiterInfo(
     long sessionId,
@@ -31,4 +32,5 @@ public record WaiterInfo(
     Duration age,
     Duration waitLeft,
     String metadata,
-    long converts) {}
+    long converts,
+    String principal) {}

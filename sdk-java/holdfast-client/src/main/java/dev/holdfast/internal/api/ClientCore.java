@@ -67,7 +67,7 @@ public final class ClientCore {
     executor = defaultExecutor == null ? config.executor : defaultExecutor;
     telemetry = Telemetry.of(config);
     transport = new Transport(config, timers);
-    clusterCheck = new ClusterCheck(config, timers);
+    clusterCheck = new ClusterCheck(config, transport.credentials, timers);
     if (config.ttl.compareTo(Config.MIN_FAILOVER_TTL) < 0) {
       Log.LOGGER.log(System.Logger.Level.WARNING, "a session with a TTL of {0} may not survive a leader "
           + "failover; use at least {1}", config.ttl, Config.MIN_FAILOVER_TTL);

@@ -1,11 +1,15 @@
 package dev.holdfast.internal.common;
 
+import dev.holdfast.AuthToken;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.Executor;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.TrustManager;
@@ -21,6 +25,9 @@ public final class Config {
   /** Effectively infinite, but small enough that deadline arithmetic cannot overflow. */
   private static final Duration MAX_CALL_TIMEOUT = Duration.ofDays(365);
 
+  /** Paths of PEM files, each of which may be null. */
+  public record TlsFiles(Path ca, Path cert, Path key) {}
+
   public List<String> endpoints = new ArrayList<>();
   public String namespace = "";
   public Duration ttl = Duration.ofSeconds(30);
@@ -32,6 +39,13 @@ public final class Config {
   public List<KeyManager> keys = List.of();
   /** Whether a TLS option was set, even to an empty list. */
   public boolean tls;
+  public TlsFiles tlsFiles;
+  /** At most one of the three token options is non-null. */
+  public String authToken;
+  public Path authTokenFile;
+  public Callable<AuthToken> authTokenProvider;
+  public boolean insecureAuth;
+  public Map<String, String> env = System.getenv();
   /** Null selects the client's own thread pool. */
   public Executor executor;
   /** An OpenTelemetry instance, or null for the global one. Declared as Object because the dependency is optional. */
@@ -58,6 +72,12 @@ public final class Config {
     c.trust = trust;
     c.keys = keys;
     c.tls = tls;
+    c.tlsFiles = tlsFiles;
+    c.authToken = authToken;
+    c.authTokenFile = authTokenFile;
+    c.authTokenProvider = authTokenProvider;
+    c.insecureAuth = insecureAuth;
+    c.env = env;
     c.executor = executor;
     c.openTelemetry = openTelemetry;
     c.clock = clock;

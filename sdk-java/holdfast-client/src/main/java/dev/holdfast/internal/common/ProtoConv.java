@@ -171,19 +171,19 @@ public final class ProtoConv {
   private static HolderInfo toHolderInfo(LockProto.Holder h) {
     return new HolderInfo(h.getSessionId(), h.getOwner(), toMode(h.getMode()), h.getImplied(),
         toGrantInfo(h.getGrant()), h.getMetadata(), h.getSessionMetadata(), toDuration(h.getAge()),
-        List.copyOf(h.getParentGrantIdsList()));
+        List.copyOf(h.getParentGrantIdsList()), h.getPrincipal());
   }
 
   private static WaiterInfo toWaiterInfo(LockProto.Waiter w) {
     return new WaiterInfo(w.getSessionId(), w.getOwner(), w.getRequestId(), toMode(w.getMode()),
         toClaims(w.getClaimsList()), w.getPosition(), w.getPriority(), toDuration(w.getAge()),
-        toDuration(w.getWaitLeft()), w.getMetadata(), w.getConverts());
+        toDuration(w.getWaitLeft()), w.getMetadata(), w.getConverts(), w.getPrincipal());
   }
 
   public static SessionInfo toSessionInfo(SessionProto.SessionInfo s) {
     return new SessionInfo(s.getSessionId(), s.getNamespace(), s.getMetadata(),
         toDuration(s.getTtl()), toDuration(s.getExpiresIn()), toDuration(s.getAge()), s.getGrants(),
-        s.getWaiting(), s.getImplicit());
+        s.getWaiting(), s.getImplicit(), s.getPrincipal());
   }
 
   public static LockEvent toLockEvent(LockProto.WatchLocksResponse e) {
@@ -216,7 +216,7 @@ public final class ProtoConv {
         s.getLeaderId(), s.getTerm(), mapList(s.getMembersList(), ProtoConv::toMember),
         toStamp(s.getStamp()), s.getStateHash(), s.getSemanticsVersion(), s.getSessions(),
         s.getGrants(), s.getWaiting(), s.getServerVersion(), toDuration(s.getUptime()),
-        s.getHealthy());
+        s.getHealthy(), s.getRedacted());
   }
 
   private static Member toMember(ClusterProto.Member m) {

@@ -39,6 +39,7 @@ public final class Batcher {
   private static final int MAX_BATCH_BYTES = 200 << 10; // below the server's 256 KiB limit
 
   private final Session session;
+  private final BatchErrors errors;
   private List<Op> retryQueue = new ArrayList<>(); // retries and cancels, which are sent first
   private List<Op> newQueue = new ArrayList<>(); // operations without a request ID
   private int inFlight;
@@ -57,6 +58,7 @@ public final class Batcher {
 
   Batcher(Session session) {
     this.session = session;
+    errors = new BatchErrors(session, this);
   }
 
   /** Queues an operation. {@code op.done} completes when it has an outcome. */
@@ -178,7 +180,8 @@ public final class Batcher {
 
     private boolean add(Op op) {
       int size = op.maxSize();
-      boolean needsNewBatch = !ops.isEmpty() && (op.solo || bytes + size > MAX_BATCH_BYTES);
+      boolean needsNewBatch = !ops.isEmpty()
+          && (op.solo || op.isolated != ops.get(0).isolated || bytes + size > MAX_BATCH_BYTES);
       boolean needsId = op.id == 0 && op.kind != Op.Kind.CANCEL;
       if (full || ops.size() == MAX_BATCH_OPS || needsNewBatch || needsId && !canAssignId()) {
         return false;
@@ -213,7 +216,7 @@ public final class Batcher {
     return lastId;
   }
 
-  /** Handles the end of an Execute call. A rejected batch is resent one operation at a time to isolate the cause. */
+  /** Handles the end of an Execute call. */
   private void onResponse(List<Op> ops, RpcClient.Response<ExecuteResponse> response, Failure failure) {
     Failure cause = failure;
     if (cause == null && response.message().getResultsCount() != ops.size()) {
@@ -234,15 +237,8 @@ public final class Batcher {
       if (cause == null) {
         settle(ops, response);
         session.events.relocateIfWaiting();
-      } else if (cause.retryable()) {
-        retryWithBackoff(ops, cause);
-      } else if (ops.size() > 1) {
-        ops.forEach(op -> op.solo = true);
-        requeue(ops);
-      } else if (ops.get(0).isMandatory()) {
-        retryMandatory(ops.get(0), cause);
       } else {
-        onRejected(ops.get(0), withoutBatchPath(cause.error()));
+        errors.onBatchError(ops, cause);
       }
       if (inFlight == 0) {
         session.outcomes.clearEarlyLosses();
@@ -279,12 +275,10 @@ public final class Batcher {
       return;
     }
     Failure failure = CallErrors.fromProto(result.getError());
-    if (failure.retryable()) {
-      retryWithBackoff(List.of(op), failure);
-    } else if (failure.reason() == Reason.SESSION_EXPIRED) {
+    if (failure.reason() == Reason.SESSION_EXPIRED) {
       session.lose(ProtoConv.toLostReason(failure.error().ended()), failure.error().getMessage(), false);
-    } else if (failure.reason() != Reason.STALE_REQUEST || !session.events.deferToStream(op)) {
-      finish(op, withoutBatchPath(failure.error()));
+    } else if (!op.settled) {
+      errors.onOpError(op, failure);
     }
   }
 
@@ -301,8 +295,11 @@ public final class Batcher {
   }
 
   /** Requeues operations at the front and suspends all sending for a backoff. */
-  private void retryWithBackoff(List<Op> ops, Failure cause) {
-    ops.forEach(op -> op.lastFailure = cause.error());
+  void retryWithBackoff(List<Op> ops, Failure cause) {
+    for (Op op : ops) {
+      op.lastFailure = cause.error();
+      op.uncertain = true;
+    }
     requeue(ops);
     if (backingOff) {
       return;
@@ -320,40 +317,7 @@ public final class Batcher {
     });
   }
 
-  /**
-   * Retries a mandatory operation after a normally permanent error, without delaying other operations. A proxy may
-   * reject calls temporarily, and dropping a release would leak the lock.
-   */
-  private void retryMandatory(Op op, Failure cause) {
-    op.lastFailure = cause.error();
-    op.rejections++;
-    session.timers.schedule(Backoff.after(op.rejections, cause), () -> {
-      session.lock();
-      try {
-        enqueue(op);
-        maybeSend();
-      } finally {
-        session.unlock();
-      }
-    });
-  }
-
-  /**
-   * Fails an operation whose whole call was rejected. If it is queued on the server, or an earlier attempt may have
-   * executed, it is also cancelled in the background.
-   */
-  private void onRejected(Op op, HoldfastException error) {
-    if (op.lastFailure == null && !op.waiting || op.kind == Op.Kind.RENEW) {
-      finish(op, error);
-    } else if (!op.abandoned) {
-      op.error = error;
-      op.errorReported = true;
-      session.afterUnlock(() -> op.done.complete(null));
-      abandon(op, error);
-    }
-  }
-
-  private void requeue(List<Op> ops) {
+  void requeue(List<Op> ops) {
     List<Op> queue = new ArrayList<>();
     for (Op op : ops) {
       if (!op.settled && !op.enqueued) {
@@ -422,7 +386,7 @@ public final class Batcher {
       return;
     }
     op.abandoned = true;
-    if (op.id == 0) { // never sent
+    if (op.id == 0 || op.parked) { // the server has no trace of it
       finish(op, cause);
     } else if (op.kind == Op.Kind.ACQUIRE || op.kind == Op.Kind.CONVERT) {
       if (op.kind == Op.Kind.CONVERT && op.isDowngrade()) {

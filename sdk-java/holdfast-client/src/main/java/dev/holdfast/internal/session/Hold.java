@@ -154,7 +154,7 @@ public final class Hold {
     if (lost == null && !released && session.ended == null) {
       long now = session.clock.now();
       if (session.localDeadline(session.deadlineMs) <= now) {
-        session.lose(LostReason.EXPIRED, "the session was not renewed before its deadline", true);
+        session.expire();
       } else if (validUntil() <= now) {
         session.outcomes.markLocallyExpired(this);
         lose(LostReason.EXPIRED, "the lease or maximum hold time expired");

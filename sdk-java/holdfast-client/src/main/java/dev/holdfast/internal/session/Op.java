@@ -51,6 +51,9 @@ public final class Op {
   long id;
   private Operation message; // built once, so that retries are identical
   boolean solo; // sent in its own batch to isolate a rejection
+  boolean isolated; // sent without acquires, which could get its batch throttled
+  boolean parked; // backing off, and none of its attempts was applied
+  boolean uncertain; // an attempt had an unknown outcome
   boolean enqueued; // in one of the batcher's send queues
   public boolean waiting; // the server responded with QUEUED
   long queuedAt; // log index of the QUEUED response
@@ -62,7 +65,7 @@ public final class Op {
   public boolean settled;
   public HoldfastException error;
   public HoldfastException lastFailure; // error from the latest attempt
-  int rejections; // sets the backoff of a mandatory operation
+  int rejections; // throttled or rejected attempts, which set its own backoff
   int staleCount; // STALE_REQUEST responses, plus failed streams once it is no longer resent
   int position; // last known position in the wait queue
   int blockersTotal;
@@ -156,6 +159,26 @@ public final class Op {
   /** Reports whether the operation must be retried even if its whole call is rejected. */
   boolean isMandatory() {
     return kind == Kind.RELEASE || kind == Kind.CANCEL || internal;
+  }
+
+  /** Reports whether the operation asks for more than its owner holds. */
+  boolean acquires() {
+    return kind == Kind.ACQUIRE || kind == Kind.CONVERT && isUpgrade();
+  }
+
+  /** Reports whether this is an acquire that a cancel will settle, or a cancel with nothing to settle. */
+  boolean isObsolete() {
+    return kind == Kind.CANCEL ? target.settled : abandoned && acquires();
+  }
+
+  boolean mayBeApplied() {
+    return uncertain || waiting;
+  }
+
+  /** Makes the next batch assign a new request ID. */
+  void clearId() {
+    id = 0;
+    message = null;
   }
 
   /** Reports whether a conversion weakens or drops a claim. */

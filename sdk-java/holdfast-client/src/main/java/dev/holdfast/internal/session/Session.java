@@ -88,6 +88,7 @@ public final class Session {
   private volatile Cancellable deadlineTimer = Cancellable.NOOP;
   private volatile Cancellable renewalTimer = Cancellable.NOOP;
   private volatile Runnable renewal = () -> { }; // the scheduled renewal; runs at most once
+  private volatile Failure renewalFailure; // null if the latest renewal succeeded
   private CompletableFuture<Void> abandonDone; // completes when the attempt to abandon the session ends
 
   public Session(Setup setup, RpcClient.Response<OpenSessionResponse> opened) {
@@ -224,7 +225,7 @@ public final class Session {
   long checkDeadlines() {
     long now = clock.now();
     if (localDeadline(deadlineMs) <= now) {
-      lose(LostReason.EXPIRED, "the session was not renewed before its deadline", true);
+      expire();
       return MAX_CHECK_INTERVAL;
     }
     if (!atRisk && riskTime() <= now) {
@@ -302,6 +303,7 @@ public final class Session {
       unlock();
     }
     rpc.attempt(CallKind.renewal(maxTimeout), Method.RENEW_SESSION, request, (response, failure) -> {
+      renewalFailure = failure;
       if (failure != null) {
         onCallFailure(failure);
         keepAlive(failures + 1);
@@ -321,6 +323,13 @@ public final class Session {
   }
 
   // Termination.
+
+  /** Ends the session because its local deadline has passed. The caller must hold the lock. */
+  void expire() {
+    Failure last = renewalFailure;
+    String cause = last == null ? "" : ": " + last.reason() + ": " + last.error().getMessage();
+    lose(LostReason.EXPIRED, "the session was not renewed before its deadline" + cause, true);
+  }
 
   /** Ends the session if a call's failure shows that it no longer exists on the server. */
   void onCallFailure(Failure failure) {

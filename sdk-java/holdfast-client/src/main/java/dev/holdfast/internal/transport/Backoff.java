@@ -18,9 +18,10 @@ public final class Backoff {
     return failures < 7 ? Math.min(MAX, INITIAL << Math.max(0, failures - 1)) : MAX;
   }
 
-  /** Like {@link #after(int)}, but never shorter than the server's retry-after hint. The failure may be null. */
+  /** Like {@link #after(int)}, but at least the server's retry-after hint plus up to 25%. The failure may be null. */
   public static long after(int failures, Failure failure) {
     long wait = after(failures);
-    return failure == null ? wait : Math.max(wait, failure.error().retryAfter().toNanos());
+    long hint = failure == null ? 0 : failure.error().retryAfter().toNanos();
+    return Math.max(wait, hint + (long) (ThreadLocalRandom.current().nextDouble() * hint / 4));
   }
 }

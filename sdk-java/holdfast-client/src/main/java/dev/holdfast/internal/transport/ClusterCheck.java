@@ -32,6 +32,7 @@ public final class ClusterCheck {
   private static final long INTERVAL = TimeUnit.SECONDS.toNanos(1);
 
   private final Config config;
+  private final Credentials credentials;
   private final Timers timers;
   private final List<Endpoint> endpoints;
   private final Set<Node> probing = ConcurrentHashMap.newKeySet();
@@ -41,7 +42,8 @@ public final class ClusterCheck {
   private volatile boolean passed;
   private volatile boolean closed;
 
-  public ClusterCheck(Config config, Timers timers) {
+  public ClusterCheck(Config config, Credentials credentials, Timers timers) {
+    this.credentials = credentials;
     this.config = config;
     this.timers = timers;
     endpoints = config.endpoints.stream().map(Endpoint::parse).distinct().toList();
@@ -61,7 +63,7 @@ public final class ClusterCheck {
     CompletableFuture<Void> current = ready.compareAndExchange(null, next);
     if (current == null) {
       current = next;
-      run(next);
+      credentials.ready(PROBE_TIMEOUT, null).thenRun(() -> run(next));
     }
     current.thenRun(() -> {
       String found = mismatch;
@@ -112,7 +114,7 @@ public final class ClusterCheck {
   /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and circuit breakers unaffected. */
   private CompletableFuture<String> probe(Endpoint endpoint) {
     CompletableFuture<String> id = new CompletableFuture<>();
-    Node node = new Node(endpoint, null, config);
+    Node node = new Node(endpoint, null, credentials);
     long timeout = Math.min(PROBE_TIMEOUT, config.callTimeout.toNanos());
     ClientCall<GetLockRequest, GetLockResponse> call = node.channel(true, config.clock.now())
         .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadlineAfter(timeout, TimeUnit.NANOSECONDS));
@@ -132,7 +134,7 @@ public final class ClusterCheck {
         node.close();
         probing.remove(node);
       }
-    }, new Metadata());
+    }, credentials.headers());
     call.request(1);
     call.sendMessage(PROBE);
     call.halfClose();

@@ -43,6 +43,11 @@ public record Endpoint(boolean secure, String host, int port) {
         .hint("use a URL such as \"http://127.0.0.1:7480\"").cause(cause));
   }
 
+  /** Reports whether the host is this machine. Other names are not resolved, because DNS is not trusted. */
+  boolean loopback() {
+    return host.matches("(?i)localhost|127(\\.\\d+){3}|\\[::1]");
+  }
+
   /** Returns the gRPC target URI. The host is part of the URI's path, so it must be escaped. */
   public String target() {
     return "dns:///" + host.replace("%", "%25").replace("[", "%5B").replace("]", "%5D") + ":" + port;

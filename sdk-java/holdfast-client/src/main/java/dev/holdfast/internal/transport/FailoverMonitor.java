@@ -123,6 +123,10 @@ final class FailoverMonitor {
 
   /** Calls AwaitLeader without affecting breakers, timeouts or the errors that callers see. A failure gives null. */
   private void poll(Node target, long afterTerm, long timeout, Consumer<ClusterRef> callback) {
+    transport.credentials.ready(timeout, null).thenRun(() -> sendPoll(target, afterTerm, timeout, callback));
+  }
+
+  private void sendPoll(Node target, long afterTerm, long timeout, Consumer<ClusterRef> callback) {
     ManagedChannel channel = target.channel(true, transport.clock.now());
     if (channel == null) {
       return; // the client is closed
@@ -144,7 +148,7 @@ final class FailoverMonitor {
       public void onClose(Status status, Metadata trailers) {
         transport.timers.execute(() -> callback.accept(ref));
       }
-    }, new Metadata());
+    }, transport.credentials.headers());
     call.request(1);
     call.sendMessage(AwaitLeaderRequest.newBuilder().setAfterTerm(afterTerm).build());
     call.halfClose();

@@ -34,7 +34,8 @@ public record Failure(HoldfastException error, String leader, boolean permanent,
    * another.
    */
   boolean mayBeFromProxy() {
-    return reason() == Reason.INTERNAL || reason() == Reason.PERMISSION_DENIED || reason() == Reason.UNAUTHENTICATED;
+    return reason() == Reason.INTERNAL || reason() == Reason.UNAUTHENTICATED
+        || reason() == Reason.PERMISSION_DENIED && error.getCause() != null; // the policy is the same on every node
   }
 
   /** Reports whether the call may succeed later or on another node. */

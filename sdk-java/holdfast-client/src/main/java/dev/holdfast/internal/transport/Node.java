@@ -1,20 +1,16 @@
 package dev.holdfast.internal.transport;
 
-import dev.holdfast.internal.common.Config;
 import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
-import io.grpc.TlsChannelCredentials;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
-import javax.net.ssl.KeyManager;
-import javax.net.ssl.TrustManager;
 
 /**
  * An endpoint's circuit breaker and its two connections: control, for renewals and session events, and data.
@@ -35,7 +31,7 @@ public final class Node {
   long nextRelocationAt = Long.MIN_VALUE; // earliest time to move the event stream here; guarded by the transport
   final AtomicLong nextProbeAt = new AtomicLong(Long.MIN_VALUE);
   volatile boolean reachable; // configured or has responded, and has not failed since
-  private final Config config;
+  private final Credentials credentials;
   private final ReentrantLock lock = new ReentrantLock();
   private final List<ManagedChannel> retired = new ArrayList<>();
   private final Connection control = new Connection();
@@ -48,6 +44,7 @@ public final class Node {
   /** The control or data connection. */
   private static final class Connection {
     ManagedChannel channel; // created on first use
+    ChannelCredentials tls; // a channel keeps its certificate, so it is replaced when these change (HF-11.15)
     boolean redialed;
     long redialedAt;
     long replacedAt; // time of the last replacement, by redial or after a failed connect
@@ -57,10 +54,10 @@ public final class Node {
     }
   }
 
-  Node(Endpoint endpoint, Breaker breaker, Config config) {
+  Node(Endpoint endpoint, Breaker breaker, Credentials credentials) {
     this.endpoint = endpoint;
     this.breaker = breaker;
-    this.config = config;
+    this.credentials = credentials;
   }
 
   /**
@@ -77,13 +74,16 @@ public final class Node {
         return null;
       }
       Connection connection = forControl ? control : data;
-      if (connection.failing() && now - connection.replacedAt >= MIN_REDIAL_INTERVAL) {
+      ChannelCredentials tls = credentials.tls(false);
+      boolean outdated = connection.channel != null && connection.tls != tls;
+      if (outdated || connection.failing() && now - connection.replacedAt >= MIN_REDIAL_INTERVAL) {
         connection.replacedAt = now;
         failed = connection.channel;
         retire(connection);
       }
       if (connection.channel == null) {
-        connection.channel = dial(connection.redialed);
+        connection.channel = dial(tls, connection.redialed);
+        connection.tls = tls;
       }
       channel = connection.channel;
     } finally {
@@ -109,10 +109,10 @@ public final class Node {
    * Creates a channel. After a failure the resolved addresses are shuffled, so that a bad one is not always tried
    * first.
    */
-  private ManagedChannel dial(boolean shuffle) {
+  private ManagedChannel dial(ChannelCredentials tls, boolean shuffle) {
     Map<String, ?> order = Map.of("pick_first", Map.of("shuffleAddressList", shuffle));
     // Call callbacks never block, so they can run on gRPC's event loop.
-    return Grpc.newChannelBuilder(endpoint.target(), credentials())
+    return Grpc.newChannelBuilder(endpoint.target(), endpoint.secure() ? tls : InsecureChannelCredentials.create())
         .directExecutor()
         .disableRetry()
         .defaultServiceConfig(Map.of("loadBalancingConfig", List.of(order)))
@@ -122,20 +122,6 @@ public final class Node {
         .keepAliveTimeout(5, TimeUnit.SECONDS)
         .userAgent("holdfast-java")
         .build();
-  }
-
-  private ChannelCredentials credentials() {
-    if (!endpoint.secure()) {
-      return InsecureChannelCredentials.create();
-    }
-    TlsChannelCredentials.Builder tls = TlsChannelCredentials.newBuilder();
-    if (!config.trust.isEmpty()) {
-      tls.trustManager(config.trust.toArray(new TrustManager[0]));
-    }
-    if (!config.keys.isEmpty()) {
-      tls.keyManager(config.keys.toArray(new KeyManager[0]));
-    }
-    return tls.build();
   }
 
   /** Records a network failure or timeout. */

@@ -14,7 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 public final class Prober {
   private static final long MIN_PROBE_INTERVAL = 10_000_000_000L; // per node
   private static final long TICK_INTERVAL = 1_000_000_000;
-  /** The lock name is arbitrary. */
+  /** The server lets every principal probe this name. */
   private static final GetLockRequest PROBE_REQUEST =
       GetLockRequest.newBuilder().setName("holdfast").setStale(true).build();
 

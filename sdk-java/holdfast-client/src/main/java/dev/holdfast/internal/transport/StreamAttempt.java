@@ -9,6 +9,7 @@ import io.grpc.ClientCall;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
+import java.util.function.Consumer;
 
 /**
  * One server stream from one node. The first message must arrive within 5 s (longer under the adaptive timeout),
@@ -20,6 +21,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
   private final Method<Q, A> method;
   private final Q request;
   private final RpcClient.StreamListener<A> listener;
+  private final Consumer<Failure> onFailure; // replaces listener.onEnd for failures
   private final boolean control; // session events keep the control connection from going idle
   private Transport.Picked picked;
   private ClientCall<Q, A> call;
@@ -32,7 +34,9 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
   private volatile boolean stalled;
   private volatile boolean closed;
 
-  StreamAttempt(Transport transport, Method<Q, A> method, Q request, RpcClient.StreamListener<A> listener) {
+  StreamAttempt(Transport transport, Method<Q, A> method, Q request, RpcClient.StreamListener<A> listener,
+      Consumer<Failure> onFailure) {
+    this.onFailure = onFailure;
     this.transport = transport;
     this.method = method;
     this.request = request;
@@ -44,19 +48,19 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     try {
       picked = transport.pick(false);
     } catch (HoldfastException e) {
-      listener.onEnd(Failure.of(e));
+      onFailure.accept(Failure.of(e));
       return;
     }
     requestedAt = transport.clock.now();
     ManagedChannel channel = picked.node().channel(control, requestedAt);
     if (channel == null) {
       picked.report(Verdict.EXCLUDED);
-      listener.onEnd(Failure.permanent(Reason.CLOSED.exception("the client is closed")));
+      onFailure.accept(Failure.permanent(Reason.CLOSED.exception("the client is closed")));
       return;
     }
     idleTimeout = Math.min(transport.adaptiveTimeout.budget(CallKind.STREAM).timeout(), transport.streamIdleTimeout);
     call = channel.newCall(method.descriptor(), CallOptions.DEFAULT);
-    call.start(this, new Metadata());
+    call.start(this, transport.credentials.headers());
     call.request(1);
     call.sendMessage(request);
     call.halfClose();
@@ -147,7 +151,11 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     if (switchNode) {
       transport.advance(picked.node(), failure);
     }
-    listener.onEnd(failure);
+    if (failure == null) {
+      listener.onEnd(null);
+    } else {
+      onFailure.accept(failure);
+    }
   }
 
   private Failure toFailure(Status status, Metadata trailers) {
@@ -157,6 +165,9 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     if (stalled) {
       return new Failure(Reason.UNAVAILABLE.exception(new Details()
           .message("stream idle timeout")), "", false, true);
+    }
+    if (breakerNotified && status.getCode() == Status.Code.UNAUTHENTICATED) {
+      return null; // the stream outlived its credential; the listener resumes it with the current one
     }
     return status.isOk() ? null : CallErrors.of(status, trailers, picked.node().endpoint);
   }

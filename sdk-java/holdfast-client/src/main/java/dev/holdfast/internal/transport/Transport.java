@@ -19,6 +19,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 
 /**
  * Routes RPCs to the leader if it is known, and otherwise to the configured endpoints in order, skipping those with
@@ -29,6 +30,7 @@ public final class Transport implements RpcClient {
   // A node may serve unary calls but reject streams.
   private static final long MIN_RELOCATION_INTERVAL = 10_000_000_000L;
 
+  public final Credentials credentials;
   final Clock clock;
   final Timers timers;
   final long streamIdleTimeout;
@@ -49,13 +51,7 @@ public final class Transport implements RpcClient {
   private Throwable lastError;
 
   public Transport(Config config, Timers timers) {
-    for (String endpoint : config.endpoints) {
-      if (config.tls && !Endpoint.parse(endpoint).secure()) {
-        throw Reason.INVALID_ARGUMENT.exception(new Details()
-            .message("endpoints: \"" + endpoint + "\" would connect in plaintext, but TLS options are set")
-            .field("endpoints", "must start with https://"));
-      }
-    }
+    credentials = new Credentials(config, timers);
     this.config = config;
     this.timers = timers;
     limiters.put(CallKind.READ, new Limiter(timers));
@@ -68,13 +64,14 @@ public final class Transport implements RpcClient {
     nodes.forEach(n -> n.reachable = true);
   }
 
-  /** Returns the node for an endpoint, creating it if necessary. */
+  /** Returns the node for an endpoint, creating it if necessary. Throws if the endpoint would expose credentials. */
   public Node node(Endpoint endpoint) {
+    credentials.check(endpoint);
     lock.lock();
     try {
       return known.computeIfAbsent(endpoint, e -> new Node(e, new Breaker(clock,
           (from, to) -> Log.async(System.Logger.Level.INFO,
-              "circuit breaker of " + e + ": " + to + ", was " + from, null)), config));
+              "circuit breaker of " + e + ": " + to + ", was " + from, null)), credentials));
     } finally {
       lock.unlock();
     }
@@ -314,9 +311,7 @@ public final class Transport implements RpcClient {
 
   @Override
   public <Q, A> Cancellable attempt(CallKind kind, Method<Q, A> method, Q request, Callback<A> callback) {
-    UnaryAttempt<Q, A> attempt = new UnaryAttempt<>(this, kind, method, request, callback);
-    attempt.start();
-    return attempt;
+    return unary(kind, method, request, callback, UnaryAttempt::start);
   }
 
   @Override
@@ -327,16 +322,31 @@ public final class Transport implements RpcClient {
   /** Makes one attempt on a specific node, ignoring its breaker. */
   public <Q, A> Cancellable attemptAt(Node node, CallKind kind, Method<Q, A> method, Q request,
       Callback<A> callback) {
-    UnaryAttempt<Q, A> attempt = new UnaryAttempt<>(this, kind, method, request, callback);
-    attempt.startAt(new Picked(node, null));
-    return attempt;
+    return unary(kind, method, request, callback, attempt -> attempt.startAt(new Picked(node, null)));
+  }
+
+  private <Q, A> Cancellable unary(CallKind kind, Method<Q, A> method, Q request, Callback<A> callback,
+      Consumer<UnaryAttempt<Q, A>> start) {
+    return new AuthenticatedCall(credentials, kind, onFailure -> {
+      UnaryAttempt<Q, A> attempt = new UnaryAttempt<>(this, kind, method, request, (response, failure) -> {
+        if (failure == null) {
+          callback.accept(response, null);
+        } else {
+          onFailure.accept(failure);
+        }
+      });
+      start.accept(attempt);
+      return attempt;
+    }, failure -> callback.accept(null, failure)).start();
   }
 
   @Override
   public <Q, A> Cancellable stream(Method<Q, A> method, Q request, StreamListener<A> listener) {
-    StreamAttempt<Q, A> streaming = new StreamAttempt<>(this, method, request, listener);
-    streaming.start();
-    return streaming;
+    return new AuthenticatedCall(credentials, CallKind.STREAM, onFailure -> {
+      StreamAttempt<Q, A> streaming = new StreamAttempt<>(this, method, request, listener, onFailure);
+      streaming.start();
+      return streaming;
+    }, listener::onEnd).start();
   }
 
   /** Closes all connections and waits about two seconds for them to terminate. */
@@ -349,6 +359,7 @@ public final class Transport implements RpcClient {
       lock.unlock();
     }
     all.forEach(Node::close);
+    credentials.close();
     long until = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
     try {
       for (Node n : all) {

@@ -160,7 +160,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
         options = options.withDeadlineAfter(remaining, TimeUnit.NANOSECONDS);
       }
       ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
-      started.start(this, new Metadata());
+      started.start(this, transport.credentials.headers());
       started.request(2); // one more than expected, as gRPC's unary stubs do
       if (!cancelled && !timedOut) { // a request that was abandoned while connecting must not execute
         started.sendMessage(request);

@@ -185,7 +185,7 @@ class BatcherTest {
         .setRetryAfter(com.google.protobuf.Duration.newBuilder().setSeconds(3)))));
     env.time.advance(2999 * MS);
     assertEquals(1, env.server.batches.size());
-    env.time.advance(2 * MS);
+    env.time.advance(752 * MS); // the jitter is at most 25%
     assertEquals(2, env.server.batches.size());
   }
 

@@ -33,7 +33,8 @@ class OptionsTest {
     assertTrue(IntStream.range(0, 1000).anyMatch(i -> Backoff.after(3) < 50_000_000));
     Failure rateLimited = Failure.of(Reason.RATE_LIMITED.exception(
         new Details().retryAfter(Duration.ofSeconds(3))));
-    assertEquals(3_000_000_000L, Backoff.after(1, rateLimited));
+    long delay = Backoff.after(1, rateLimited);
+    assertTrue(delay >= 3_000_000_000L && delay <= 3_750_000_000L);
   }
 
   @ParameterizedTest

@@ -1,0 +1,66 @@
+package dev.holdfast.internal.transport;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.util.Arrays;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * The last valid value parsed from files. It compares contents, because modification times are unreliable when a
+ * rotation swaps symbolic links. Thread-safe.
+ */
+final class WatchedFiles<T> {
+  private static final long CHECK_INTERVAL = 1_000_000_000;
+
+  /** Parses the contents of the files. Those of a null path are null. */
+  interface Parser<T> {
+    T parse(String[] contents) throws IOException, GeneralSecurityException;
+  }
+
+  private final Parser<T> parser;
+  private final Path[] paths;
+  private final ReentrantLock lock = new ReentrantLock();
+  private long checkedAt;
+  private String[] contents;
+  private T value;
+
+  /** Loads the files, or throws INVALID_ARGUMENT for the given option. */
+  WatchedFiles(String option, Parser<T> parser, Path... paths) {
+    this.parser = parser;
+    this.paths = paths;
+    try {
+      load();
+    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
+      throw Credentials.invalid(option, e.toString());
+    }
+  }
+
+  T get(boolean reload) {
+    lock.lock();
+    try {
+      if (reload || System.nanoTime() - checkedAt >= CHECK_INTERVAL) {
+        load();
+      }
+      return value;
+    } catch (IOException | GeneralSecurityException | RuntimeException e) {
+      return value; // a rotation may be in progress
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void load() throws IOException, GeneralSecurityException {
+    checkedAt = System.nanoTime();
+    String[] current = new String[paths.length];
+    for (int i = 0; i < paths.length; i++) {
+      current[i] = paths[i] == null ? null : Files.readString(paths[i], StandardCharsets.ISO_8859_1);
+    }
+    if (!Arrays.equals(current, contents)) {
+      value = parser.parse(current);
+      contents = current;
+    }
+  }
+}

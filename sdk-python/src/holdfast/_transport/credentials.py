@@ -1,0 +1,171 @@
+"""A client's token and TLS settings, and their refresh after a rejection (HF-11.14 to HF-11.16)."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import os
+import ssl
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass, field
+from typing import TypeVar
+from urllib.parse import urlsplit
+
+from .._errors import InvalidArgumentError, UnauthenticatedError
+from .token_sources import CallbackToken, FilePath, TokenCallback, WatchedFiles, parse_token
+
+MAX_TOKEN_WAIT = 5.0  # seconds for which a call waits for a token callback
+MIN_BLOCKED_TIME = 1.0  # seconds after which a blocking call is taken to have been accepted
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class TLSFiles:
+    """Paths of PEM files. When they change, the client reconnects and keeps its locks (HF-11.15)."""
+
+    ca: FilePath | None = None
+    """The CA bundle used to verify the server. Default: system roots."""
+    cert: FilePath | None = None
+    """The client certificate. Default: none."""
+    key: FilePath | None = None
+    """Its unencrypted private key. Default: in `cert`."""
+
+
+@dataclass(frozen=True)
+class Credential:
+    """What one attempt authenticates with."""
+
+    token: str = field(repr=False)
+    tls: ssl.SSLContext | None
+
+
+class Credentials:
+    """Provides the current credential. Its coroutines run on the engine thread."""
+
+    def __init__(
+        self,
+        token: str | WatchedFiles[str] | CallbackToken = "",
+        tls: ssl.SSLContext | WatchedFiles[ssl.SSLContext] | None = None,
+        insecure: bool = False,
+    ) -> None:
+        self._token, self._tls, self._insecure = token, tls, insecure
+        self.callback = token if isinstance(token, CallbackToken) else None
+
+    def check_endpoint(self, base: str) -> str:
+        """Return a base URL, or raise `InvalidArgumentError` if it must not be used."""
+        if base.startswith("https://"):
+            return base
+        if self._tls is not None:
+            raise InvalidArgumentError(
+                f"endpoints: {base!r} would connect in plaintext although tls is set",
+                field="endpoints",
+                hint="start every endpoint with https://",
+            )
+        if self._token and not self._insecure and not _is_loopback(base):
+            raise InvalidArgumentError(
+                f"endpoints: {base!r} would receive the auth token in plaintext",
+                field="endpoints",
+                hint="use https://, or pass insecure_auth=True if the network encrypts the traffic",
+            )
+        return base
+
+    def cached(self, reload: bool = False) -> Credential:
+        """Return the credential without waiting for a callback."""
+        token, tls = self._token, self._tls
+        if not isinstance(token, str):
+            token = token.get(reload) if isinstance(token, WatchedFiles) else token.token
+        return Credential(token, tls.get(reload) if isinstance(tls, WatchedFiles) else tls)
+
+    async def get(
+        self, timeout: float = MAX_TOKEN_WAIT, rejected: Credential | None = None
+    ) -> Credential:
+        """Return the cached credential, or the newest one if the server has `rejected` one."""
+        if self.callback is not None:
+            await self.callback.ensure(
+                min(timeout, MAX_TOKEN_WAIT), rejected.token if rejected else ""
+            )
+        return self.cached(reload=rejected is not None)
+
+    async def call(
+        self,
+        send: Callable[[], Awaitable[T]],
+        timeout: float = MAX_TOKEN_WAIT,
+        blocking: bool = False,
+    ) -> T:
+        """Call `send`, and once more if it is rejected and a refresh changes the credential.
+
+        The wait for a token is not part of `send`, so it never counts against an endpoint.
+        """
+        used, retried = await self.get(timeout), False
+        while True:
+            started = time.monotonic()
+            try:
+                return await send()
+            except UnauthenticatedError:
+                # A call that blocked may outlive any number of credentials.
+                if retried and not (blocking and time.monotonic() - started >= MIN_BLOCKED_TIME):
+                    raise
+                rejected, used, retried = used, await self.get(timeout, used), True
+                if used == rejected:
+                    raise
+
+
+def load_token(
+    token: str | TokenCallback | None, path: FilePath | None
+) -> str | WatchedFiles[str] | CallbackToken:
+    """Return the token source for the client's options or, without any, for the environment."""
+    token_name, path_name = "auth_token", "auth_token_file"
+    if token is None and path is None:
+        token_name, path_name = "HOLDFAST_AUTH_TOKEN", "HOLDFAST_AUTH_TOKEN_FILE"
+        token, path = os.environ.get(token_name), os.environ.get(path_name) or None
+    if path is not None:
+        with _validating(path_name):
+            if token:
+                raise ValueError(f"cannot be combined with {token_name}")
+            paths: list[FilePath] = [os.path.abspath(path)]
+            return WatchedFiles(paths, lambda data: parse_token(data[0].decode("latin-1")))
+    if callable(token):
+        return CallbackToken(token)
+    with _validating(token_name):
+        return parse_token(token) if token else ""
+
+
+def load_tls(
+    tls: ssl.SSLContext | TLSFiles | None, bases: list[str]
+) -> ssl.SSLContext | WatchedFiles[ssl.SSLContext] | None:
+    """Return the TLS source for the client's option or, without it, for the environment."""
+    if tls is None and not all(b.startswith("http://") and _is_loopback(b) for b in bases):
+        tls = TLSFiles(*(os.environ.get(f"HOLDFAST_{n}") for n in ("CACERT", "CERT", "KEY")))
+    if not isinstance(tls, TLSFiles):
+        return tls
+    ca, cert, key = (os.path.abspath(p) if p else None for p in (tls.ca, tls.cert, tls.key))
+
+    def parse(_: list[bytes]) -> ssl.SSLContext:
+        context = ssl.create_default_context(cafile=ca)
+        if cert:
+            context.load_cert_chain(cert, key, password="")  # Never prompt on the terminal.
+        elif key:
+            raise ValueError("a private key requires a client certificate")
+        return context
+
+    paths: list[FilePath] = [path for path in (ca, cert, key) if path]
+    with _validating("tls"):
+        return WatchedFiles(paths, parse) if paths else None
+
+
+@contextlib.contextmanager
+def _validating(option: str) -> Iterator[None]:
+    try:
+        yield
+    except (OSError, ValueError) as e:
+        raise InvalidArgumentError(f"{option}: {e}", field=option) from None
+
+
+def _is_loopback(base: str) -> bool:
+    host = urlsplit(base).hostname or ""
+    try:
+        return host in ("localhost", "::1") or ipaddress.IPv4Address(host).is_loopback
+    except ValueError:
+        return False

@@ -1,0 +1,90 @@
+"""Token options (HF-11.14). The conformance suite covers rotation against secured nodes."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+import holdfast
+from holdfast._gen.holdfast.v1.errors_pb import ErrorReason
+from holdfast._transport import token_sources
+from nodes import FakeNode, ok, reject_with
+
+VECTORS = json.loads(
+    (Path(__file__).parents[2] / "conformance/vectors/credentials.json").read_text("utf-8")
+)
+
+
+@pytest.fixture
+async def node() -> AsyncIterator[FakeNode]:
+    fake = FakeNode()
+    yield fake
+    await fake.stop()
+
+
+def test_tokens_are_validated_and_hidden() -> None:
+    for token in VECTORS["valid_tokens"]:
+        with holdfast.Client("localhost:1", auth_token=token) as client:
+            assert "s3cret" not in repr((vars(client._core), client._core.credentials.cached()))
+    for token in VECTORS["malformed_tokens"]:
+        with pytest.raises(holdfast.InvalidArgumentError, match="auth_token") as e:
+            holdfast.Client("localhost:1", auth_token=token)
+        assert "s3cret" not in str(e.value)
+
+
+def test_plaintext_needs_opt_in() -> None:
+    with holdfast.Client(VECTORS["confidential_endpoints"], auth_token="s3cret") as client:
+        for endpoint in VECTORS["exposed_endpoints"]:
+            with pytest.raises(holdfast.InvalidArgumentError, match="plaintext"):
+                holdfast.Client(endpoint, auth_token="s3cret")
+            with pytest.raises(holdfast.InvalidArgumentError, match="plaintext"):
+                client.admin.status(endpoint)
+            holdfast.Client(endpoint, auth_token="s3cret", insecure_auth=True).close()
+
+
+async def test_environment_token_ignores_plaintext_leader(
+    node: FakeNode, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    url = await node.start()
+    redirect = reject_with(ErrorReason.NOT_LEADER, url.replace("127.0.0.1", "0.0.0.0"))
+    node.handler = lambda body: (redirect if node.calls == 1 else ok())(body)
+    monkeypatch.setenv("HOLDFAST_AUTH_TOKEN", "s3cret")
+    monkeypatch.setenv("HOLDFAST_CACERT", str(tmp_path / "missing"))
+    async with holdfast.AsyncClient(url) as client:
+        await client.get_lock("a")
+    assert b"authorization: Bearer s3cret\r\n" in node.last_header
+    assert b"host: 127.0.0.1" in node.last_header
+    with pytest.raises(holdfast.InvalidArgumentError, match="missing"):
+        holdfast.Client("https://localhost:1")
+    monkeypatch.setenv("HOLDFAST_AUTH_TOKEN_FILE", "token")
+    with pytest.raises(holdfast.InvalidArgumentError, match="cannot be combined"):
+        holdfast.Client(url)
+
+
+async def test_async_callback_runs_once_on_the_callers_loop(node: FakeNode) -> None:
+    loops = []
+
+    async def fetch() -> str:
+        loops.append(asyncio.get_running_loop())
+        return "s3cret"
+
+    async with holdfast.AsyncClient(await node.start(), auth_token=fetch) as client:
+        await asyncio.gather(*(client.get_lock("a") for _ in range(5)))
+    assert loops == [asyncio.get_running_loop()]
+
+
+async def test_callback_is_refreshed_ahead_of_expiry(monkeypatch: pytest.MonkeyPatch) -> None:
+    now, tokens = time.time(), iter(["first", "second"])
+    source = token_sources.CallbackToken(lambda: (next(tokens), now + 100))
+    await source.ensure(20, "")
+    monkeypatch.setattr(time, "time", lambda: now + 75)
+    await source.ensure(0, "")
+    assert source.token == "first"
+    assert source._pending is not None
+    await source._pending
+    assert source.token == "second"
