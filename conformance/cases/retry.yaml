@@ -69,6 +69,7 @@ cases:
     nodes: 1
     steps:
       - A: open call-timeout=1500ms
+      - A: warm-up
       - A: acquire warm -> granted
       - fault A read error=NOT_LEADER times=1000
       - A: read lock orders/42 -> unavailable after=1s
@@ -79,9 +80,10 @@ cases:
     level: core
     steps:
       - A: open call-timeout=1200ms
+      - A: warm-up
       - A: acquire warm -> granted
       - freeze A
-      - A: try orders/42 -> unavailable within=8s
+      - A: try orders/42 -> unavailable after=1200ms within=8s
       - heal A
 
   - name: failed read is retried

@@ -13,11 +13,12 @@ conformance-build: build
 .PHONY: conformance-drivers
 conformance-drivers: conformance-build python-setup java-driver ts-driver
 
-# Run the core and TLS cases with each SDK on one node.
+# Run the core, TLS and security cases with each SDK on one node.
 .PHONY: conformance-test
 conformance-test: conformance-drivers
 	$(CONFORMANCE) --level core --pairs=false --out .cache/conformance
 	$(CONFORMANCE) --only '^tls/' --pairs=false --out .cache/conformance/tls
+	$(CONFORMANCE) --only '^(credentials|access|throttling)/' --pairs=false --jobs 24 --out .cache/conformance/security
 
 OPENAPI_VENV := .cache/openapi-venv
 

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -22,7 +23,7 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Driver: &pb.Driver{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
-			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "context", "context-cause"}}}
+			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "auth", "context", "context-cause"}}}
 	case *pb.Command_Open:
 		return d.open(ctx, a.Open)
 	case *pb.Command_Close:
@@ -130,7 +131,7 @@ func (d *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
 	if o.GetAuthority() != "" {
 		opts = append(opts, holdfast.WithTLS(tlsOf(o)))
 	}
-	c, err := holdfast.New(ctx, opts...)
+	c, err := holdfast.New(ctx, append(opts, credentialOptions(o)...)...)
 	if err != nil {
 		return result(err)
 	}
@@ -138,6 +139,32 @@ func (d *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
 	defer d.mu.Unlock()
 	d.clients[o.GetClient()] = c
 	return &pb.Result{}
+}
+
+func credentialOptions(o *pb.Open) []holdfast.Option {
+	token := holdfast.WithAuthToken(o.GetAuthToken())
+	if path := o.GetAuthTokenFile(); path != "" {
+		token = holdfast.WithAuthTokenFile(path)
+	}
+	if path := o.GetAuthCallbackFile(); path != "" {
+		token = holdfast.WithAuthTokenFunc(func(context.Context) (string, time.Time, error) { return readToken(path) })
+	}
+	return []holdfast.Option{token, holdfast.WithTLSFiles(o.GetCaFile(), o.GetCertFile(), o.GetKeyFile())}
+}
+
+func readToken(path string) (token string, expiry time.Time, err error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", expiry, err
+	}
+	var expiryMS int64
+	if _, err = fmt.Sscan(string(data), &token, &expiryMS); expiryMS > 0 {
+		expiry = time.UnixMilli(expiryMS)
+	}
+	if token == "hang" {
+		time.Sleep(time.Minute)
+	}
+	return token, expiry, err
 }
 
 func tlsOf(o *pb.Open) *tls.Config {
@@ -348,6 +375,7 @@ func result(err error) *pb.Result {
 	case errors.As(err, &e):
 		r.Reason = string(e.Reason)
 		r.Failure.Field, r.Failure.Limit, r.Failure.Position = e.Field, e.Limit, uint32(e.Position)
+		r.Failure.RetryAfterMs = uint32(e.RetryAfter.Milliseconds())
 		for _, b := range e.Blockers {
 			r.Failure.Blockers = append(r.Failure.Blockers, row("kind", b.Kind, "name", b.Name,
 				"mode", b.Mode.Short(), "session", b.SessionID, "grant", b.GrantID))

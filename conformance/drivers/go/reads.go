@@ -30,7 +30,8 @@ func read(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error
 	case pb.LookKind_LOOK_KIND_SESSIONS:
 		return collectRows(c.ListSessions(ctx, opts...), func(s holdfast.SessionInfo) []*pb.Row {
 			return []*pb.Row{row("what", "session", "session", s.ID, "namespace", s.Namespace,
-				"metadata", s.Metadata, "ttl_ms", s.TTL.Milliseconds(), "grants", s.Grants, "waiting", s.Waiting)}
+				"metadata", s.Metadata, "ttl_ms", s.TTL.Milliseconds(), "grants", s.Grants, "waiting", s.Waiting,
+				"principal", s.Principal)}
 		})
 	case pb.LookKind_LOOK_KIND_EXPLAIN:
 		e, err := c.ExplainLock(ctx, l.GetName(), opts...)
@@ -68,12 +69,12 @@ func lockRows(l holdfast.LockInfo) []*pb.Row {
 	for _, h := range l.Holders {
 		rows = append(rows, row("what", "holder", "name", l.Name, "session", h.SessionID, "owner", h.Owner,
 			"mode", h.Mode.Short(), "token", h.Grant.Token, "grant", h.Grant.ID, "depth", h.Grant.Depth,
-			"metadata", h.Metadata, "implied", h.Implied))
+			"metadata", h.Metadata, "implied", h.Implied, "principal", h.Principal))
 	}
 	for _, w := range l.Waiters {
 		rows = append(rows, row("what", "waiter", "name", l.Name, "session", w.SessionID, "owner", w.Owner,
 			"mode", w.Mode.Short(), "position", w.Position, "priority", w.Priority, "metadata", w.Metadata,
-			"converts", w.Converts))
+			"converts", w.Converts, "principal", w.Principal))
 	}
 	for _, g := range l.Tombstones {
 		rows = append(rows, row("what", "tombstone", "name", l.Name, "mode", g.Mode.Short(), "grant", g.GrantID))

@@ -10,7 +10,9 @@ import ssl
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import AsyncIterator
+from pathlib import Path
 from typing import Any
 
 from gen.holdfast.conformance.v1 import driver_pb as pb
@@ -38,6 +40,7 @@ FEATURES = [
     "run",
     "fence",
     "tls",
+    "auth",
     "fork",
     "fork-exit",
     "unhandled",
@@ -102,13 +105,33 @@ def open_client(args: pb.Open) -> None:
         call_timeout_ms="call_timeout",
         safety_margin_ms="safety_margin",
         follow_leader="follow_leader",
+        auth_token="auth_token",
+        auth_token_file="auth_token_file",
     )
     if args.authority:
         options["tls"] = tls_context(args)
+    if args.ca_file:
+        options["tls"] = holdfast.TLSFiles(args.ca_file, args.cert_file, args.key_file)
+    if args.auth_callback_file:
+        options["auth_token"] = token_callback(args)
     client_class = holdfast.AsyncClient if args.flavor == "async" else holdfast.Client
     clients[args.client] = client_class(
         *args.endpoints, namespace=args.namespace, metadata=args.metadata, **options
     )
+
+
+def token_callback(args: pb.Open) -> Any:
+    contents = Path(args.auth_callback_file).read_text
+
+    async def read(sleep: Any) -> tuple[str, float | None]:
+        token, expiry_ms = contents().split()
+        if token == "hang":
+            await resolve(sleep(60))
+        return token, int(expiry_ms) / 1000 or None
+
+    if args.flavor == "async":
+        return lambda: read(asyncio.sleep)
+    return lambda: asyncio.run(read(time.sleep))
 
 
 def forget(client: str) -> None:
@@ -393,6 +416,7 @@ def set_error(e: BaseException, result: pb.Result) -> None:
         result.failure = pb.Failure(
             field=e.field,
             limit=e.limit,
+            retry_after_ms=round(e.retry_after * 1000),
             position=e.position,
             lost=e.lost_reason.value if isinstance(e, holdfast.LostError) else "",
             blockers=[

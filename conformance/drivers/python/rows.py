@@ -34,6 +34,7 @@ def rows_of(value: Any) -> list[pb.Row]:
                 ttl_ms=round(s.ttl * 1000),
                 grants=s.grants,
                 waiting=s.waiting,
+                principal=s.principal,
             )
         ]
     if isinstance(value, holdfast.Explanation):
@@ -79,6 +80,7 @@ def _lock(lock: holdfast.LockInfo) -> list[pb.Row]:
             depth=h.grant.depth,
             metadata=h.metadata,
             implied=h.implied,
+            principal=h.principal,
         )
         for h in lock.holders
     ]
@@ -93,6 +95,7 @@ def _lock(lock: holdfast.LockInfo) -> list[pb.Row]:
             priority=w.priority,
             metadata=w.metadata,
             converts=w.converts,
+            principal=w.principal,
         )
         for w in lock.waiters
     ]

@@ -1,5 +1,7 @@
 /** Translates the conformance runner's commands into SDK calls. */
 import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 
 import type { DescMessage, Message, MessageInitShape } from "@bufbuild/protobuf";
@@ -28,7 +30,7 @@ type Call<Value> = (value: Value, job: Job) => CallResult;
 
 const UNSUPPORTED = "UNSUPPORTED";
 const EXTRAS = ["context", "context-cause", "worker", "unhandled"];
-const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", ...EXTRAS];
+const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "auth", ...EXTRAS];
 
 /** The objects created by earlier commands, keyed by the names that the runner assigned. */
 const clients = new Map<string, { client: node.Client; open: Open; owners: Map<string, node.Owner> }>();
@@ -83,13 +85,14 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
   }),
   open: (request) => {
     const { endpoints, namespace, metadata, authority, identity } = request;
-    // Browsers do not accept a custom CA.
-    if (authority !== "" && request.flavor === "web") return { reason: "UNSUPPORTED" };
+    // Browsers do not accept a custom CA and cannot read files.
+    const nodeOnly = authority || request.caFile || request.authTokenFile;
+    if (nodeOnly && request.flavor === "web") return { reason: "UNSUPPORTED" };
     const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const options = definedFields(request, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader");
     const { createClient } = request.flavor === "web" ? web : node;
     clients.set(request.client, {
-      client: createClient({ endpoints, namespace, metadata, ...options, ...tls }),
+      client: createClient({ endpoints, namespace, metadata, ...options, ...tls, ...credentialOptions(request) }),
       open: request,
       owners: new Map(),
     });
@@ -247,6 +250,20 @@ function handleState(handle: node.Handle): Init<typeof HandleSchema> {
 }
 
 /** Converts an exception into a command result. */
+function credentialOptions(open: Open): Partial<node.NodeClientOptions> {
+  const { authToken, authTokenFile, authCallbackFile, caFile, certFile, keyFile } = open;
+  const callback = async (): Promise<node.AuthToken> => {
+    const [token = "", expiryMs] = (await readFile(authCallbackFile, "utf8")).split(" ");
+    if (token === "hang") await sleep(60_000);
+    return { token, expiresAt: expiryMs === "0" ? undefined : new Date(Number(expiryMs)) };
+  };
+  return {
+    authToken: authCallbackFile ? callback : authToken,
+    ...(authTokenFile && { authTokenFile }),
+    ...(caFile && { tls: { caFile, certFile, keyFile } }),
+  };
+}
+
 function errorResult(e: unknown): Result {
   if (e instanceof StaleError) return { reason: "STALE", message: e.message };
   if (!(e instanceof node.HoldfastError)) return { reason: "not a HoldfastError", message: String(e) };
@@ -256,7 +273,8 @@ function errorResult(e: unknown): Result {
   const cycle = e.cycle.map(({ sessionId: session, claim: { name, mode } }) =>
     row({ session, name, mode: formatMode(mode) }),
   );
-  return { reason, message, failure: { field, limit, lost, position, unavailable, blockers, cycle } };
+  const retryAfterMs = Math.round(e.retryAfterMs);
+  return { reason, message, failure: { field, limit, lost, position, unavailable, blockers, cycle, retryAfterMs } };
 }
 
 /** Cancels all commands and closes all clients. Sessions not closed within 4 s are left to expire. */

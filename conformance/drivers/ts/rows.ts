@@ -60,14 +60,14 @@ async function collectRows<T>(items: AsyncIterable<T>, rows: (item: T) => Row[])
 function lockRows(l: LockInfo): Row[] {
   const { name, holdersTotal: holders, waitersTotal: waiters } = l;
   const rows = [row({ what: "lock", name, holders, waiters, tombstones: l.tombstones.length })];
-  for (const { sessionId: session, owner, mode, metadata, implied, grant } of l.holders) {
+  for (const { sessionId: session, owner, mode, metadata, implied, grant, principal } of l.holders) {
     const { id, token, depth } = grant;
     const cells = { name, session, owner, mode: formatMode(mode), token, grant: id, depth };
-    rows.push(row({ what: "holder", ...cells, metadata, implied }));
+    rows.push(row({ what: "holder", ...cells, metadata, implied, principal }));
   }
-  for (const { sessionId: session, owner, mode, metadata, position, priority, converts } of l.waiters) {
+  for (const { sessionId: session, owner, mode, metadata, position, priority, converts, principal } of l.waiters) {
     const cells = { name, session, owner, mode: formatMode(mode), position, priority };
-    rows.push(row({ what: "waiter", ...cells, metadata, converts }));
+    rows.push(row({ what: "waiter", ...cells, metadata, converts, principal }));
   }
   for (const { mode, grantId: grant } of l.tombstones) {
     rows.push(row({ what: "tombstone", name, mode: formatMode(mode), grant }));
@@ -76,8 +76,8 @@ function lockRows(l: LockInfo): Row[] {
 }
 
 function sessionRows(s: SessionInfo): Row[] {
-  const { id: session, namespace, metadata, ttlMs: ttl_ms, grants, waiting } = s;
-  return [row({ what: "session", session, namespace, metadata, ttl_ms, grants, waiting })];
+  const { id: session, namespace, metadata, ttlMs: ttl_ms, grants, waiting, principal } = s;
+  return [row({ what: "session", session, namespace, metadata, ttl_ms, grants, waiting, principal })];
 }
 
 function explanationRows({ waiting, waiter, steps }: Explanation): Row[] {

@@ -52,12 +52,12 @@ func newHistory() *History {
 }
 
 // Follow starts recording a namespace and returns once the watch is established.
-func Follow(ctx context.Context, urls []string, namespace string) (*History, error) {
+func Follow(ctx context.Context, httpClient *http.Client, urls []string, namespace string) (*History, error) {
 	h := newHistory()
 	inner, cancel := context.WithCancel(ctx)
 	h.cancel = cancel
 	started := make(chan struct{})
-	go h.follow(inner, urls, namespace, started)
+	go h.follow(inner, httpClient, urls, namespace, started)
 	select {
 	case <-started:
 		return h, nil
@@ -73,11 +73,11 @@ func (h *History) Stop() {
 	<-h.done
 }
 
-func (h *History) follow(ctx context.Context, urls []string, namespace string, started chan struct{}) {
+func (h *History) follow(ctx context.Context, httpClient *http.Client, urls []string, namespace string, started chan struct{}) {
 	defer close(h.done)
 	var once sync.Once
 	for i := 0; ctx.Err() == nil; i++ {
-		client := holdfastv1connect.NewLockServiceClient(http.DefaultClient, urls[i%len(urls)])
+		client := holdfastv1connect.NewLockServiceClient(httpClient, urls[i%len(urls)])
 		attempt, cancel := context.WithCancel(ctx)
 		idleTimer := time.AfterFunc(15*time.Second, cancel) // the server sends a message at least every 10 s
 		stream, err := client.WatchLocks(attempt, &v1.WatchLocksRequest{Namespace: namespace, Cursor: h.cursor})

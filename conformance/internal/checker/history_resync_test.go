@@ -35,7 +35,7 @@ func TestWaitForGrantAfterGap(t *testing.T) {
 	_, handler := holdfastv1connect.NewLockServiceHandler(restartedServer{index: 10})
 	server := httptest.NewServer(handler)
 	defer server.Close()
-	h, err := Follow(t.Context(), []string{server.URL}, "n")
+	h, err := Follow(t.Context(), server.Client(), []string{server.URL}, "n")
 	if err != nil {
 		t.Fatal(err)
 	}

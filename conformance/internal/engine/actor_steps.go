@@ -32,6 +32,8 @@ func (ex *execution) step(s *scenario.Step) error {
 		return err
 	}
 	switch s.Verb {
+	case "warm-up":
+		return ex.warmUp(a)
 	case "close":
 		return ex.closeClient(a, s)
 	case "acquire", "try", "campaign":
@@ -96,7 +98,7 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 		return err
 	}
 	o := &pb.Open{Client: a.client, Flavor: a.variant.Flavor, Endpoints: a.link.URLs(nodes),
-		Namespace: ex.env.Namespace, Metadata: "conformance actor " + a.name}
+		Namespace: ex.env.Namespace, Metadata: a.metadata()}
 	if text := s.Opt("namespace"); text != "" {
 		o.Namespace = text
 	}
@@ -115,6 +117,11 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 	}
 	if tlsSetup := a.link.TLS; tlsSetup != nil {
 		o.Authority, o.Identity = tlsSetup.CA, tlsSetup.Identity
+	}
+	if a.identity != nil {
+		if err := a.identity.configure(o, s); err != nil {
+			return err
+		}
 	}
 	r, err := ex.call(a, &pb.Command{Action: &pb.Command_Open{Open: o}})
 	if err != nil {
@@ -295,6 +302,9 @@ func (ex *execution) updateHandle(v *value, h *pb.Handle) {
 	ex.mu.Lock()
 	defer ex.mu.Unlock()
 	v.state = h
+	if id := v.actor.identity; id != nil && id.direct {
+		v.actor.link.AddSession(h.GetSessionId())
+	}
 	if !slices.Contains(ex.handles, v) && slices.Contains([]string{"acquire", "try", "campaign"}, v.step.Verb) {
 		ex.handles = append(ex.handles, v)
 	}

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"connectrpc.com/connect"
@@ -42,7 +41,7 @@ func (ex *execution) retryAdmin(do func(context.Context, holdfastv1connect.Admin
 	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(defaultTimeout))
 	defer cancel()
 	for retried := false; ; retried = true {
-		err := do(ctx, holdfastv1connect.NewAdminServiceClient(http.DefaultClient, ex.env.Servers.Nodes[0].URL))
+		err := do(ctx, holdfastv1connect.NewAdminServiceClient(ex.env.Servers.Nodes[0].Client, ex.env.Servers.Nodes[0].URL))
 		switch code := connect.CodeOf(err); {
 		case err == nil, retried && (code == connect.CodeFailedPrecondition || code == connect.CodeNotFound):
 			return nil

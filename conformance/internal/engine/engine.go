@@ -68,16 +68,17 @@ type execution struct {
 
 // actor is one SDK client, with its driver and its proxies.
 type actor struct {
-	name    string
-	variant Variant
-	driver  *driver.Driver
-	link    *proxy.Link
-	client  string
-	opened  bool
-	closed  time.Time // when Close returned
-	killed  bool
-	paused  bool
-	frozen  bool // its link was frozen, so calls may arrive after Close
+	name     string
+	variant  Variant
+	driver   *driver.Driver
+	link     *proxy.Link
+	identity *identity // nil unless the case is secure
+	client   string
+	opened   bool
+	closed   time.Time // when Close returned
+	killed   bool
+	paused   bool
+	frozen   bool // its link was frozen, so calls may arrive after Close
 }
 
 // value is the content of a scenario variable: a handle, a pending command, a stream, a number or a
@@ -173,6 +174,9 @@ func Run(ctx context.Context, c *scenario.Case, assignment []Variant, env Env) R
 		if a.link != nil {
 			a.link.Close()
 		}
+		if a.identity != nil {
+			a.identity.close()
+		}
 	}
 	return r
 }
@@ -183,7 +187,7 @@ func (ex *execution) runSteps(assignment []Variant) error {
 		urls = append(urls, n.URL)
 	}
 	var err error
-	if ex.history, err = checker.Follow(ex.ctx, urls, ex.env.Namespace); err != nil {
+	if ex.history, err = checker.Follow(ex.ctx, ex.env.Servers.Nodes[0].Client, urls, ex.env.Namespace); err != nil {
 		return err
 	}
 	watched := make(chan struct{})
@@ -224,11 +228,14 @@ func (ex *execution) addActor(name string, variant Variant) error {
 	if err != nil {
 		return err
 	}
-	link, err := proxy.NewLink(backends, tlsSetup)
+	link, err := proxy.NewLink(backends, tlsSetup, ex.env.Servers.Security.ClientTLS())
 	if err != nil {
 		return err
 	}
 	ex.actors[name] = &actor{name: name, variant: variant, driver: d, link: link, client: ex.env.Namespace + "." + name}
+	if ex.testCase.Secure {
+		return ex.addIdentity(ex.actors[name])
+	}
 	return nil
 }
 
@@ -293,8 +300,8 @@ func (ex *execution) bind(name string, v *value) {
 }
 
 // resolve returns the values that satisfy the condition field=text. The text may be a variable's
-// field ($a.token), a bare variable (short for $a.field), an actor (any of its session IDs) or a
-// literal.
+// field ($a.token), a bare variable (short for $a.field), an actor (any of its session IDs or
+// principals) or a literal.
 func (ex *execution) resolve(field, text string) ([]string, error) {
 	if a := ex.actors[text]; a != nil && field == "session" {
 		var ids []string
@@ -302,6 +309,9 @@ func (ex *execution) resolve(field, text string) ([]string, error) {
 			ids = append(ids, strconv.FormatUint(id, 10))
 		}
 		return ids, nil
+	}
+	if a := ex.actors[text]; a != nil && field == "principal" {
+		return []string{"token:" + a.client, "cert:" + a.client}, nil
 	}
 	if !strings.HasPrefix(text, "$") {
 		return []string{text}, nil

@@ -31,6 +31,9 @@ func (ex *execution) flood(a *actor, s *scenario.Step) error {
 		}
 	}
 	want := s.Want[0]
+	if want.Outcome == "pending" {
+		return nil
+	}
 	if want.Outcome == "queued" {
 		return ex.awaitQueuedCount(a, offset, n)
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -219,7 +219,7 @@ func (ex *execution) catchUp() error {
 			}
 			attempt, stop := context.WithTimeout(ctx, 3*time.Second)
 			var resp *v1.AcquireResponse
-			if resp, err = acquireBarrier(attempt, n.URL, ex.env.Namespace); err == nil {
+			if resp, err = acquireBarrier(attempt, n, ex.env.Namespace); err == nil {
 				err = ex.history.WaitForGrant(ctx, resp.GetGrant().GetId(), resp.GetStamp().GetIndex())
 			}
 			stop()
@@ -233,8 +233,8 @@ func (ex *execution) catchUp() error {
 }
 
 // acquireBarrier acquires and releases a lock that no case uses.
-func acquireBarrier(ctx context.Context, url, namespace string) (*v1.AcquireResponse, error) {
-	c := holdfastv1connect.NewLockServiceClient(http.DefaultClient, url)
+func acquireBarrier(ctx context.Context, n *servers.Node, namespace string) (*v1.AcquireResponse, error) {
+	c := holdfastv1connect.NewLockServiceClient(n.Client, n.URL)
 	resp, err := c.Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "conformance/end", Ttl: durationpb.New(time.Second)})
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (ex *execution) callServer(s *scenario.Step) error {
 		}
 	}
 	start := time.Now()
-	resp, reason, err := post(ex.ctx, node.URL+"/holdfast.v1."+method, body, ex.scaled(defaultTimeout))
+	resp, reason, err := post(ex.ctx, node.Client, node.URL+"/holdfast.v1."+method, body, ex.scaled(defaultTimeout))
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (ex *execution) expand(text string) (string, error) {
 
 // post makes a Connect JSON call. If the server returns an error, reason is its Holdfast error
 // reason, or its upper-case Connect code if it has no details.
-func post(ctx context.Context, url, body string, timeout time.Duration) (resp, reason string, err error) {
+func post(ctx context.Context, client *http.Client, url, body string, timeout time.Duration) (resp, reason string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewBufferString(body))
@@ -90,7 +90,7 @@ func post(ctx context.Context, url, body string, timeout time.Duration) (resp, r
 		return "", "", err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return "", "", err
 	}

@@ -79,6 +79,9 @@ func (ex *execution) checkResult(a *actor, r *pb.Result, took time.Duration, wan
 	if r.GetReason() == "UNSUPPORTED" {
 		return UnsupportedError{a.variant}
 	}
+	if a.identity != nil && a.identity.revealedIn(r.GetMessage()) {
+		return errors.New("the error message contains a token")
+	}
 	want := w.Outcome
 	switch {
 	case want == "unavailable":
@@ -139,7 +142,7 @@ func (ex *execution) checkConditions(r *pb.Result, conds map[string]string) erro
 		"attempts": strconv.Itoa(int(r.GetAttempts())), "claims": claimsText(r.GetHandle()),
 		"token": strconv.FormatInt(r.GetHandle().GetToken(), 10), "grant": strconv.FormatInt(r.GetHandle().GetGrantId(), 10),
 		"session": strconv.FormatUint(r.GetHandle().GetSessionId(), 10), "ended": strconv.FormatBool(r.GetHandle().GetEnded()),
-		"at-risk": strconv.FormatBool(r.GetHandle().GetAtRisk()),
+		"at-risk": strconv.FormatBool(r.GetHandle().GetAtRisk()), "has-retry-after": strconv.FormatBool(f.GetRetryAfterMs() > 0),
 	}
 	for _, name := range slices.Sorted(maps.Keys(conds)) {
 		if isTimeBound(name) {
@@ -148,6 +151,12 @@ func (ex *execution) checkConditions(r *pb.Result, conds map[string]string) erro
 		if kind, ok := strings.CutPrefix(name, "blocker-"); ok {
 			if !anyCell(f.GetBlockers(), kind, conds[name]) {
 				return fmt.Errorf("no blocker has %s=%s", kind, conds[name])
+			}
+			continue
+		}
+		if name == "mentions" {
+			if !strings.Contains(r.GetMessage(), conds[name]) {
+				return fmt.Errorf("message %q does not mention %q", r.GetMessage(), conds[name])
 			}
 			continue
 		}

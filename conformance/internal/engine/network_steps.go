@@ -32,6 +32,11 @@ func (ex *execution) networkStep(s *scenario.Step) error {
 		a.frozen = true
 	case "heal":
 		a.link.Heal()
+	case "clear-faults":
+		if rules := a.link.Unapplied(); len(rules) > 0 {
+			return fmt.Errorf("no call triggered the fault %s %s", rules[0].Op, rules[0].Action)
+		}
+		a.link.Clear()
 	case "fault":
 		return ex.addFault(a, s)
 	case "wire":
@@ -47,7 +52,8 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	r := proxy.Rule{Op: s.Args[1], Times: 1, Leader: s.Opt("leader"), Nodes: nodes}
+	r := proxy.Rule{Op: s.Args[1], Times: 1, Leader: s.Opt("leader"), Nodes: nodes,
+		RetryAfter: scenario.Duration(s.Opt("retry-after")), PerOp: s.Opt("per-op") != ""}
 	if len(s.Args) > 2 {
 		r.Action = s.Args[2]
 	}
@@ -95,7 +101,7 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	calls, done, requests, nonces := 0, 0, map[uint64]bool{}, map[string]bool{}
+	calls, done, refused, requests, nonces := 0, 0, 0, map[uint64]bool{}, map[string]bool{}
 	var first time.Time
 	for _, c := range a.link.Calls() {
 		if nodes != nil && !slices.Contains(nodes, c.Node) || s.Opt("since") == "timer" && c.At.Before(ex.timerStart) {
@@ -116,9 +122,12 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 			if c.Done {
 				done++
 			}
+			if c.Refused {
+				refused++
+			}
 		}
 	}
-	actual := map[string]int{"n": calls, "ids": len(requests), "nonces": len(nonces)}
+	actual := map[string]int{"n": calls, "refused": refused, "ids": len(requests), "nonces": len(nonces)}
 	for name, text := range s.Want[0].Conds {
 		if name == "before" {
 			if after := first.Sub(ex.timerStart); calls > 0 && after >= scenario.Duration(text) {
@@ -146,7 +155,7 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 		default:
 			got, known := actual[name]
 			if !known {
-				return fmt.Errorf("unknown condition %q: must be one of n, min, max, done, ids, nonces, before", name)
+				return fmt.Errorf("unknown condition %q: must be one of n, min, max, done, refused, ids, nonces, before", name)
 			}
 			if got != want {
 				return fmt.Errorf("%s = %d, want %d", name, got, want)

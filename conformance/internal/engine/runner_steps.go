@@ -50,10 +50,12 @@ func (ex *execution) runnerStep(s *scenario.Step) error {
 		return ex.awaitConvergence(s)
 	case "revoke", "end":
 		return ex.revoke(s)
-	case "cut", "freeze", "heal", "fault", "wire", "quiet":
+	case "cut", "freeze", "heal", "fault", "clear-faults", "wire", "quiet":
 		return ex.networkStep(s)
 	case "pause", "resume", "kill", "restart", "transfer", "fill-disk", "wipe", "await-exit":
 		return ex.disrupt(s)
+	case "token", "revoke-tokens", "cert", "trust", "allow", "quota":
+		return ex.securityStep(s)
 	case "swap":
 		return ex.swap(s)
 	}

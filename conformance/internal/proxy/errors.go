@@ -2,14 +2,21 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
+	"io"
 	"net/http"
 	"regexp"
+	"slices"
+	"strconv"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
 // injectableCodes maps the error reasons that a rule can inject to Connect codes. UNAVAILABLE,
@@ -52,14 +59,52 @@ func (ep *endpoint) redirectTarget(response *http.Response, body []byte) string 
 // injectedError builds the error that a rule returns to the client.
 func (ep *endpoint) injectedError(r *Rule) error {
 	e := connect.NewError(injectableCodes[r.Reason], errors.New("injected by the conformance runner"))
-	reason, ok := v1.ErrorReason_value["ERROR_REASON_"+r.Reason]
-	if !ok {
+	if _, ok := v1.ErrorReason_value["ERROR_REASON_"+r.Reason]; !ok {
 		return e
 	}
-	detail, err := connect.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason(reason),
-		Message: "injected by the conformance runner", Leader: ep.link.URL(r.Leader)})
+	detail, err := connect.NewErrorDetail(ep.injectedDetail(r))
 	if err == nil {
 		e.AddDetail(detail)
 	}
 	return e
+}
+
+func (ep *endpoint) injectedDetail(r *Rule) *v1.Error {
+	return &v1.Error{Reason: v1.ErrorReason(v1.ErrorReason_value["ERROR_REASON_"+r.Reason]),
+		Message: "injected by the conformance runner", Leader: ep.link.URL(r.Leader), RetryAfter: durationpb.New(r.RetryAfter)}
+}
+
+// failOperations serves an Execute call. Operations that match the rule get its error as their result,
+// and the node executes the others.
+func (ep *endpoint) failOperations(w http.ResponseWriter, r *http.Request, raw []byte, rule *Rule) {
+	backend := holdfastv1connect.NewLockServiceClient(&http.Client{Transport: ep.transport}, ep.backend)
+	failed := &v1.OperationResult{Result: &v1.OperationResult_Error{Error: ep.injectedDetail(rule)}}
+	r.Body = io.NopCloser(bytes.NewReader(raw))
+	connect.NewUnaryHandlerSimple(r.URL.Path, func(ctx context.Context, req *v1.ExecuteRequest) (resp *v1.ExecuteResponse, err error) {
+		ops, rest := opsOf("Execute", req), &v1.ExecuteRequest{SessionId: req.GetSessionId(), Acked: req.GetAcked()}
+		for i, op := range ops {
+			if op.Kind != rule.Op {
+				rest.Operations = append(rest.Operations, req.GetOperations()[i])
+			}
+		}
+		if resp = new(v1.ExecuteResponse); len(rest.GetOperations()) > 0 {
+			if resp, err = backend.Execute(ctx, rest); err != nil {
+				return nil, err
+			}
+			resp.Cluster.Leader = "" // the client must not bypass the proxy
+		}
+		for i, op := range ops {
+			if op.Kind == rule.Op {
+				resp.Results = slices.Insert(resp.Results, i, failed)
+			}
+		}
+		return resp, nil
+	}).ServeHTTP(w, r)
+}
+
+// refused reports whether a unary response has the code unauthenticated or permission_denied.
+func refused(response *http.Response) bool {
+	code, _ := strconv.Atoi(cmp.Or(response.Header.Get("Grpc-Status"), response.Trailer.Get("Grpc-Status")))
+	return response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden ||
+		connect.Code(code) == connect.CodeUnauthenticated || connect.Code(code) == connect.CodePermissionDenied
 }

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"crypto/tls"
 	"slices"
 	"sync"
 	"time"
@@ -25,6 +26,9 @@ type Rule struct {
 	Skip   int      // number of matching calls to let through first
 	Times  int      // number of calls to affect; 0 means unlimited
 
+	RetryAfter time.Duration // for the error action
+	PerOp      bool          // for the error action: fail only the matching operations of a batch
+
 	applied bool
 }
 
@@ -39,6 +43,7 @@ type Call struct {
 	Ops      []Op
 	Response string // short summary
 	Fault    string // action of the rule that was applied, if any
+	Refused  bool   // the node failed a unary call with UNAUTHENTICATED or PERMISSION_DENIED
 	Done     bool
 }
 
@@ -57,7 +62,8 @@ type Link struct {
 }
 
 // NewLink starts an endpoint for each entry of nodes, which maps node names to base URLs.
-func NewLink(nodes map[string]string, tlsSetup *TLS) (*Link, error) {
+// backendTLS is used for those that start with https.
+func NewLink(nodes map[string]string, tlsSetup *TLS, backendTLS *tls.Config) (*Link, error) {
 	l := &Link{TLS: tlsSetup, start: time.Now()}
 	names := make([]string, 0, len(nodes))
 	for name := range nodes {
@@ -65,7 +71,7 @@ func NewLink(nodes map[string]string, tlsSetup *TLS) (*Link, error) {
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		ep, err := newEndpoint(l, name, nodes[name])
+		ep, err := newEndpoint(l, name, nodes[name], backendTLS)
 		if err != nil {
 			l.Close()
 			return nil, err

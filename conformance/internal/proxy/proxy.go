@@ -40,7 +40,7 @@ type endpoint struct {
 	errors    *connect.ErrorWriter
 }
 
-func newEndpoint(l *Link, node, backend string) (*endpoint, error) {
+func newEndpoint(l *Link, node, backend string, backendTLS *tls.Config) (*endpoint, error) {
 	inner, err := listen()
 	if err != nil {
 		return nil, err
@@ -49,7 +49,8 @@ func newEndpoint(l *Link, node, backend string) (*endpoint, error) {
 		url: "http://" + inner.Addr().String(), errors: connect.NewErrorWriter()}
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
-	ep.transport = &http.Transport{Protocols: protocols, DisableCompression: true}
+	protocols.SetHTTP2(true)
+	ep.transport = &http.Transport{TLSClientConfig: backendTLS.Clone(), Protocols: protocols, DisableCompression: true}
 	serverProtocols := &http.Protocols{}
 	serverProtocols.SetHTTP1(true)
 	serverProtocols.SetUnencryptedHTTP2(true)
@@ -158,6 +159,10 @@ func (ep *endpoint) forward(w http.ResponseWriter, r *http.Request, raw []byte, 
 		panic(http.ErrAbortHandler)
 	case "error":
 		ep.link.setResponse(c, rule.Reason)
+		if rule.PerOp {
+			ep.failOperations(w, r, raw, rule)
+			return
+		}
 		_ = ep.errors.Write(w, r, ep.injectedError(rule)) // fails only if the client disconnected
 		return
 	case "delay-request":
@@ -238,9 +243,11 @@ func (ep *endpoint) recordResponse(c *Call, response *http.Response, body []byte
 	if m == nil {
 		text = errorText(response, body)
 	}
-	ep.link.setResponse(c, text)
+	ep.link.mu.Lock()
+	c.Response, c.Refused = text, refused(response)
+	ep.link.mu.Unlock()
 	if opened, ok := m.(*v1.OpenSessionResponse); ok {
-		ep.link.addSession(opened.GetSessionId())
+		ep.link.AddSession(opened.GetSessionId())
 	}
 	if b.gzip && !b.enveloped && leaderOf(m) != "" {
 		response.Header.Del("Content-Encoding") // the rewritten body is uncompressed
@@ -256,7 +263,8 @@ func leaderOf(m proto.Message) string {
 	return ""
 }
 
-func (l *Link) addSession(session uint64) {
+// AddSession records a session of the client.
+func (l *Link) AddSession(session uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !slices.Contains(l.sessions, session) {

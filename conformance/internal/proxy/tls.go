@@ -1,15 +1,12 @@
 package proxy
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/conformance/internal/certs"
 )
 
 // serverName is the host name in the URLs of TLS endpoints.
@@ -49,13 +46,13 @@ func NewTLS(kind string) (*TLS, error) {
 	if !known {
 		return nil, fmt.Errorf("tls=%s: must be one of trusted, mutual, slow, no-client-cert, untrusted-ca, wrong-name", kind)
 	}
-	ca := newCertificate("ca", nil)
+	ca := certs.New("ca", nil)
 	signer := ca
 	if k.untrustedCA {
-		signer = newCertificate("untrusted-ca", nil)
+		signer = certs.New("untrusted-ca", nil)
 	}
-	t := &TLS{CA: pemOf("CERTIFICATE", ca.Leaf.Raw), config: &tls.Config{
-		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*newCertificate(k.name, signer)},
+	t := &TLS{CA: certs.CertPEM(ca), config: &tls.Config{
+		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*certs.New(k.name, signer)},
 	}}
 	if k.slow {
 		t.config.GetConfigForClient = t.delayHandshake
@@ -65,9 +62,8 @@ func NewTLS(kind string) (*TLS, error) {
 		t.config.ClientCAs.AddCert(ca.Leaf)
 	}
 	if k.hasClientCert {
-		client := newCertificate("client", ca)
-		key := must(x509.MarshalPKCS8PrivateKey(client.PrivateKey))
-		t.Identity = pemOf("CERTIFICATE", client.Leaf.Raw) + pemOf("PRIVATE KEY", key)
+		client := certs.New("client", ca)
+		t.Identity = certs.CertPEM(client) + certs.KeyPEM(client)
 	}
 	return t, nil
 }
@@ -80,31 +76,4 @@ func (t *TLS) delayHandshake(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	case <-hello.Context().Done():
 		return nil, hello.Context().Err()
 	}
-}
-
-// newCertificate generates a key and certificate. If signer is nil, it creates a self-signed CA.
-func newCertificate(name string, signer *tls.Certificate) *tls.Certificate {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	cert := &tls.Certificate{PrivateKey: key, Leaf: &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		DNSNames: []string{name}, KeyUsage: x509.KeyUsageDigitalSignature, BasicConstraintsValid: true,
-	}}
-	if signer == nil {
-		signer, cert.Leaf.IsCA, cert.Leaf.KeyUsage = cert, true, x509.KeyUsageCertSign
-	}
-	der := must(x509.CreateCertificate(rand.Reader, cert.Leaf, signer.Leaf, key.Public(), signer.PrivateKey))
-	cert.Certificate, cert.Leaf = [][]byte{der}, must(x509.ParseCertificate(der))
-	return cert
-}
-
-// must panics on errors that can only result from a bug in this file.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
-func pemOf(blockType string, der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}))
 }

@@ -34,6 +34,7 @@ type Case struct {
 	Needs           []string // features that every SDK must support at level full
 	Extra           []string // optional features; SDKs without them are skipped
 	Flavor          string   // if set, only this flavor runs the case
+	Secure          bool     // runs on a cluster with TLS and authentication
 	DisruptsServers bool     // needs a dedicated cluster
 	DisruptsDrivers bool     // needs dedicated driver processes
 	Heavy           bool     // makes many calls, so it runs with reduced parallelism
@@ -82,6 +83,7 @@ type yamlCase struct {
 	Needs   []string  `yaml:"needs"`
 	Extra   []string  `yaml:"extra"`
 	Flavor  string    `yaml:"flavor"`
+	Secure  bool      `yaml:"secure"`
 	Allow   []string  `yaml:"allow"`
 	Steps   yaml.Node `yaml:"steps"`
 }
@@ -142,7 +144,10 @@ var clause = regexp.MustCompile(`^HF-\d+\.\d+[a-z]?$`)
 
 func compile(name, area string, y yamlCase) (*Case, error) {
 	c := &Case{File: name, Line: y.Steps.Line, Area: area, Name: y.Name, Clauses: y.Clauses, Level: y.Level,
-		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow}
+		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow, Secure: y.Secure}
+	if c.Secure {
+		c.Needs = append(c.Needs, "auth")
+	}
 	errorf := func(line int, format string, args ...any) error {
 		return fmt.Errorf("%s:%d: case %q: %s", name, line, y.Name, fmt.Sprintf(format, args...))
 	}

@@ -28,16 +28,17 @@ var (
 		"no-reentry", "meta", "parent", "owner"}
 	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
-		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for"}
-	integerOpts = []string{"priority", "times", "skip", "attempts", "page"}
+		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after"}
+	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst"}
 )
 
 // verbs defines the scenario language. Keep CASES.md in sync with it.
 var verbs = map[string]verb{
-	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=]",
-		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "tls", "scheme"},
+	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=] [auth=] [direct]",
+		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "tls", "scheme", "auth", "direct"},
 		hasOutcome: true, outcomeOptional: true, canFail: true, outcomes: []string{"ok"}},
-	"close": {usage: "A: close -> ok", actor: true, hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
+	"warm-up": {usage: "A: warm-up", actor: true},
+	"close":   {usage: "A: close -> ok", actor: true, hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
 	"acquire": {usage: "A: acquire NAME[:MODE]... [options] -> granted $h | queued $w | pending $w | REASON", actor: true,
 		minArgs: 1, maxArgs: -1, opts: acquireOpts, hasOutcome: true, canFail: true, outcomes: []string{"granted", "queued", "pending"}},
 	"try": {usage: "A: try NAME[:MODE]... [options] -> granted $h | HELD", actor: true, minArgs: 1, maxArgs: -1,
@@ -92,8 +93,8 @@ var verbs = map[string]verb{
 	"pause":  {usage: "pause A | n1 | leader | followers [for=2s]", minArgs: 1, maxArgs: 1, opts: []string{"for"}},
 	"resume": {usage: "resume A | n1 | nodes", minArgs: 1, maxArgs: 1},
 	"kill":   {usage: "kill A | n1 | leader | followers", minArgs: 1, maxArgs: 1},
-	"flood": {usage: "A: flood N NAME [same] [options] -> granted | queued", actor: true, minArgs: 2,
-		maxArgs: 2, opts: append([]string{"same"}, acquireOpts...), hasOutcome: true, outcomes: []string{"granted", "queued"}},
+	"flood": {usage: "A: flood N NAME [same] [options] -> granted | queued | pending", actor: true, minArgs: 2,
+		maxArgs: 2, opts: append([]string{"same"}, acquireOpts...), hasOutcome: true, outcomes: []string{"granted", "queued", "pending"}},
 	"call": {usage: "call METHOD {json} [node=n1] -> ok $x path=value | REASON", minArgs: 2, maxArgs: 2, rawArgs: true,
 		opts: []string{"node"}, hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
 	"converge":   {usage: "converge [within=]", opts: []string{"within"}},
@@ -108,11 +109,20 @@ var verbs = map[string]verb{
 		minArgs: 1, maxArgs: 1, opts: []string{"nodes", "streams"}},
 	"heal": {usage: "heal A", minArgs: 1, maxArgs: 1},
 	"fault": {usage: "fault A OPERATION drop-request | drop-response | duplicate | delay-request=1s | delay-response=1s | " +
-		"error=REASON [times=] [skip=] [node=] [leader=n2]",
-		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "error", "times", "skip", "leader", "node"}},
+		"error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
+		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
+	"clear-faults": {usage: "clear-faults A", minArgs: 1, maxArgs: 1},
 	"wire": {usage: "wire A OPERATION -> calls ...", minArgs: 2, maxArgs: 2, hasOutcome: true, outcomes: []string{"calls"},
 		opts: []string{"node", "since", "within"}},
 	"quiet": {usage: "quiet A during=1s", minArgs: 1, maxArgs: 1, opts: []string{"during"}},
+
+	"token": {usage: "token A [ttl=] [every=] [other-principal] | token A wrong|malformed|empty|missing|hang", minArgs: 1, maxArgs: 2,
+		opts: []string{"ttl", "every", "other-principal"}},
+	"revoke-tokens": {usage: "revoke-tokens A [old]", minArgs: 1, maxArgs: 1, opts: []string{"old"}},
+	"cert":          {usage: "cert A [ttl=] [every=] [key-only]", minArgs: 1, maxArgs: 1, opts: []string{"ttl", "every", "key-only"}},
+	"trust":         {usage: "trust A cluster|other", minArgs: 2, maxArgs: 2},
+	"allow":         {usage: "allow A [PREFIX...]", minArgs: 1, maxArgs: -1},
+	"quota":         {usage: "quota A [max-grants=] [rate=] [burst=]", minArgs: 1, maxArgs: 1, opts: []string{"max-grants", "rate", "burst"}},
 }
 
 // processVerbs disrupt a driver if their argument is an actor, and the cluster otherwise.

@@ -30,8 +30,9 @@ const (
 
 // Cluster is a set of nodes under test.
 type Cluster struct {
-	Nodes []*Node
-	dir   string // data directory; empty for an external server
+	Nodes    []*Node
+	Security *Security // nil for an open cluster
+	dir      string    // data directory; empty for an external server
 
 	reservations []net.PacketConn // see reservePorts
 
@@ -41,8 +42,9 @@ type Cluster struct {
 
 // Node is one server process. Methods that change its state must not be called concurrently.
 type Node struct {
-	Name string
-	URL  string
+	Name   string
+	URL    string
+	Client *http.Client // authenticates as the administrator if the node is secured
 
 	argv    []string
 	process *proc.Process
@@ -51,7 +53,7 @@ type Node struct {
 
 // External returns a cluster for an already running server, which the runner cannot disrupt.
 func External(url string) *Cluster {
-	return &Cluster{Nodes: []*Node{{Name: "n1", URL: url}}}
+	return &Cluster{Nodes: []*Node{{Name: "n1", URL: url, Client: http.DefaultClient}}}
 }
 
 // Managed reports whether the runner started the cluster and controls its processes.
@@ -60,10 +62,19 @@ func (c *Cluster) Managed() bool { return c.dir != "" }
 // Start launches a cluster and waits until every node is a healthy voter. It retries with new ports
 // if another process takes one first.
 func Start(ctx context.Context, binary string, nodes int) (*Cluster, error) {
+	return start(ctx, binary, nodes, nil)
+}
+
+// StartSecure is like Start for a cluster with TLS, authentication and an empty policy.
+func StartSecure(ctx context.Context, binary string, nodes int) (*Cluster, error) {
+	return start(ctx, binary, nodes, newSecurity())
+}
+
+func start(ctx context.Context, binary string, nodes int, security *Security) (*Cluster, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errors.New("timed out waiting for the cluster to start"))
 	defer cancel()
 	for {
-		c, err := tryStart(ctx, binary, nodes)
+		c, err := tryStart(ctx, binary, nodes, security)
 		if c == nil || err == nil {
 			return c, err
 		}
@@ -75,12 +86,12 @@ func Start(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 }
 
 // tryStart makes one attempt to start a cluster. On error, the caller must stop a non-nil cluster.
-func tryStart(ctx context.Context, binary string, nodes int) (*Cluster, error) {
+func tryStart(ctx context.Context, binary string, nodes int, security *Security) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "holdfast-conformance-")
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{dir: dir}
+	c := &Cluster{dir: dir, Security: security}
 	port, err := c.reservePorts(3 * nodes)
 	if err != nil {
 		return c, err
@@ -91,12 +102,17 @@ func tryStart(ctx context.Context, binary string, nodes int) (*Cluster, error) {
 	}
 	for i := range nodes {
 		name := "n" + strconv.Itoa(i+1)
-		n := &Node{Name: name, URL: "http://" + address(port+3*i), argv: []string{binary, "server",
+		n := &Node{Name: name, URL: "http://" + address(port+3*i), Client: http.DefaultClient, argv: []string{binary, "server",
 			"--dir", filepath.Join(dir, name), "--client-port", strconv.Itoa(port + 3*i)}}
 		if nodes == 1 {
 			n.argv = append(n.argv, "--bootstrap")
 		} else {
 			n.argv = append(n.argv, "--bootstrap-expect", strconv.Itoa(nodes), "--join", strings.Join(peers, ","))
+		}
+		if security != nil {
+			if err := security.configure(n, filepath.Join(dir, name+"-secrets")); err != nil {
+				return c, err
+			}
 		}
 		if err := n.Restart(); err != nil {
 			return c, err
@@ -166,7 +182,7 @@ func (c *Cluster) Node(name string) *Node {
 func (n *Node) Status(ctx context.Context) (*v1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return holdfastv1connect.NewClusterServiceClient(http.DefaultClient, n.URL).GetStatus(ctx, &v1.GetStatusRequest{})
+	return holdfastv1connect.NewClusterServiceClient(n.Client, n.URL).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
 // waitReady blocks until every node is a healthy voter.
@@ -243,7 +259,7 @@ func (c *Cluster) Transfer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = holdfastv1connect.NewClusterServiceClient(http.DefaultClient, from.URL).
+	_, err = holdfastv1connect.NewClusterServiceClient(from.Client, from.URL).
 		TransferLeadership(ctx, &v1.TransferLeadershipRequest{})
 	if err != nil {
 		return err

@@ -100,7 +100,7 @@ type runner struct {
 	infos    []*pb.Driver // Hello response of each SDK
 	shared   map[engine.Variant]*driver.Driver
 	idle     map[string][]*driver.Driver // dedicated drivers available for reuse, by SDK
-	clusters map[int]*servers.Cluster
+	clusters map[clusterKind]*servers.Cluster
 	prefix   string
 
 	mu      sync.Mutex
@@ -112,7 +112,7 @@ type runner struct {
 // Run executes the suite. It returns an error only if setup fails; case failures are in the report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	r := &runner{cfg: cfg, report: &Report{Started: time.Now()}, shared: map[engine.Variant]*driver.Driver{},
-		idle: map[string][]*driver.Driver{}, clusters: map[int]*servers.Cluster{}, prefix: fmt.Sprintf("c%05d", rand.IntN(100_000))}
+		idle: map[string][]*driver.Driver{}, clusters: map[clusterKind]*servers.Cluster{}, prefix: fmt.Sprintf("c%05d", rand.IntN(100_000))}
 	defer r.cleanUp()
 	if err := r.startDrivers(ctx); err != nil {
 		return nil, err
@@ -178,15 +178,6 @@ func (r *runner) startDriver(ctx context.Context, sdk string) (*driver.Driver, e
 	return d, err
 }
 
-func (r *runner) startServers(ctx context.Context, nodes int) (err error) {
-	if r.cfg.Server != "" {
-		r.clusters[nodes] = servers.External(r.cfg.Server)
-		return nil
-	}
-	r.clusters[nodes], err = servers.Start(ctx, r.cfg.Binary, nodes)
-	return err
-}
-
 // plan groups runs for scheduling. Regular runs share clusters and drivers, disruptive runs have
 // their own, and heavy runs execute last with reduced parallelism.
 type plan struct{ regular, disruptive, heavy []*CaseRun }
@@ -200,6 +191,10 @@ func (r *runner) plan() plan {
 		}
 		if c.DisruptsServers && r.cfg.Server != "" {
 			r.report.Skipped = append(r.report.Skipped, c.ID()+": disrupts servers, which is not possible with --server")
+			continue
+		}
+		if c.Secure && r.cfg.Server != "" {
+			r.report.Skipped = append(r.report.Skipped, c.ID()+": replaces the policy, which is not possible with --server")
 			continue
 		}
 		if c.Nodes != 0 && !slices.Contains(r.cfg.Nodes, c.Nodes) {
@@ -338,10 +333,11 @@ func (r *runner) execute(ctx context.Context, run *CaseRun) engine.Result {
 	r.next++
 	namespace := fmt.Sprintf("%s-%d", r.prefix, r.next)
 	r.mu.Unlock()
-	env := engine.Env{Servers: r.clusters[run.Nodes], Namespace: namespace, Scale: r.cfg.Scale,
+	kind := clusterKind{nodes: run.Nodes, secure: run.testCase.Secure}
+	env := engine.Env{Servers: r.clusters[kind], Namespace: namespace, Scale: r.cfg.Scale,
 		Driver: func(_ string, variant engine.Variant) (*driver.Driver, error) { return r.sharedDriver(ctx, variant) }}
 	if run.testCase.DisruptsServers {
-		cluster, err := servers.Start(ctx, r.cfg.Binary, run.Nodes)
+		cluster, err := r.startCluster(ctx, kind)
 		if err != nil {
 			return engine.Result{Err: err}
 		}
@@ -358,7 +354,7 @@ func (r *runner) execute(ctx context.Context, run *CaseRun) engine.Result {
 			return nil, err
 		}
 		dedicated = append(dedicated, d)
-		warmUp(ctx, d, variant.Flavor, env.Servers)
+		warmUp(ctx, d, variant.Flavor, r.clusters[clusterKind{nodes: run.Nodes}])
 		return d, nil
 	}
 	result := engine.Run(ctx, run.testCase, run.assignment, env)

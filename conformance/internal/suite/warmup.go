@@ -24,7 +24,7 @@ func (r *runner) warmUpDrivers(ctx context.Context) {
 			wg.Go(func() {
 				d, err := r.sharedDriver(ctx, engine.Variant{SDK: info.GetSdk(), Flavor: flavor})
 				if err == nil { // the cases report startup errors
-					warmUp(ctx, d, flavor, r.clusters[slices.Min(r.cfg.Nodes)])
+					warmUp(ctx, d, flavor, r.clusters[clusterKind{nodes: slices.Min(r.cfg.Nodes)}])
 				}
 			})
 		}

@@ -606,7 +606,22 @@ type Open struct {
 	Authority string `protobuf:"bytes,10,opt,name=authority,proto3" json:"authority,omitempty"`
 	// For https endpoints, the client certificate followed by its private key (PKCS #8, P-256), in
 	// PEM format. Empty for no client certificate.
-	Identity      string `protobuf:"bytes,11,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity string `protobuf:"bytes,11,opt,name=identity,proto3" json:"identity,omitempty"`
+	// Bearer token to pass as a value. At most one of the three token fields is set. They and the TLS
+	// files require the `auth` feature.
+	AuthToken string `protobuf:"bytes,12,opt,name=auth_token,json=authToken,proto3" json:"auth_token,omitempty"`
+	// Path to pass to the SDK as its token file.
+	AuthTokenFile string `protobuf:"bytes,13,opt,name=auth_token_file,json=authTokenFile,proto3" json:"auth_token_file,omitempty"`
+	// Path of a file that the driver's token callback reads on every call. It contains a token, a
+	// space and the expiry in Unix milliseconds, or 0 for none. The callback blocks for a minute if
+	// the token is `hang`, and fails if the file is missing.
+	AuthCallbackFile string `protobuf:"bytes,14,opt,name=auth_callback_file,json=authCallbackFile,proto3" json:"auth_callback_file,omitempty"`
+	// Path of the CA bundle to pass to the SDK, or empty.
+	CaFile string `protobuf:"bytes,15,opt,name=ca_file,json=caFile,proto3" json:"ca_file,omitempty"`
+	// Path of the client certificate to pass to the SDK, or empty.
+	CertFile string `protobuf:"bytes,16,opt,name=cert_file,json=certFile,proto3" json:"cert_file,omitempty"`
+	// Path of the private key for `cert_file`.
+	KeyFile       string `protobuf:"bytes,17,opt,name=key_file,json=keyFile,proto3" json:"key_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -714,6 +729,48 @@ func (x *Open) GetAuthority() string {
 func (x *Open) GetIdentity() string {
 	if x != nil {
 		return x.Identity
+	}
+	return ""
+}
+
+func (x *Open) GetAuthToken() string {
+	if x != nil {
+		return x.AuthToken
+	}
+	return ""
+}
+
+func (x *Open) GetAuthTokenFile() string {
+	if x != nil {
+		return x.AuthTokenFile
+	}
+	return ""
+}
+
+func (x *Open) GetAuthCallbackFile() string {
+	if x != nil {
+		return x.AuthCallbackFile
+	}
+	return ""
+}
+
+func (x *Open) GetCaFile() string {
+	if x != nil {
+		return x.CaFile
+	}
+	return ""
+}
+
+func (x *Open) GetCertFile() string {
+	if x != nil {
+		return x.CertFile
+	}
+	return ""
+}
+
+func (x *Open) GetKeyFile() string {
+	if x != nil {
+		return x.KeyFile
 	}
 	return ""
 }
@@ -1894,7 +1951,9 @@ type Failure struct {
 	// Steps of the deadlock cycle, with the cells `session`, `name` and `mode`.
 	Cycle []*Row `protobuf:"bytes,6,rep,name=cycle,proto3" json:"cycle,omitempty"`
 	// True if the SDK classifies the error as the cluster being unavailable.
-	Unavailable   bool `protobuf:"varint,7,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	Unavailable bool `protobuf:"varint,7,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	// Retry delay that the server suggested, in milliseconds.
+	RetryAfterMs  uint32 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1976,6 +2035,13 @@ func (x *Failure) GetUnavailable() bool {
 		return x.Unavailable
 	}
 	return false
+}
+
+func (x *Failure) GetRetryAfterMs() uint32 {
+	if x != nil {
+		return x.RetryAfterMs
+	}
+	return 0
 }
 
 // Handle is the state of a lock handle as reported by the SDK.
@@ -2324,7 +2390,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x05fence\x18\x10 \x01(\v2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n" +
 	"\x05extra\x18\x11 \x01(\v2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extraB\b\n" +
 	"\x06action\"\a\n" +
-	"\x05Hello\"\xb0\x03\n" +
+	"\x05Hello\"\xf6\x04\n" +
 	"\x04Open\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06flavor\x18\x02 \x01(\tR\x06flavor\x12\x1c\n" +
@@ -2337,7 +2403,14 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\bmetadata\x18\t \x01(\tR\bmetadata\x12\x1c\n" +
 	"\tauthority\x18\n" +
 	" \x01(\tR\tauthority\x12\x1a\n" +
-	"\bidentity\x18\v \x01(\tR\bidentityB\t\n" +
+	"\bidentity\x18\v \x01(\tR\bidentity\x12\x1d\n" +
+	"\n" +
+	"auth_token\x18\f \x01(\tR\tauthToken\x12&\n" +
+	"\x0fauth_token_file\x18\r \x01(\tR\rauthTokenFile\x12,\n" +
+	"\x12auth_callback_file\x18\x0e \x01(\tR\x10authCallbackFile\x12\x17\n" +
+	"\aca_file\x18\x0f \x01(\tR\x06caFile\x12\x1b\n" +
+	"\tcert_file\x18\x10 \x01(\tR\bcertFile\x12\x19\n" +
+	"\bkey_file\x18\x11 \x01(\tR\akeyFileB\t\n" +
 	"\a_ttl_msB\x12\n" +
 	"\x10_call_timeout_msB\x13\n" +
 	"\x11_safety_margin_msB\x10\n" +
@@ -2433,7 +2506,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x06handle\x18\x05 \x01(\v2\x1f.holdfast.conformance.v1.HandleR\x06handle\x120\n" +
 	"\x04rows\x18\x06 \x03(\v2\x1c.holdfast.conformance.v1.RowR\x04rows\x12\x1a\n" +
 	"\battempts\x18\a \x01(\rR\battempts\x127\n" +
-	"\x06driver\x18\b \x01(\v2\x1f.holdfast.conformance.v1.DriverR\x06driver\"\xf5\x01\n" +
+	"\x06driver\x18\b \x01(\v2\x1f.holdfast.conformance.v1.DriverR\x06driver\"\x9b\x02\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\tR\x05limit\x12\x12\n" +
@@ -2441,7 +2514,8 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\rR\bposition\x128\n" +
 	"\bblockers\x18\x05 \x03(\v2\x1c.holdfast.conformance.v1.RowR\bblockers\x122\n" +
 	"\x05cycle\x18\x06 \x03(\v2\x1c.holdfast.conformance.v1.RowR\x05cycle\x12 \n" +
-	"\vunavailable\x18\a \x01(\bR\vunavailable\"\x8a\x02\n" +
+	"\vunavailable\x18\a \x01(\bR\vunavailable\x12$\n" +
+	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs\"\x8a\x02\n" +
 	"\x06Handle\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x12\n" +
 	"\x04lost\x18\x02 \x01(\tR\x04lost\x12\x14\n" +

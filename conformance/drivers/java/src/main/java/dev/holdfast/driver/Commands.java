@@ -1,6 +1,7 @@
 package dev.holdfast.driver;
 
 import dev.holdfast.AcquireOptions;
+import dev.holdfast.AuthToken;
 import dev.holdfast.DeadlockAction;
 import dev.holdfast.Election;
 import dev.holdfast.Handle;
@@ -26,8 +27,11 @@ import dev.holdfast.errors.LostException;
 import dev.holdfast.fence.Access;
 import dev.holdfast.fence.Guard;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -155,7 +159,7 @@ final class Commands {
     Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "lock-unlock-other"));
+            "auth", "lock-unlock-other"));
     if (Runtime.version().feature() >= 21) {
       t.addFeatures("virtual-threads");
     }
@@ -171,8 +175,23 @@ final class Commands {
     b = o.hasFollowLeader() ? b.followLeader(o.getFollowLeader()) : b;
     b = o.getAuthority().isEmpty() ? b : b.trustManagers(Pem.trust(o.getAuthority()));
     b = o.getIdentity().isEmpty() ? b : b.keyManagers(Pem.keys(o.getIdentity()));
+    b = b.authToken(o.getAuthToken()).tlsFiles(path(o.getCaFile()), path(o.getCertFile()), path(o.getKeyFile()));
+    b = o.getAuthTokenFile().isEmpty() ? b : b.authTokenFile(path(o.getAuthTokenFile()));
+    b = o.getAuthCallbackFile().isEmpty() ? b : b.authTokenProvider(() -> readToken(path(o.getAuthCallbackFile())));
     clients.put(o.getClient(),
         new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
+  }
+
+  private static Path path(String text) {
+    return text.isEmpty() ? null : Path.of(text);
+  }
+
+  private static AuthToken readToken(Path file) throws IOException, InterruptedException {
+    String[] fields = Files.readString(file).split(" ");
+    if (fields[0].equals("hang")) {
+      Thread.sleep(60_000);
+    }
+    return new AuthToken(fields[0], fields[1].equals("0") ? null : Instant.ofEpochMilli(Long.parseLong(fields[1])));
   }
 
   /** Runs an action on a handle and reports the handle's resulting state. */

@@ -69,7 +69,8 @@ final class Rows {
     String reason = e.getClass().getName();
     if (e instanceof HoldfastException known) {
       reason = known.reason().name();
-      f.setField(known.field()).setLimit(known.limit()).setPosition(known.position());
+      f.setField(known.field()).setLimit(known.limit()).setPosition(known.position())
+          .setRetryAfterMs((int) known.retryAfter().toMillis());
       known.blockers().forEach(b -> f.addBlockers(row("kind", b.kind().name().toLowerCase(Locale.ROOT), "name",
           b.name(), "mode", b.mode().letters(), "session", b.sessionId(), "grant", b.grantId())));
       known.cycle().forEach(s -> f.addCycle(row("session", s.sessionId(), "name", s.claim().name(), "mode",
@@ -112,7 +113,8 @@ final class Rows {
       }
       case LOOK_KIND_SESSIONS -> (async ? c.listSessionsAsync().join().stream() : c.listSessions())
           .map(s -> row("what", "session", "session", s.id(), "namespace", s.namespace(), "metadata", s.metadata(),
-              "ttl_ms", s.ttl().toMillis(), "grants", s.grants(), "waiting", s.waiting())).toList();
+              "ttl_ms", s.ttl().toMillis(), "grants", s.grants(), "waiting", s.waiting(), "principal", s.principal()))
+          .toList();
       case LOOK_KIND_EXPLAIN -> explain(async
           ? c.explainLockAsync(l.getName()).join() : c.explainLock(l.getName()));
       case LOOK_KIND_LEADER -> {
@@ -131,10 +133,10 @@ final class Rows {
         l.tombstones().size()));
     l.holders().forEach(h -> rows.add(row("what", "holder", "name", l.name(), "session", h.sessionId(), "owner",
         h.owner(), "mode", h.mode().letters(), "token", h.grant().token(), "grant", h.grant().id(), "depth",
-        h.grant().depth(), "metadata", h.metadata(), "implied", h.implied())));
+        h.grant().depth(), "metadata", h.metadata(), "implied", h.implied(), "principal", h.principal())));
     l.waiters().forEach(w -> rows.add(row("what", "waiter", "name", l.name(), "session", w.sessionId(), "owner",
         w.owner(), "mode", w.mode().letters(), "position", w.position(), "priority", w.priority(), "metadata",
-        w.metadata(), "converts", w.converts())));
+        w.metadata(), "converts", w.converts(), "principal", w.principal())));
     l.tombstones().forEach(g -> rows.add(row("what", "tombstone", "name", l.name(), "mode", g.mode().letters(), "grant",
         g.grantId())));
     return rows;
