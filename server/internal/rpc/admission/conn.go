@@ -17,11 +17,21 @@ const (
 	handshakeTimeout = 5 * time.Second
 	// tlsBytes is the memory that TLS adds to a connection with small records.
 	tlsBytes = 12 << 10
+	// Handshakes above typicalHandshakeBytes count as in flight. TLS holds their input in two buffers.
+	typicalHandshakeBytes = 8 << 10
+	maxHandshakeBytes     = 32 << 10
+	handshakeMemoryFactor = 4
+	// maxHeaderFields ends an HTTP/1.1 connection before net/http spends time on parsing the fields.
+	maxHeaderFields = 500
 	// typicalBufferBytes is the buffer space that connectionBytes already includes.
 	typicalBufferBytes = 16 << 10
 )
 
-var errConnectionMemory = errors.New("connections exceed their share of the memory limit")
+var (
+	errConnectionMemory  = errors.New("connections exceed their share of the memory limit")
+	errHandshakeTooLarge = errors.New("the TLS handshake is too large")
+	errTooManyFields     = errors.New("too many header fields")
+)
 
 // conn is a client connection, above TLS. It estimates the memory that net/http and crypto/tls
 // spend on input before, or instead of, calling a handler. They offer no hook for that, so conn
@@ -50,6 +60,8 @@ type conn struct {
 	backlogged  bool     // whether backlog is tracked
 	// The remaining fields are for HTTP/1.1.
 	inHandler     bool
+	headerDone    bool // stays set while net/http discards the rest of the body
+	headerFields  int
 	headerBytes   int // estimated memory of the header that is being read
 	lastReadBytes int // the same for the latest Read, which may have begun a pipelined request
 }
@@ -117,12 +129,22 @@ func (c *conn) handshake(secure *tls.Conn) error {
 		return err
 	}
 	c.tlsState = new(secure.ConnectionState())
-	return nil
+	c.setBacklog(0)
+	return c.countTLSInput(0) // The buffers outlive the handshake.
 }
 
 // countTLSInput charges for a record or handshake message, which TLS buffers until it is complete.
 func (c *conn) countTLSInput(n int) error {
-	if c.tlsInput += n; c.tlsInput <= c.maxTLSInput {
+	c.tlsInput += n
+	if c.tlsState == nil && c.tlsInput > maxHandshakeBytes {
+		return errHandshakeTooLarge
+	}
+	if c.tlsState == nil && c.tlsInput > typicalHandshakeBytes {
+		// Large handshakes evict each other, instead of the idle connections of other clients.
+		c.setBacklog(handshakeMemoryFactor * c.tlsInput)
+		return nil
+	}
+	if c.tlsInput <= c.maxTLSInput {
 		return nil
 	}
 	c.maxTLSInput = c.tlsInput
@@ -135,8 +157,7 @@ func (c *conn) scan(data []byte) error {
 		data = c.skipPreface(data)
 	}
 	if c.frames == nil {
-		c.scanHTTP1(data)
-		return nil
+		return c.scanHTTP1(data)
 	}
 	buffered, malformed := c.frames.bufferBytes(), c.frames.malformed
 	if err := c.frames.scan(data); err != nil {
@@ -144,9 +165,7 @@ func (c *conn) scan(data []byte) error {
 	}
 	if c.frames.malformed > malformed {
 		// The end of these requests is not observable, so they count until the connection closes.
-		c.mu.Lock()
-		c.setBacklogLocked(c.frames.malformed * malformedRequestBytes)
-		c.mu.Unlock()
+		c.setBacklog(c.frames.malformed * malformedRequestBytes)
 	}
 	if c.frames.bufferBytes() > buffered {
 		return c.chargeBuffers()
@@ -169,22 +188,33 @@ func (c *conn) skipPreface(data []byte) []byte {
 }
 
 // scanHTTP1 charges for an unfinished header. Parsing expands short fields about 25 times.
-func (c *conn) scanHTTP1(data []byte) {
-	fields := min(bytes.Count(data, []byte{'\n'}), bytes.Count(data, []byte{':'})+1)
+func (c *conn) scanHTTP1(data []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastReadBytes = fields * headerFieldOverhead
+	c.lastReadBytes = countFields(data) * headerFieldOverhead
 	if !c.inHandler {
 		c.headerBytes += c.lastReadBytes + requestMemoryFactor*len(data)
 		c.setBacklogLocked(c.headerBytes)
 	}
+	if !c.headerDone {
+		header, _, _ := bytes.Cut(data, []byte("\r\n\r\n"))
+		if c.headerFields += countFields(header); c.headerFields > maxHeaderFields {
+			return errTooManyFields
+		}
+	}
+	return nil
+}
+
+// countFields returns an upper bound on the number of header fields that end in data.
+func countFields(data []byte) int {
+	return min(bytes.Count(data, []byte{'\n'}), bytes.Count(data, []byte{':'})+1)
 }
 
 // enterHandler reports that an HTTP/1.1 header is complete.
 func (c *conn) enterHandler() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inHandler = true
+	c.inHandler, c.headerDone = true, true
 	c.setBacklogLocked(0)
 }
 
@@ -195,6 +225,19 @@ func (c *conn) leaveHandler(headerBytes int) {
 	defer c.mu.Unlock()
 	c.inHandler, c.headerBytes = false, max(headerBytes, c.lastReadBytes)
 	c.setBacklogLocked(c.headerBytes)
+}
+
+// becameIdle reports that the next input starts a request.
+func (c *conn) becameIdle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.headerDone, c.headerFields = false, 0
+}
+
+func (c *conn) setBacklog(size int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.setBacklogLocked(size)
 }
 
 func (c *conn) setBacklogLocked(size int) {

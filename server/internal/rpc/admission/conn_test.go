@@ -73,7 +73,7 @@ func TestStalledConnectionsAreClosed(t *testing.T) {
 	for name, input := range map[string]string{
 		"withheld credit":   noCredit + string(requests(3)),
 		"malformed request": noCredit + string(requests(1, "upgrade", "x")),
-		"unfinished header": "POST / HTTP/1.1\r\n" + strings.Repeat("a:\n", 600),
+		"unfinished header": "POST / HTTP/1.1\r\n" + strings.Repeat("a:\n", 400),
 	} {
 		t.Run(name, func(t *testing.T) {
 			budget, server := NewBudget(1<<20), httptest.NewUnstartedServer(http.NotFoundHandler())

@@ -130,6 +130,9 @@ func (l *ConnectionLimit) setState(conn net.Conn, state http.ConnState) {
 	case state == http.StateClosed:
 		l.removeLocked(conn)
 	case state == http.StateIdle:
+		if c, ok := conn.(interface{ becameIdle() }); ok {
+			c.becameIdle()
+		}
 		l.idleSince[conn] = time.Now()
 	default:
 		l.idleSince[conn] = time.Time{}

@@ -54,6 +54,7 @@ func withExchange(next http.Handler) http.Handler {
 		}
 		defer e.handlerReturned(r)
 		if e.headerBytes > maxHeaderMemory {
+			r.Header, r.Trailer = nil, nil // net/http can retain r for a while after the connection is closed.
 			w.Header().Set("Connection", "close")
 			w.WriteHeader(http.StatusRequestHeaderFieldsTooLarge)
 			return

@@ -5,6 +5,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // readsPerRound is the number of socket reads admitted per round of the Go scheduler.
@@ -43,6 +44,7 @@ type throttledConn struct {
 	net.Conn
 	throttle *readThrottle
 	onRead   func(n int) error // may be nil; an error fails the read
+	closed   atomic.Bool
 }
 
 // findThrottled returns the throttledConn that conn is or wraps, or nil.
@@ -54,17 +56,27 @@ func findThrottled(conn net.Conn) *throttledConn {
 	return throttled
 }
 
+// Read reports the data to onRead before it waits, and drops it if the connection was evicted during
+// the wait. Otherwise thousands of waiting connections could each hold memory that is not counted.
 func (c *throttledConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if n > 0 {
-		c.throttle.wait()
+	if n == 0 {
+		return 0, err
 	}
-	if err == nil && c.onRead != nil {
+	if c.onRead != nil {
 		if err := c.onRead(n); err != nil {
 			return 0, err
 		}
 	}
+	if c.throttle.wait(); c.closed.Load() {
+		return 0, net.ErrClosed
+	}
 	return n, err
+}
+
+func (c *throttledConn) Close() error {
+	c.closed.Store(true)
+	return c.Conn.Close()
 }
 
 // CloseWrite lets net/http half-close the connection, so that a TCP reset does not discard the last

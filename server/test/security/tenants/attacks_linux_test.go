@@ -116,10 +116,10 @@ func shortNames(n int64, suffix string) string {
 	return names.String()
 }
 
-// http1Header returns a request header with 3,000 fields, without the blank line that ends it.
-func http1Header() []byte {
+// http1Header returns a request header with many fields, without the blank line that ends it.
+func http1Header(fields int64) []byte {
 	return []byte("POST " + holdfastv1connect.LockServiceAcquireProcedure + " HTTP/1.1\r\nHost: 127.0.0.1\r\n" +
-		"Content-Type: application/json\r\nContent-Length: 2\r\n" + shortNames(3000, ":\n"))
+		"Content-Type: application/json\r\nContent-Length: 2\r\n" + shortNames(fields, ":\n"))
 }
 
 // unfinishedHandshake returns all but three bytes of a TLS ClientHello of 64 KiB.

@@ -166,14 +166,16 @@ func BenchmarkNoisyNeighbor(b *testing.B) {
 	verifyLock, client, f := c.holdLock(), c.sdkClient(quiet, c.Endpoints()...), c.newFlood()
 	measure(b, client) // warm-up
 	var alone, flooded []time.Duration
+	var seconds float64 // of flooding
 	for b.Loop() {
 		alone = append(alone, measure(b, client))
+		start := time.Now()
 		f.during(func() { flooded = append(flooded, measure(b, client)) })
+		seconds += time.Since(start).Seconds()
 		b.Logf("P95 alone %v, with flood %v", alone[len(alone)-1], flooded[len(flooded)-1])
 	}
 	verifyLock()
 	without, with := percentile(alone, 50).Seconds(), percentile(flooded, 50).Seconds()
-	seconds := roundTime.Seconds() * float64(len(flooded))
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(1000*without, "p95-alone-ms")
 	b.ReportMetric(1000*with, "p95-flooded-ms")
