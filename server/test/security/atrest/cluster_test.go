@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
 const (
@@ -22,18 +23,7 @@ const (
 
 var binary string
 
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "holdfast")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "holdfast")
-	if out, err := exec.Command("go", "build", "-o", binary, "github.com/holdfast-dev/holdfast/server/cmd/holdfast").CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("build: %v\n%s", err, out))
-	}
-	m.Run()
-}
+func TestMain(m *testing.M) { testbinary.Main(m, &binary) }
 
 func noError(t *testing.T, err error) {
 	t.Helper()

@@ -3,7 +3,6 @@ package audit
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"io"
 	"os"
 	"os/exec"
@@ -18,9 +17,12 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
-var prebuilt = flag.String("binary", "", "holdfast executable to test (default: build one)")
+var binary string
+
+func TestMain(m *testing.M) { testbinary.Main(m, &binary) }
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -34,7 +36,6 @@ type cluster struct {
 	*devcluster.Cluster
 	t       *testing.T
 	ctx     context.Context
-	binary  string
 	token   string
 	billing *holdfast.Client
 }
@@ -42,16 +43,9 @@ type cluster struct {
 func startCluster(t *testing.T, nodes int, args ...string) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
-	c := &cluster{t: t, ctx: ctx, binary: *prebuilt}
-	if c.binary == "" {
-		c.binary = filepath.Join(t.TempDir(), "holdfast")
-		out, err := exec.Command("go", "build", "-o", c.binary, "github.com/holdfast-dev/holdfast/server/cmd/holdfast").CombinedOutput()
-		if err != nil {
-			t.Fatalf("build: %v\n%s", err, out)
-		}
-	}
+	c := &cluster{t: t, ctx: ctx}
 	var err error
-	c.Cluster, err = devcluster.New(devcluster.Config{Binary: c.binary, Dir: t.TempDir(), Nodes: nodes, Secure: true, ServerArgs: args})
+	c.Cluster, err = devcluster.New(devcluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: nodes, Secure: true, ServerArgs: args})
 	check(t, err)
 	t.Cleanup(c.killAll)
 	check(t, c.Start(ctx))
@@ -93,7 +87,7 @@ func (c *cluster) run(code int, args ...string) string {
 
 func (c *cluster) runAs(token string, code int, args ...string) string {
 	c.t.Helper()
-	cmd := exec.CommandContext(c.ctx, c.binary, args...)
+	cmd := exec.CommandContext(c.ctx, binary, args...)
 	var stderr strings.Builder
 	cmd.Stderr, cmd.Env = &stderr, []string{
 		"HOLDFAST_ENDPOINTS=" + strings.Join(c.Endpoints(), ","), "HOLDFAST_CACERT=" + c.Credentials.CAFile, "HOLDFAST_AUTH_TOKEN=" + token,

@@ -2,7 +2,6 @@ package authn
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
 const (
@@ -23,16 +23,7 @@ const (
 
 var binary string
 
-func TestMain(m *testing.M) {
-	dir := must(os.MkdirTemp("", "holdfast-authn"))
-	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "holdfast")
-	build := exec.Command("go", "build", "-o", binary, "github.com/holdfast-dev/holdfast/server/cmd/holdfast")
-	if out, err := build.CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("build: %v\n%s", err, out))
-	}
-	m.Run()
-}
+func TestMain(m *testing.M) { testbinary.Main(m, &binary) }
 
 func must[T any](value T, err error) T {
 	if err != nil {
