@@ -19,6 +19,11 @@ bench-failover: conformance-drivers
 	go -C conformance build -o $(ROOT)/.bin/ ./cmd/failover-bench
 	.bin/failover-bench -sdk $(CONFORMANCE_SDKS)
 
+# Measure the cost of security, encryption and auditing, and the effect of a flooding tenant (7 minutes).
+.PHONY: bench-security
+bench-security:
+	$(GO_TEST) -p 1 -run '^$$' -bench . -benchtime 5x ./server/test/security/cost ./server/test/security/tenants
+
 # Compare with etcd, ZooKeeper and Redis. Installs the last two with apt-get (19 minutes).
 .PHONY: bench-peers
 bench-peers: build .bin/bench .bin/etcd
