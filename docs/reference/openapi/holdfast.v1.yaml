@@ -20,6 +20,3170 @@ info:
 servers:
   - url: http://127.0.0.1:7480
     description: A local node started with "make run"
+security:
+  - bearerToken: []
+  - clientCertificate: []
+  - {}
+components:
+  securitySchemes:
+    bearerToken:
+      type: http
+      scheme: bearer
+      description: An API token, the admin token or a JWT. See docs/guides/authentication.md.
+    clientCertificate:
+      type: mutualTLS
+      description: A client certificate. It is ignored if the request has a bearer token.
+  schemas:
+    connect-protocol-version:
+      type: number
+      title: Connect-Protocol-Version
+      enum:
+        - 1
+      description: Define the version of the Connect protocol
+      const: 1
+    connect-timeout-header:
+      type: integer
+      title: Connect-Timeout-Ms
+      description: Define the timeout, in ms
+      minimum: 1
+      maximum: 9999999999
+    connect.error:
+      type: object
+      properties:
+        code:
+          type: string
+          examples:
+            - not_found
+          enum:
+            - canceled
+            - unknown
+            - invalid_argument
+            - deadline_exceeded
+            - not_found
+            - already_exists
+            - permission_denied
+            - resource_exhausted
+            - failed_precondition
+            - aborted
+            - out_of_range
+            - unimplemented
+            - internal
+            - unavailable
+            - data_loss
+            - unauthenticated
+          description: The status code, which should be an enum value of [google.rpc.Code][google.rpc.Code].
+        message:
+          type: string
+          description: A developer-facing error message, which should be in English. Any user-facing error message should be localized and sent in the [google.rpc.Status.details][google.rpc.Status.details] field, or localized by the client.
+        details:
+          type: array
+          items:
+            $ref: '#/components/schemas/connect.error_details.Any'
+          description: A list of messages that carry the error details. There is no limit on the number of messages.
+      title: Connect Error
+      additionalProperties: true
+      description: 'Error type returned by Connect: https://connectrpc.com/docs/go/errors/#http-representation'
+      required: [code, message]
+    connect.error_details.Any:
+      type: object
+      properties:
+        type:
+          type: string
+          description: Always `holdfast.v1.Error`.
+        value:
+          type: string
+          description: 'The message in binary protobuf, as base64 without padding.'
+        debug:
+          title: Debug
+          description: The same message in JSON.
+          $ref: '#/components/schemas/holdfast.v1.Error'
+      additionalProperties: true
+      description: Contains an arbitrary serialized message along with a @type that describes the type of the serialized message, with an additional debug field for ConnectRPC error details.
+      required: [type, value]
+    google.protobuf.Duration:
+      type: string
+      description: Seconds followed by `s`, with up to nine fractional digits.
+      pattern: '^[0-9]{1,12}(\.[0-9]{1,9})?s$'
+      examples: [30s, 0.5s]
+    google.protobuf.ListValue:
+      type: object
+      properties:
+        values:
+          type: array
+          items:
+            $ref: '#/components/schemas/google.protobuf.Value'
+          title: values
+          description: Repeated field of dynamically typed values.
+      title: ListValue
+      additionalProperties: false
+      description: Represents a JSON array.
+    google.protobuf.NullValue:
+      type: string
+      title: NullValue
+      enum:
+        - NULL_VALUE
+      description: |-
+        Represents a JSON `null`.
+
+         `NullValue` is a sentinel, using an enum with only one value to represent
+         the null value for the `Value` type union.
+
+         A field of type `NullValue` with any value other than `0` is considered
+         invalid. Most ProtoJSON serializers will emit a `Value` with a `null_value`
+         set as a JSON `null` regardless of the integer value, and so will round trip
+         to a `0` value.
+    google.protobuf.Struct:
+      type: object
+      additionalProperties:
+        $ref: '#/components/schemas/google.protobuf.Value'
+      description: |-
+        Represents a JSON object.
+
+         An unordered key-value map, intending to perfectly capture the semantics of a
+         JSON object. This enables parsing any arbitrary JSON payload as a message
+         field in ProtoJSON format.
+
+         This follows RFC 8259 guidelines for interoperable JSON: notably this type
+         cannot represent large Int64 values or `NaN`/`Infinity` numbers,
+         since the JSON format generally does not support those values in its number
+         type.
+
+         If you do not intend to parse arbitrary JSON into your message, a custom
+         typed message should be preferred instead of using this type.
+    google.protobuf.Struct.FieldsEntry:
+      type: object
+      properties:
+        key:
+          type: string
+          title: key
+        value:
+          title: value
+          $ref: '#/components/schemas/google.protobuf.Value'
+      title: FieldsEntry
+      additionalProperties: false
+    google.protobuf.Timestamp:
+      type: string
+      examples:
+        - "2023-01-15T01:30:15.01Z"
+        - "2024-12-25T12:00:00Z"
+      format: date-time
+      description: |-
+        A Timestamp represents a point in time independent of any time zone or local
+         calendar, encoded as a count of seconds and fractions of seconds at
+         nanosecond resolution. The count is relative to an epoch at UTC midnight on
+         January 1, 1970, in the proleptic Gregorian calendar which extends the
+         Gregorian calendar backwards to year one.
+
+         All minutes are 60 seconds long. Leap seconds are "smeared" so that no leap
+         second table is needed for interpretation, using a [24-hour linear
+         smear](https://developers.google.com/time/smear).
+
+         The range is from 0001-01-01T00:00:00Z to 9999-12-31T23:59:59.999999999Z. By
+         restricting to that range, we ensure that we can convert to and from [RFC
+         3339](https://www.ietf.org/rfc/rfc3339.txt) date strings.
+
+         # Examples
+
+         Example 1: Compute Timestamp from POSIX `time()`.
+
+             Timestamp timestamp;
+             timestamp.set_seconds(time(NULL));
+             timestamp.set_nanos(0);
+
+         Example 2: Compute Timestamp from POSIX `gettimeofday()`.
+
+             struct timeval tv;
+             gettimeofday(&tv, NULL);
+
+             Timestamp timestamp;
+             timestamp.set_seconds(tv.tv_sec);
+             timestamp.set_nanos(tv.tv_usec * 1000);
+
+         Example 3: Compute Timestamp from Win32 `GetSystemTimeAsFileTime()`.
+
+             FILETIME ft;
+             GetSystemTimeAsFileTime(&ft);
+             UINT64 ticks = (((UINT64)ft.dwHighDateTime) << 32) | ft.dwLowDateTime;
+
+             // A Windows tick is 100 nanoseconds. Windows epoch 1601-01-01T00:00:00Z
+             // is 11644473600 seconds before Unix epoch 1970-01-01T00:00:00Z.
+             Timestamp timestamp;
+             timestamp.set_seconds((INT64) ((ticks / 10000000) - 11644473600LL));
+             timestamp.set_nanos((INT32) ((ticks % 10000000) * 100));
+
+         Example 4: Compute Timestamp from Java `System.currentTimeMillis()`.
+
+             long millis = System.currentTimeMillis();
+
+             Timestamp timestamp = Timestamp.newBuilder().setSeconds(millis / 1000)
+                 .setNanos((int) ((millis % 1000) * 1000000)).build();
+
+         Example 5: Compute Timestamp from Java `Instant.now()`.
+
+             Instant now = Instant.now();
+
+             Timestamp timestamp =
+                 Timestamp.newBuilder().setSeconds(now.getEpochSecond())
+                     .setNanos(now.getNano()).build();
+
+         Example 6: Compute Timestamp from current time in Python.
+
+             timestamp = Timestamp()
+             timestamp.GetCurrentTime()
+
+         # JSON Mapping
+
+         In JSON format, the Timestamp type is encoded as a string in the
+         [RFC 3339](https://www.ietf.org/rfc/rfc3339.txt) format. That is, the
+         format is "{year}-{month}-{day}T{hour}:{min}:{sec}[.{frac_sec}]Z"
+         where {year} is always expressed using four digits while {month}, {day},
+         {hour}, {min}, and {sec} are zero-padded to two digits each. The fractional
+         seconds, which can go up to 9 digits (i.e. up to 1 nanosecond resolution),
+         are optional. The "Z" suffix indicates the timezone ("UTC"); the timezone
+         is required. A ProtoJSON serializer should always use UTC (as indicated by
+         "Z") when printing the Timestamp type and a ProtoJSON parser should be
+         able to accept both UTC and other timezones (as indicated by an offset).
+
+         For example, "2017-01-15T01:30:15.01Z" encodes 15.01 seconds past
+         01:30 UTC on January 15, 2017.
+
+         In JavaScript, one can convert a Date object to this format using the
+         standard
+         [toISOString()](https://developer.mozilla.org/en-US/docs/Web/JavaScript/Reference/Global_Objects/Date/toISOString)
+         method. In Python, a standard `datetime.datetime` object can be converted
+         to this format using
+         [`strftime`](https://docs.python.org/2/library/time.html#time.strftime) with
+         the time format spec '%Y-%m-%dT%H:%M:%S.%fZ'. Likewise, in Java, one can use
+         the Joda Time's [`ISODateTimeFormat.dateTime()`](
+         http://joda-time.sourceforge.net/apidocs/org/joda/time/format/ISODateTimeFormat.html#dateTime()
+         ) to obtain a formatter capable of generating timestamps in this format.
+    google.protobuf.Value:
+      oneOf:
+        - type: "null"
+        - type: number
+        - type: string
+        - type: boolean
+        - type: array
+        - type: object
+          additionalProperties: true
+      description: |-
+        Represents a JSON value.
+
+         `Value` represents a dynamically typed value which can be either
+         null, a number, a string, a boolean, a recursive struct value, or a
+         list of values. A producer of value is expected to set one of these
+         variants. Absence of any variant is an invalid state.
+    holdfast.v1.AcquireRequest:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Name of the lock to acquire, such as `orders/42` (HF-1.1). Set either `name` or `claims`.
+        mode:
+          title: mode
+          description: 'Mode for `name`. Default: exclusive. Must be unset when `claims` is used.'
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        claims:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Claim'
+          title: claims
+          description: 'Locks to acquire atomically: 1 to 64 claims with distinct names. Set either `name` or `claims`.'
+        wait:
+          title: wait
+          description: |-
+            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+             Default: 0, which returns HELD if the request cannot be granted immediately.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: |-
+            Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
+             the grant (HF-4.12).
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: |-
+            Owner key, at most 128 bytes. It identifies a thread, task or job within the session. Requests
+             with the same session and owner key do not conflict with each other (HF-2.4). Default: empty.
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: |-
+            Idempotency key, unique within the session and starting at 1. A retry with the same ID is not
+             executed again. 0 disables deduplication (HF-7.1). Without a session, leave this field and
+             `acked` unset and use `nonce`.
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+        priority:
+          type: integer
+          title: priority
+          format: int32
+          description: |-
+            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+             preferred as deadlock victims (HF-8.3). Default: 0.
+        lease:
+          title: lease
+          description: |-
+            Lease duration, from 100 ms to 30 days. The grant expires after this time unless the holder
+             calls `Renew`, even if the session is alive (HF-2.5). Default: no lease.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        maxHold:
+          title: max_hold
+          description: |-
+            Maximum hold time, from 100 ms to 30 days. The grant expires after this time regardless of
+             renewals (HF-2.5). Default: unlimited.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        lockDelay:
+          title: lock_delay
+          description: |-
+            Time for which conflicting requests stay blocked after the grant ends uncleanly, for example by
+             expiry or revocation, from 0 to 60 s (HF-4.11). Default: 0.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        onDeadlock:
+          title: on_deadlock
+          description: 'Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.'
+          $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
+        reentrant:
+          type:
+            - boolean
+            - "null"
+          title: reentrant
+          description: |-
+            Whether the request may re-enter a grant of the same owner that covers all of its claims. If
+             false, such a request returns HELD (HF-5.1). Default: true.
+        metadata:
+          type: string
+          title: metadata
+          description: Free-form text that `GetLock` and `ListLocks` return with the holder or waiter. At most 4 KiB.
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace of the implicit session. Allowed only without a session. Default: `default`.'
+        ttl:
+          title: ttl
+          description: 'TTL of the implicit session, from 1 s to 24 h. Allowed only without a session. Default: 30 s.'
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        nonce:
+          type: string
+          title: nonce
+          description: |-
+            Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
+             with the same nonce is treated as the same request (HF-4.12).
+        parents:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.GrantRef'
+          title: parents
+          description: |-
+            Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
+             for them, but still waits for every other holder, including other requests with the same
+             parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
+             ignored.
+      title: AcquireRequest
+      additionalProperties: false
+      description: AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
+      anyOf: [{required: [name]}, {required: [claims]}]
+    holdfast.v1.AcquireResponse:
+      type: object
+      properties:
+        outcome:
+          title: outcome
+          description: Outcome of the request. The caller holds the lock only if this is GRANTED and `ended` is unset.
+          $ref: '#/components/schemas/holdfast.v1.Outcome'
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the implicit session, if the acquire opened one. Release, Renew and Convert require it.
+          pattern: ^[0-9]{1,20}$
+        grant:
+          title: grant
+          description: The new or re-entered grant. Set when the outcome is GRANTED.
+          $ref: '#/components/schemas/holdfast.v1.Grant'
+        position:
+          type: integer
+          title: position
+          description: Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
+        blockers:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Blocker'
+          title: blockers
+          description: |-
+            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
+        blockersTotal:
+          type: integer
+          title: blockers_total
+          description: Total number of blockers, including those omitted from `blockers`.
+        cycle:
+          title: cycle
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
+          $ref: '#/components/schemas/holdfast.v1.Cycle'
+        ended:
+          title: ended
+          description: |-
+            For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
+             longer held, the reason the grant ended (HF-2.9).
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        detail:
+          type: string
+          title: detail
+          description: The operator's explanation for a revocation, if one was provided.
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        firstIndex:
+          type: string
+          title: first_index
+          format: int64
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
+          pattern: ^[0-9]{1,20}$
+        cluster:
+          title: cluster
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: AcquireResponse
+      additionalProperties: false
+      description: AcquireResponse reports the outcome of an acquire.
+      required: [outcome, stamp]
+    holdfast.v1.AddMemberRequest:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: 'ID of the node: at most 128 ASCII letters, digits, `-`, `_` and `.`. Required.'
+        peerAddress:
+          type: string
+          title: peer_address
+          description: Address (`host:port`) at which other nodes reach the node, at most 256 bytes. Required.
+      title: AddMemberRequest
+      additionalProperties: false
+      description: AddMemberRequest identifies a running node that is waiting to join the cluster.
+      required: [nodeId, peerAddress]
+    holdfast.v1.AddMemberResponse:
+      type: object
+      properties:
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that the node joined.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: AddMemberResponse
+      additionalProperties: false
+      description: AddMemberResponse confirms that the node was added.
+    holdfast.v1.ApiToken:
+      type: object
+      properties:
+        id:
+          type: string
+          title: id
+          description: Public identifier of the token.
+        name:
+          type: string
+          title: name
+          description: |-
+            The token authenticates as the principal `token:NAME`. Several tokens can share a name, so that
+             a client can switch to a new token and keep its session.
+        createTime:
+          title: create_time
+          description: Time of creation.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        expireTime:
+          title: expire_time
+          description: Time of expiry.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        createdBy:
+          type: string
+          title: created_by
+          description: Principal that created the token.
+      title: ApiToken
+      additionalProperties: false
+      description: ApiToken describes an API token.
+      required: [id, name, createTime, expireTime]
+    holdfast.v1.AuditLock:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Lock name.
+        mode:
+          type: string
+          title: mode
+          description: 'Lock mode, if there is one: `IS`, `IX`, `S`, `SIX` or `X`.'
+      title: AuditLock
+      additionalProperties: false
+      description: AuditLock is a lock in an audit record.
+    holdfast.v1.AuditRecord:
+      type: object
+      properties:
+        seq:
+          type: string
+          title: seq
+          format: int64
+          description: Position of the line among this node's lines of the same category.
+          pattern: ^[0-9]{1,20}$
+        time:
+          title: time
+          description: Wall-clock time at which the leader appended the entry or, without `index`, this node's time.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        index:
+          type: string
+          title: index
+          format: int64
+          description: Raft index of the entry that caused the record. Unset if only this node has the record.
+          pattern: ^[0-9]{1,20}$
+        ordinal:
+          type: integer
+          title: ordinal
+          description: One-based position among the entry's records. With `index`, it identifies the record on all nodes.
+        principal:
+          type: string
+          title: principal
+          description: |-
+            Who acted or, for the end of a wait or grant, who owned it. Unset for the cluster's own
+             actions and for failed authentications.
+        action:
+          type: string
+          title: action
+          description: What was done, such as `lock.acquire` or `policy.set`.
+        result:
+          type: string
+          title: result
+          description: How it ended, such as `done`, `granted` or `permission_denied`.
+        namespace:
+          type: string
+          title: namespace
+          description: Namespace of the locks or the session.
+        locks:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.AuditLock'
+          title: locks
+          description: Locks that the action named.
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session.
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: Key of the owner within the session.
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: Request ID, which links the start of a wait to its outcome.
+          pattern: ^[0-9]{1,20}$
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant.
+          pattern: ^[0-9]{1,20}$
+        fencingToken:
+          type: string
+          title: fencing_token
+          format: int64
+          description: Fencing token of the grant.
+          pattern: ^[0-9]{1,20}$
+        depth:
+          type: integer
+          title: depth
+          description: Re-entry depth of the grant after a re-entry or a release that did not end it.
+        target:
+          type: string
+          title: target
+          description: What the action applied to, such as a node, an API token, a principal or an RPC method.
+        reason:
+          type: string
+          title: reason
+          description: The operator's reason for a revocation, or the cause of a failure.
+        remote:
+          type: string
+          title: remote
+          description: IP address from which a denied request came.
+        count:
+          type: string
+          title: count
+          format: int64
+          description: Number of denied requests that the record stands for.
+          pattern: ^[0-9]{1,20}$
+        details:
+          title: details
+          description: Further values that depend on the action.
+          $ref: '#/components/schemas/google.protobuf.Struct'
+        hash:
+          type: string
+          title: hash
+          description: SHA-256 hash that chains the line to its predecessor, in hexadecimal.
+      title: AuditRecord
+      additionalProperties: false
+      description: |-
+        AuditRecord describes one action. A record in an audit file is this message in JSON, with the
+         field names as written here. Fields that do not apply are unset.
+    holdfast.v1.AuditRule:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: Namespace, or `*` for all. Required.
+        prefix:
+          type: string
+          title: prefix
+          description: Lock name prefix, matched by whole segments. Empty matches every name.
+      title: AuditRule
+      additionalProperties: false
+      description: AuditRule selects locks whose operations are written to the audit log.
+    holdfast.v1.AwaitLeaderRequest:
+      type: object
+      properties:
+        afterTerm:
+          type: string
+          title: after_term
+          format: int64
+          description: The term from an earlier response; 0 accepts any leader.
+          pattern: ^[0-9]{1,20}$
+      title: AwaitLeaderRequest
+      additionalProperties: false
+      description: AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
+    holdfast.v1.AwaitLeaderResponse:
+      type: object
+      properties:
+        cluster:
+          title: cluster
+          description: The current term and its leader.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: AwaitLeaderResponse
+      additionalProperties: false
+      description: AwaitLeaderResponse identifies the leader.
+    holdfast.v1.Blocker:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: |-
+            Lock name on which the conflict occurs. It is `$redacted` if the caller may not read that name,
+             in which case only `mode` and `kind` are also set (HF-15.8).
+        mode:
+          title: mode
+          description: Mode that the blocker holds or requests.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        kind:
+          title: kind
+          description: Whether the blocker is a holder, a tombstone or a waiter.
+          $ref: '#/components/schemas/holdfast.v1.BlockerKind'
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session of the holder or waiter; 0 for a tombstone.
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the holder's grant, or of the grant that left the tombstone; 0 for a waiter.
+          pattern: ^[0-9]{1,20}$
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: Request ID of the waiter; 0 for a holder or tombstone.
+          pattern: ^[0-9]{1,20}$
+      title: Blocker
+      additionalProperties: false
+      description: Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
+      required: [name, mode, kind]
+    holdfast.v1.BlockerKind:
+      type: string
+      title: BlockerKind
+      enum:
+        - BLOCKER_KIND_UNSPECIFIED
+        - BLOCKER_KIND_HOLDER
+        - BLOCKER_KIND_TOMBSTONE
+        - BLOCKER_KIND_WAITER
+      description: BlockerKind is the type of a `Blocker`.
+    holdfast.v1.CancelRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session of the request to cancel. Required, except within `Execute`.
+          pattern: ^[0-9]{1,20}$
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: |-
+            Request ID of the acquire or conversion to cancel. Required. If that request has not arrived
+             yet, it returns CANCELLED when it does (HF-4.9).
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+      title: CancelRequest
+      additionalProperties: false
+      description: |-
+        CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
+         of its own.
+      required: [requestId]
+    holdfast.v1.CancelResponse:
+      type: object
+      properties:
+        outcome:
+          title: outcome
+          description: CANCELLED, or the final outcome that the request had already reached.
+          $ref: '#/components/schemas/holdfast.v1.Outcome'
+        grant:
+          title: grant
+          description: The grant, if the request was granted before the cancellation arrived.
+          $ref: '#/components/schemas/holdfast.v1.Grant'
+        cycle:
+          title: cycle
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
+          $ref: '#/components/schemas/holdfast.v1.Cycle'
+        ended:
+          title: ended
+          description: The reason the session or grant ended, if it did.
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        firstIndex:
+          type: string
+          title: first_index
+          format: int64
+          description: If the request already had a final outcome, the Raft index of that outcome; otherwise 0.
+          pattern: ^[0-9]{1,20}$
+        cluster:
+          title: cluster
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: CancelResponse
+      additionalProperties: false
+      description: CancelResponse reports the final outcome of the request that the caller tried to cancel.
+      required: [outcome, stamp]
+    holdfast.v1.CheckAccessRequest:
+      type: object
+      properties:
+        action:
+          type: string
+          title: action
+          description: Action to check; see Rule. Required.
+        namespace:
+          type: string
+          title: namespace
+          description: 'For a lock action, the namespace (default: `default`).'
+        name:
+          type: string
+          title: name
+          description: For a lock action, the lock name. Empty checks for access to the whole namespace.
+        principal:
+          type: string
+          title: principal
+          description: 'Principal to check (default: the caller).'
+        groups:
+          type: array
+          items:
+            type: string
+          title: groups
+          description: Groups to assume for `principal`.
+      title: CheckAccessRequest
+      additionalProperties: false
+      description: CheckAccessRequest describes the action to check.
+      required: [action]
+    holdfast.v1.CheckAccessResponse:
+      type: object
+      properties:
+        allowed:
+          type: boolean
+          title: allowed
+          description: Whether the action is allowed.
+        role:
+          type: string
+          title: role
+          description: Name of a role that allows the action, if there is one.
+      title: CheckAccessResponse
+      additionalProperties: false
+      description: CheckAccessResponse is the access decision.
+    holdfast.v1.Claim:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: |-
+            Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).
+             In a response, a name that the caller may not read is replaced by `$redacted` (HF-15.8).
+        mode:
+          title: mode
+          description: 'Lock mode. Default: exclusive.'
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        slots:
+          type: integer
+          title: slots
+          description: Reserved for semaphores. Must be 0 or 1 (HF-3.5).
+      title: Claim
+      additionalProperties: false
+      description: Claim is a lock name and the mode in which it is requested or held.
+      required: [name]
+    holdfast.v1.CloseSessionRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session to close. Required.
+          pattern: ^[0-9]{1,20}$
+        abandon:
+          type: boolean
+          title: abandon
+          description: |-
+            Set this if the client considers the session lost and work under its locks may still be
+             running. The grants then end uncleanly, so their lock delays apply (HF-4.11).
+      title: CloseSessionRequest
+      additionalProperties: false
+      description: CloseSessionRequest identifies the session to close.
+      required: [sessionId]
+    holdfast.v1.CloseSessionResponse:
+      type: object
+      properties:
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: CloseSessionResponse
+      additionalProperties: false
+      description: CloseSessionResponse confirms that the session has ended.
+      required: [stamp, cluster]
+    holdfast.v1.ClusterRef:
+      type: object
+      properties:
+        clusterId:
+          type: string
+          title: cluster_id
+          description: Cluster ID, generated at bootstrap.
+        epoch:
+          type: integer
+          title: epoch
+          description: |-
+            Epoch of the cluster. It starts at 0, increases on every restore, and forms the upper 15 bits
+             of each fencing token (HF-6.2, HF-6.3).
+        leader:
+          type: string
+          title: leader
+          description: Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
+        term:
+          type: string
+          title: term
+          format: int64
+          description: Raft term of the responding node; see ClusterService.AwaitLeader.
+          pattern: ^[0-9]{1,20}$
+      title: ClusterRef
+      additionalProperties: false
+      description: |-
+        ClusterRef identifies the cluster incarnation that produced a response, and its leader. Clients
+         use it to detect a replaced or restored cluster.
+    holdfast.v1.ConvertRequest:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant to convert. Required.
+          pattern: ^[0-9]{1,20}$
+        name:
+          type: string
+          title: name
+          description: Lock name of the claim to change. Optional if the grant has only one claim and `drop` is false.
+        mode:
+          title: mode
+          description: 'New mode of the claim. There is no default: set either `mode` or `drop`.'
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        drop:
+          type: boolean
+          title: drop
+          description: |-
+            If true, removes the claim from the grant. Dropping the last claim fails with INVALID_ARGUMENT;
+             release the grant instead.
+        wait:
+          title: wait
+          description: |-
+            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
+             Default: 0, which returns HELD if the request cannot be granted immediately.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
+          pattern: ^[0-9]{1,20}$
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: |-
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+             an implicit session (HF-4.12).
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+        priority:
+          type: integer
+          title: priority
+          format: int32
+          description: |-
+            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
+             preferred as deadlock victims (HF-8.3). Default: 0.
+        onDeadlock:
+          title: on_deadlock
+          description: 'Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.'
+          $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
+        parents:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.GrantRef'
+          title: parents
+          description: |-
+            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
+             are nested in the converted grant count as parents of the conversion, in addition to the
+             grant's own.
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+      title: ConvertRequest
+      additionalProperties: false
+      description: ConvertRequest changes or drops one claim of a grant (HF-5.2).
+      required: [grantId]
+      anyOf: [{required: [mode]}, {required: [drop, name]}]
+    holdfast.v1.ConvertResponse:
+      type: object
+      properties:
+        outcome:
+          title: outcome
+          description: Outcome of the conversion. The claim has changed only if this is GRANTED.
+          $ref: '#/components/schemas/holdfast.v1.Outcome'
+        grant:
+          title: grant
+          description: |-
+            The converted grant. Set when the outcome is GRANTED. After an upgrade it has a new fencing
+             token.
+          $ref: '#/components/schemas/holdfast.v1.Grant'
+        position:
+          type: integer
+          title: position
+          description: Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
+        blockers:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Blocker'
+          title: blockers
+          description: |-
+            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
+             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
+        blockersTotal:
+          type: integer
+          title: blockers_total
+          description: Total number of blockers, including those omitted from `blockers`.
+        cycle:
+          title: cycle
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
+          $ref: '#/components/schemas/holdfast.v1.Cycle'
+        ended:
+          title: ended
+          description: |-
+            The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
+             to a replayed GRANTED whose grant is no longer held.
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        detail:
+          type: string
+          title: detail
+          description: The operator's explanation for a revocation, if one was provided.
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        firstIndex:
+          type: string
+          title: first_index
+          format: int64
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
+          pattern: ^[0-9]{1,20}$
+        cluster:
+          title: cluster
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ConvertResponse
+      additionalProperties: false
+      description: ConvertResponse reports the outcome of a conversion.
+      required: [outcome, stamp]
+    holdfast.v1.CreateTokenRequest:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: 'Name of the token: 1 to 128 letters, digits, `.`, `_`, `-` or `@`. Required.'
+        ttl:
+          title: ttl
+          description: 'Lifetime of the token, from 1 s to 10 years (default: 90 days).'
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: CreateTokenRequest
+      additionalProperties: false
+      description: CreateTokenRequest describes the token to create.
+      required: [name]
+    holdfast.v1.CreateTokenResponse:
+      type: object
+      properties:
+        token:
+          title: token
+          description: Description of the token.
+          $ref: '#/components/schemas/holdfast.v1.ApiToken'
+        secret:
+          type: string
+          title: secret
+          description: |-
+            Value to send as `Authorization: Bearer`. The server stores only its hash, so it cannot be
+             retrieved again.
+      title: CreateTokenResponse
+      additionalProperties: false
+      description: CreateTokenResponse contains the new token.
+      required: [token, secret]
+    holdfast.v1.Cycle:
+      type: object
+      properties:
+        steps:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.CycleStep'
+          title: steps
+          description: |-
+            Steps of the cycle, starting at the owner with the lowest session ID and owner key. Truncated
+             to 100 entries.
+      title: Cycle
+      additionalProperties: false
+      description: |-
+        Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
+         (HF-8.4).
+      required: [steps]
+    holdfast.v1.CycleStep:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session of the owner.
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        name:
+          type: string
+          title: name
+          description: |-
+            Lock name on which this owner waits for the next owner in the cycle. It is `$redacted` if the
+             caller may not read that name, in which case only `mode` is also set (HF-15.8).
+        mode:
+          title: mode
+          description: Mode requested on that name.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: Request ID of the waiting request.
+          pattern: ^[0-9]{1,20}$
+      title: CycleStep
+      additionalProperties: false
+      description: CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
+      required: [name, mode]
+    holdfast.v1.Deadlines:
+      type: object
+      properties:
+        sessionMs:
+          type: string
+          title: session_ms
+          format: int64
+          description: Time at which the session expires unless it is renewed.
+          pattern: ^[0-9]{1,20}$
+        leaseMs:
+          type: string
+          title: lease_ms
+          format: int64
+          description: Time at which the grant's lease expires unless it is renewed.
+          pattern: ^[0-9]{1,20}$
+        maxHoldMs:
+          type: string
+          title: max_hold_ms
+          format: int64
+          description: Time at which the grant expires regardless of renewals.
+          pattern: ^[0-9]{1,20}$
+      title: Deadlines
+      additionalProperties: false
+      description: |-
+        Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
+         converts a deadline D to its own clock as s + 0.99 * (D - T), where s is the local time before it
+         sent the command and T is `Stamp.time_ms` of the response (HF-2.9).
+    holdfast.v1.Deadlock:
+      type: object
+      properties:
+        cycle:
+          title: cycle
+          description: The owners that were waiting for each other.
+          $ref: '#/components/schemas/holdfast.v1.Cycle'
+        victim:
+          title: victim
+          description: The aborted request. Unset if the deadlock was resolved by reordering the wait queue (HF-8.3).
+          $ref: '#/components/schemas/holdfast.v1.CycleStep'
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the deadlock was resolved.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        age:
+          title: age
+          description: Cluster time elapsed since the deadlock was resolved.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: Deadlock
+      additionalProperties: false
+      description: Deadlock describes a resolved deadlock.
+      required: [cycle, stamp]
+    holdfast.v1.DeadlockAction:
+      type: string
+      title: DeadlockAction
+      enum:
+        - DEADLOCK_ACTION_UNSPECIFIED
+        - DEADLOCK_ACTION_ABORT_WAIT
+        - DEADLOCK_ACTION_RELEASE_OWNER
+      description: |-
+        DeadlockAction selects what the server does when a request is chosen as a deadlock victim
+         (HF-8.4).
+    holdfast.v1.EncryptionStatus:
+      type: object
+      properties:
+        members:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.MemberEncryption'
+          title: members
+          description: Members, sorted by node ID.
+        rotationComplete:
+          type: boolean
+          title: rotation_complete
+          description: |-
+            True if the cluster has a quorum, and no member has an error, an old data key, or a wrapping key
+             other than its first configured key.
+        unusedKeys:
+          type: array
+          items:
+            type: string
+          title: unused_keys
+          description: |-
+            IDs of the configured wrapping keys that no member needs any more, which can be destroyed. Empty
+             unless `rotation_complete` is true.
+      title: EncryptionStatus
+      additionalProperties: false
+      description: EncryptionStatus describes the keys of all members. It contains no secrets.
+    holdfast.v1.EndReason:
+      type: string
+      title: EndReason
+      enum:
+        - END_REASON_UNSPECIFIED
+        - END_REASON_RELEASED
+        - END_REASON_CLOSED
+        - END_REASON_ABANDONED
+        - END_REASON_SESSION_EXPIRED
+        - END_REASON_LEASE_EXPIRED
+        - END_REASON_MAX_HOLD_REACHED
+        - END_REASON_REVOKED
+        - END_REASON_DEADLOCK_VICTIM
+        - END_REASON_RESTORED
+      description: |-
+        EndReason is the reason a session or grant ended. RELEASED and CLOSED are clean ends; all others
+         trigger the grant's lock delay (HF-4.11).
+    holdfast.v1.Error:
+      type: object
+      properties:
+        reason:
+          title: reason
+          description: Machine-readable cause of the failure.
+          $ref: '#/components/schemas/holdfast.v1.ErrorReason'
+        message:
+          type: string
+          title: message
+          description: Human-readable description. The wording can change, so do not parse it.
+        field:
+          type: string
+          title: field
+          description: Path of the invalid request field, such as `operations[3].acquire.claims[0].name`.
+        limit:
+          type: string
+          title: limit
+          description: Human-readable description of the violated limit, such as `at most 64`.
+        hint:
+          type: string
+          title: hint
+          description: Human-readable suggestion for resolving the error.
+        retryAfter:
+          title: retry_after
+          description: Suggested delay before retrying. Set for QUEUE_FULL, QUOTA_EXCEEDED and RATE_LIMITED.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        leader:
+          type: string
+          title: leader
+          description: For NOT_LEADER, the base URL of the leader, if known.
+        ended:
+          title: ended
+          description: For SESSION_EXPIRED and NOT_HOLDER, the reason the session or grant ended, if known.
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        stamp:
+          title: stamp
+          description: |-
+            Log position and cluster time of the rejection. Set only if the command was committed and then
+             rejected by the state machine (HF-7.1).
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+      title: Error
+      additionalProperties: false
+      description: |-
+        Error is attached as a detail to every failed call. It is also the result of a failed operation
+         in a batch.
+      required: [reason, message]
+    holdfast.v1.ErrorReason:
+      type: string
+      title: ErrorReason
+      enum:
+        - ERROR_REASON_UNSPECIFIED
+        - ERROR_REASON_SESSION_EXPIRED
+        - ERROR_REASON_NOT_HOLDER
+        - ERROR_REASON_STALE_REQUEST
+        - ERROR_REASON_REQUEST_ID_REUSED
+        - ERROR_REASON_FROZEN
+        - ERROR_REASON_CONVERSION_WAITING
+        - ERROR_REASON_COMPACTED
+        - ERROR_REASON_SESSION_NOT_FOUND
+        - ERROR_REASON_NOT_LEADER
+        - ERROR_REASON_NO_QUORUM
+        - ERROR_REASON_OUTCOME_UNKNOWN
+        - ERROR_REASON_SHUTTING_DOWN
+        - ERROR_REASON_QUEUE_FULL
+        - ERROR_REASON_QUOTA_EXCEEDED
+        - ERROR_REASON_RATE_LIMITED
+        - ERROR_REASON_INVALID_NAME
+        - ERROR_REASON_INVALID_MODE
+        - ERROR_REASON_INVALID_TTL
+        - ERROR_REASON_INVALID_ARGUMENT
+        - ERROR_REASON_PERMISSION_DENIED
+        - ERROR_REASON_UNAUTHENTICATED
+        - ERROR_REASON_INTERNAL
+      description: |-
+        ErrorReason identifies the cause of a failure. Programs must branch on the reason, never on the
+         message text. Each value documents its status code, retry advice and an example message.
+    holdfast.v1.EventsRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session. Required.
+          pattern: ^[0-9]{1,20}$
+        cursor:
+          type: string
+          title: cursor
+          description: |-
+            Cursor of the last message received, or empty to start at the node's current position. If the
+             call fails with COMPACTED, open a stream without a cursor and resend each queued request with
+             its original request ID to learn its state (HF-7.5).
+      title: EventsRequest
+      additionalProperties: false
+      description: EventsRequest selects the session whose events are streamed.
+    holdfast.v1.EventsResponse:
+      type: object
+      properties:
+        kind:
+          title: kind
+          description: Type of the event.
+          $ref: '#/components/schemas/holdfast.v1.SessionEventKind'
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: For OUTCOME, the ID of the request that completed.
+          pattern: ^[0-9]{1,20}$
+        outcome:
+          title: outcome
+          description: For OUTCOME, the final outcome of the request.
+          $ref: '#/components/schemas/holdfast.v1.Outcome'
+        grant:
+          title: grant
+          description: For OUTCOME, the grant if the request was granted. For LOST, the grant that ended.
+          $ref: '#/components/schemas/holdfast.v1.Grant'
+        ended:
+          title: ended
+          description: For LOST and ENDED, the reason the grant or session ended.
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        cycle:
+          title: cycle
+          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
+          $ref: '#/components/schemas/holdfast.v1.Cycle'
+        detail:
+          type: string
+          title: detail
+          description: The operator's explanation for a revocation, if one was provided.
+        deadlines:
+          title: deadlines
+          description: For STATE, the session deadline.
+          $ref: '#/components/schemas/holdfast.v1.Deadlines'
+        stamp:
+          title: stamp
+          description: |-
+            Log position and cluster time of the event. Events can be delayed, so a client must not use
+             this time to convert deadlines to its own clock (HF-2.9).
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cursor:
+          type: string
+          title: cursor
+          description: Opaque stream position. Pass it in a new request, to any node, to resume after this message.
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: EventsResponse
+      additionalProperties: false
+      description: EventsResponse is one session event.
+    holdfast.v1.ExecuteRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: |-
+            Session that all operations belong to. Required. The operations must leave their own
+             `session_id`, `acked`, `namespace`, `ttl` and `nonce` fields unset.
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+        operations:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Operation'
+          title: operations
+          description: 'Operations to apply in order: 1 to 1,024, at most 256 KiB in total.'
+      title: ExecuteRequest
+      additionalProperties: false
+      description: ExecuteRequest is a batch of operations for one session.
+      required: [sessionId, operations]
+    holdfast.v1.ExecuteResponse:
+      type: object
+      properties:
+        results:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.OperationResult'
+          title: results
+          description: One result per operation, in request order.
+        deadlines:
+          title: deadlines
+          description: The session deadline after the batch was applied.
+          $ref: '#/components/schemas/holdfast.v1.Deadlines'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ExecuteResponse
+      additionalProperties: false
+      description: ExecuteResponse contains the results of a batch.
+      required: [results, cluster]
+    holdfast.v1.ExplainWaitRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session of the waiting request.
+          pattern: ^[0-9]{1,20}$
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: Request ID of the waiting request.
+          pattern: ^[0-9]{1,20}$
+        name:
+          type: string
+          title: name
+          description: Name of a lock. Selects the last waiter in that lock's queue.
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace of `name`. Default: `default`.'
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
+      title: ExplainWaitRequest
+      additionalProperties: false
+      description: |-
+        ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
+         `name`.
+      anyOf: [{required: [name]}, {required: [sessionId, requestId]}]
+    holdfast.v1.ExplainWaitResponse:
+      type: object
+      properties:
+        waiting:
+          type: boolean
+          title: waiting
+          description: True if the request is queued. If false, `waiter` and `steps` are unset.
+        waiter:
+          title: waiter
+          description: The queued request.
+          $ref: '#/components/schemas/holdfast.v1.Waiter'
+        steps:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.WaitStep'
+          title: steps
+          description: Direct and transitive blockers in breadth-first order. Truncated to 64 entries.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ExplainWaitResponse
+      additionalProperties: false
+      description: ExplainWaitResponse describes the chain of blockers of a request.
+      required: [stamp, cluster]
+    holdfast.v1.GetAuditCheckpointsRequest:
+      type: object
+      title: GetAuditCheckpointsRequest
+      additionalProperties: false
+      description: GetAuditCheckpointsRequest is empty.
+    holdfast.v1.GetAuditCheckpointsResponse:
+      type: object
+      properties:
+        checkpoints:
+          type: array
+          items:
+            type: string
+          title: checkpoints
+          description: One signed JSON object per category, in the form that `holdfast audit verify` reads.
+      title: GetAuditCheckpointsResponse
+      additionalProperties: false
+      description: GetAuditCheckpointsResponse contains the node's latest checkpoints.
+    holdfast.v1.GetEncryptionStatusRequest:
+      type: object
+      title: GetEncryptionStatusRequest
+      additionalProperties: false
+      description: GetEncryptionStatusRequest has no parameters.
+    holdfast.v1.GetEncryptionStatusResponse:
+      type: object
+      properties:
+        status:
+          title: status
+          description: Status of the cluster.
+          $ref: '#/components/schemas/holdfast.v1.EncryptionStatus'
+      title: GetEncryptionStatusResponse
+      additionalProperties: false
+      description: GetEncryptionStatusResponse reports the keys in use.
+    holdfast.v1.GetLockRequest:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Name of the lock. Required.
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to read from. Default: `default`.'
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
+      title: GetLockRequest
+      additionalProperties: false
+      description: GetLockRequest identifies the lock to read.
+      required: [name]
+    holdfast.v1.GetLockResponse:
+      type: object
+      properties:
+        lock:
+          title: lock
+          description: The lock. If it has no holders, waiters or tombstones, only its name is set.
+          $ref: '#/components/schemas/holdfast.v1.Lock'
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: GetLockResponse
+      additionalProperties: false
+      description: GetLockResponse contains the state of one lock.
+      required: [lock, stamp, cluster]
+    holdfast.v1.GetPolicyRequest:
+      type: object
+      title: GetPolicyRequest
+      additionalProperties: false
+      description: GetPolicyRequest is empty.
+    holdfast.v1.GetPolicyResponse:
+      type: object
+      properties:
+        policy:
+          title: policy
+          description: The policy. It is empty in a new cluster.
+          $ref: '#/components/schemas/holdfast.v1.Policy'
+        revision:
+          type: string
+          title: revision
+          format: int64
+          description: Number of times that the policy has changed.
+          pattern: ^[0-9]{1,20}$
+      title: GetPolicyResponse
+      additionalProperties: false
+      description: GetPolicyResponse contains the current policy.
+    holdfast.v1.GetStatusRequest:
+      type: object
+      title: GetStatusRequest
+      additionalProperties: false
+      description: GetStatusRequest has no parameters.
+    holdfast.v1.GetStatusResponse:
+      type: object
+      properties:
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        nodeId:
+          type: string
+          title: node_id
+          description: ID of the responding node.
+        leaderId:
+          type: string
+          title: leader_id
+          description: Node ID of the leader; empty if no leader is known.
+        term:
+          type: string
+          title: term
+          format: int64
+          description: Current Raft term of the responding node.
+          pattern: ^[0-9]{1,20}$
+        members:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Member'
+          title: members
+          description: Cluster members, sorted by node ID.
+        stamp:
+          title: stamp
+          description: Last log position that the responding node applied, and its cluster time.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        stateHash:
+          type: string
+          title: state_hash
+          description: |-
+            Hexadecimal hash of the replicated state at `stamp`. All replicas have the same hash at the
+             same index (HF-10.5).
+        semanticsVersion:
+          type: integer
+          title: semantics_version
+          description: Semantics version under which new log entries are applied (HF-10.7).
+        sessions:
+          type: string
+          title: sessions
+          format: int64
+          description: Number of live sessions in all namespaces.
+          pattern: ^[0-9]{1,20}$
+        grants:
+          type: string
+          title: grants
+          format: int64
+          description: Number of grants in all namespaces.
+          pattern: ^[0-9]{1,20}$
+        waiting:
+          type: string
+          title: waiting
+          format: int64
+          description: Number of queued requests in all namespaces.
+          pattern: ^[0-9]{1,20}$
+        serverVersion:
+          type: string
+          title: server_version
+          description: Software version of the responding node.
+        uptime:
+          title: uptime
+          description: Time since the responding node started.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        healthy:
+          type: boolean
+          title: healthy
+          description: 'True if the cluster can commit commands: it has a leader that can reach a majority of voters.'
+        memoryFull:
+          type: boolean
+          title: memory_full
+          description: |-
+            True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
+             is low on memory (HF-10.6).
+        insecure:
+          type: boolean
+          title: insecure
+          description: |-
+            True if the responding node was started with --insecure and lacks TLS or authentication
+             (HF-13.2).
+        redacted:
+          type: boolean
+          title: redacted
+          description: |-
+            True if the caller lacks the `monitor` action. The response then describes only the leader, the
+             health of the cluster and the members' roles and client URLs (HF-15.8).
+      title: GetStatusResponse
+      additionalProperties: false
+      description: GetStatusResponse is one node's view of the cluster.
+      required: [nodeId]
+    holdfast.v1.Grant:
+      type: object
+      properties:
+        id:
+          type: string
+          title: id
+          format: int64
+          description: ID of the grant. It comes from the fencing token counter and never changes.
+          pattern: ^[0-9]{1,20}$
+        token:
+          type: string
+          title: token
+          format: int64
+          description: |-
+            Current fencing token, a positive number. Send it with every access to the protected resource
+             (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
+             the existing token (HF-6.1).
+          pattern: ^[0-9]{1,20}$
+        claims:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Claim'
+          title: claims
+          description: Requested names and their modes. Implied claims on ancestors are not listed.
+        depth:
+          type: integer
+          title: depth
+          description: 'Reentrancy depth: the number of releases needed to end the grant.'
+        deadlines:
+          title: deadlines
+          description: Session, lease and max_hold deadlines, in cluster time.
+          $ref: '#/components/schemas/holdfast.v1.Deadlines'
+        expiresIn:
+          title: expires_in
+          description: |-
+            Time from the stamp of this response to the grant's earliest deadline, reduced by 1% for clock
+             drift. It does not account for network delay (HF-2.9).
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: Grant
+      additionalProperties: false
+      description: Grant is a set of locks that an owner acquired with one request (HF-5.1).
+      required: [id, token]
+    holdfast.v1.GrantRef:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant.
+          pattern: ^[0-9]{1,20}$
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: 'Session that holds the grant. Default: the session of the request.'
+          pattern: ^[0-9]{1,20}$
+      title: GrantRef
+      additionalProperties: false
+      description: GrantRef identifies a grant and the session that holds it.
+      required: [grantId]
+    holdfast.v1.Holder:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session that holds the grant.
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        mode:
+          title: mode
+          description: Mode in which the grant holds this name.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        implied:
+          type: boolean
+          title: implied
+          description: True if the grant holds this name only as an ancestor of a name that it requested (HF-3.3).
+        grant:
+          title: grant
+          description: The grant, including its fencing token and deadlines.
+          $ref: '#/components/schemas/holdfast.v1.Grant'
+        metadata:
+          type: string
+          title: metadata
+          description: Metadata from the acquire request.
+        age:
+          title: age
+          description: Cluster time elapsed since the grant was made.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the holder's session.
+        parentGrantIds:
+          type: array
+          items:
+            type: string
+            format: int64
+            pattern: ^[0-9]{1,20}$
+          title: parent_grant_ids
+          description: IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
+        principal:
+          type: string
+          title: principal
+          description: Principal that owns the session. Empty if authentication is disabled.
+      title: Holder
+      additionalProperties: false
+      description: Holder describes one grant on a lock name.
+      required: [sessionId, mode, grant]
+    holdfast.v1.ListAuditRecordsRequest:
+      type: object
+      properties:
+        category:
+          type: string
+          title: category
+          description: 'Category to list: `admin` (default), `denials` or `locks`.'
+        principal:
+          type: string
+          title: principal
+          description: Principal of the records.
+        action:
+          type: string
+          title: action
+          description: 'Action, or its first part: `token` matches `token.create`.'
+        result:
+          type: string
+          title: result
+          description: Result of the records.
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace of the records (default: all).'
+        prefix:
+          type: string
+          title: prefix
+          description: Lock name prefix, matched by whole segments.
+        startTime:
+          title: start_time
+          description: Earliest time, inclusive.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        endTime:
+          title: end_time
+          description: Latest time, exclusive.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of records to return, at most 1,000 (default: 100).'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response from the same node, or empty for the first page.
+      title: ListAuditRecordsRequest
+      additionalProperties: false
+      description: |-
+        ListAuditRecordsRequest selects a page of records. A record must match every filter that is set,
+         except that `audit.gap` records are subject only to `start_time`.
+    holdfast.v1.ListAuditRecordsResponse:
+      type: object
+      properties:
+        records:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.AuditRecord'
+          title: records
+          description: Records, newest first. A call searches about 1 MiB, so any page can be short or empty.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Value of `page_token` for the next page. Empty on the last page.
+        nodeId:
+          type: string
+          title: node_id
+          description: ID of the node whose log was read.
+      title: ListAuditRecordsResponse
+      additionalProperties: false
+      description: ListAuditRecordsResponse is a page of records.
+    holdfast.v1.ListDeadlocksRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to read from. Default: `default`.'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.'
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
+      title: ListDeadlocksRequest
+      additionalProperties: false
+      description: ListDeadlocksRequest selects the resolved deadlocks to return.
+    holdfast.v1.ListDeadlocksResponse:
+      type: object
+      properties:
+        deadlocks:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Deadlock'
+          title: deadlocks
+          description: Deadlocks, newest first. Truncated to 1 MiB.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListDeadlocksResponse
+      additionalProperties: false
+      description: ListDeadlocksResponse lists resolved deadlocks.
+      required: [stamp, cluster]
+    holdfast.v1.ListLocksRequest:
+      type: object
+      properties:
+        prefix:
+          type: string
+          title: prefix
+          description: |-
+            Restricts the list to this name and its descendants. It matches whole segments, so `a/b`
+             matches `a/b/c` but not `a/bc` (HF-1.3). Default: all locks.
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to read from. Default: `default`.'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of locks to return, from 1 to 1,000. Default: 100.'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
+      title: ListLocksRequest
+      additionalProperties: false
+      description: ListLocksRequest selects a page of locks.
+    holdfast.v1.ListLocksResponse:
+      type: object
+      properties:
+        locks:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Lock'
+          title: locks
+          description: |-
+            Locks sorted by name. A page that reaches a size limit has fewer than `page_size` entries even
+             if more locks follow (HF-9.1).
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListLocksResponse
+      additionalProperties: false
+      description: ListLocksResponse is a page of locks.
+      required: [stamp, cluster]
+    holdfast.v1.ListSessionsRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: |-
+            Namespace to read from. Default: `default`. The value `*` selects all namespaces, and requires
+             the `read` action on all of them.
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of sessions to return, from 1 to 1,000. Default: 100.'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum. By default the read is linearizable (HF-9.1).
+      title: ListSessionsRequest
+      additionalProperties: false
+      description: ListSessionsRequest selects a page of sessions.
+    holdfast.v1.ListSessionsResponse:
+      type: object
+      properties:
+        sessions:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.SessionInfo'
+          title: sessions
+          description: |-
+            Sessions sorted by ID. A page that reaches the 1 MiB limit has fewer than `page_size` entries
+             even if more sessions follow (HF-9.1).
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListSessionsResponse
+      additionalProperties: false
+      description: ListSessionsResponse is a page of sessions.
+      required: [stamp, cluster]
+    holdfast.v1.ListTokensRequest:
+      type: object
+      properties:
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of tokens to return, at most 1,000 (default: 100).'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response, or empty for the first page.
+      title: ListTokensRequest
+      additionalProperties: false
+      description: ListTokensRequest selects a page of tokens.
+    holdfast.v1.ListTokensResponse:
+      type: object
+      properties:
+        tokens:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.ApiToken'
+          title: tokens
+          description: Tokens, ordered by ID.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Value of `page_token` for the next page. Empty on the last page.
+      title: ListTokensResponse
+      additionalProperties: false
+      description: ListTokensResponse is a page of tokens.
+    holdfast.v1.Lock:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Name of the lock.
+        holders:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Holder'
+          title: holders
+          description: Current holders, sorted by grant ID. Truncated to 1,000 entries or 1 MiB.
+        holdersTotal:
+          type: integer
+          title: holders_total
+          description: Total number of holders, including those omitted from `holders`.
+        waiters:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Waiter'
+          title: waiters
+          description: Waiting requests in queue order. Truncated to 1,000 entries or 1 MiB.
+        waitersTotal:
+          type: integer
+          title: waiters_total
+          description: Total number of waiters, including those omitted from `waiters`.
+        tombstones:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Tombstone'
+          title: tombstones
+          description: Lock-delay tombstones left by grants that ended uncleanly (HF-4.11).
+      title: Lock
+      additionalProperties: false
+      description: Lock describes the state of one lock name.
+      required: [name]
+    holdfast.v1.LockEventKind:
+      type: string
+      title: LockEventKind
+      enum:
+        - LOCK_EVENT_KIND_UNSPECIFIED
+        - LOCK_EVENT_KIND_PROGRESS
+        - LOCK_EVENT_KIND_GRANTED
+        - LOCK_EVENT_KIND_QUEUED
+        - LOCK_EVENT_KIND_RELEASED
+        - LOCK_EVENT_KIND_EXPIRED
+        - LOCK_EVENT_KIND_REVOKED
+        - LOCK_EVENT_KIND_CANCELLED
+        - LOCK_EVENT_KIND_CONVERTED
+        - LOCK_EVENT_KIND_DEADLOCK
+      description: LockEventKind is the type of a `WatchLocks` message (HF-9.3).
+    holdfast.v1.Member:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: |-
+            ID of the node. It is stored in the node's data directory and is independent of its address
+             (HF-10.8).
+        peerAddress:
+          type: string
+          title: peer_address
+          description: Address (`host:port`) at which other nodes reach this member.
+        clientUrl:
+          type: string
+          title: client_url
+          description: Base URL of the member's client API; empty if the member could not be reached.
+        role:
+          title: role
+          description: Raft role of the member.
+          $ref: '#/components/schemas/holdfast.v1.MemberRole'
+        reachable:
+          type: boolean
+          title: reachable
+          description: True if the responding node could reach this member.
+        appliedIndex:
+          type: string
+          title: applied_index
+          format: int64
+          description: Last Raft index that the member applied; 0 if the member could not be reached.
+          pattern: ^[0-9]{1,20}$
+      title: Member
+      additionalProperties: false
+      description: Member describes one node of the cluster.
+      required: [nodeId, role]
+    holdfast.v1.MemberEncryption:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: ID of the member.
+        error:
+          type: string
+          title: error
+          description: Why the member could not be reached, rotate its keys or find its wrapping key; otherwise empty.
+        wrappingKey:
+          type: string
+          title: wrapping_key
+          description: |-
+            ID of the wrapping key that the member needs to restart: a KMS URI, or `file:` and a
+             fingerprint. Empty if the member is not encrypted or did not respond.
+        configuredKeys:
+          type: array
+          items:
+            type: string
+          title: configured_keys
+          description: IDs of the wrapping keys that are currently configured, in order.
+        dataKey:
+          type: string
+          title: data_key
+          description: ID of the data key that encrypts new data.
+        oldDataKeys:
+          type: array
+          items:
+            type: string
+          title: old_data_keys
+          description: IDs of the data keys that have not been retired yet.
+        rotateTime:
+          title: rotate_time
+          description: When `data_key` was generated.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+      title: MemberEncryption
+      additionalProperties: false
+      description: MemberEncryption describes the keys of one member.
+    holdfast.v1.MemberRole:
+      type: string
+      title: MemberRole
+      enum:
+        - MEMBER_ROLE_UNSPECIFIED
+        - MEMBER_ROLE_LEADER
+        - MEMBER_ROLE_FOLLOWER
+        - MEMBER_ROLE_LEARNER
+      description: MemberRole is the Raft role of a member.
+    holdfast.v1.Mode:
+      type: string
+      title: Mode
+      enum:
+        - MODE_UNSPECIFIED
+        - MODE_INTENTION_SHARED
+        - MODE_INTENTION_EXCLUSIVE
+        - MODE_SHARED
+        - MODE_SHARED_INTENTION_EXCLUSIVE
+        - MODE_EXCLUSIVE
+      description: |-
+        Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
+         compatible (HF-3.1).
+    holdfast.v1.OpenSessionRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: |-
+            Namespace of the session and all of its locks. It must match `[a-z][a-z0-9-]{0,62}` and must
+             not start with `sys` (HF-1.2). Default: `default`.
+        ttl:
+          title: ttl
+          description: |-
+            Time for which the session stays alive without a renewal, from 1 s to 24 h. A session with a
+             TTL under 5 s may not survive a failover (HF-2.1). Default: 30 s.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        metadata:
+          type: string
+          title: metadata
+          description: |-
+            Free-form description of the client, such as program, host and process ID, that appears in
+             listings. At most 4 KiB.
+        nonce:
+          type: string
+          title: nonce
+          description: |-
+            Client-generated idempotency key, at most 128 bytes. A retry with the same nonce returns the
+             same session (HF-7.4).
+      title: OpenSessionRequest
+      additionalProperties: false
+      description: OpenSessionRequest contains the settings of a new session.
+    holdfast.v1.OpenSessionResponse:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: 'ID of the session: an unpredictable number below 2^63 (HF-2.1).'
+          pattern: ^[0-9]{1,20}$
+        ttl:
+          title: ttl
+          description: Effective TTL of the session.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        deadlines:
+          title: deadlines
+          description: The session deadline. Only `session_ms` is set.
+          $ref: '#/components/schemas/holdfast.v1.Deadlines'
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: OpenSessionResponse
+      additionalProperties: false
+      description: OpenSessionResponse describes the new session.
+      required: [sessionId, ttl, deadlines, stamp, cluster]
+    holdfast.v1.Operation:
+      type: object
+      title: Operation
+      additionalProperties: false
+      description: Operation is one element of a batch. It wraps the request message of the corresponding RPC.
+      properties:
+        acquire:
+          title: acquire
+          description: Acquires one or more locks.
+          $ref: '#/components/schemas/holdfast.v1.AcquireRequest'
+        cancel:
+          title: cancel
+          description: Cancels a queued request.
+          $ref: '#/components/schemas/holdfast.v1.CancelRequest'
+        convert:
+          title: convert
+          description: Changes or drops a claim of a grant.
+          $ref: '#/components/schemas/holdfast.v1.ConvertRequest'
+        release:
+          title: release
+          description: Releases a grant.
+          $ref: '#/components/schemas/holdfast.v1.ReleaseRequest'
+        renew:
+          title: renew
+          description: Renews the lease of a grant.
+          $ref: '#/components/schemas/holdfast.v1.RenewRequest'
+      minProperties: 1
+      maxProperties: 1
+    holdfast.v1.OperationResult:
+      type: object
+      title: OperationResult
+      additionalProperties: false
+      description: OperationResult is the result of one operation in a batch.
+      properties:
+        acquire:
+          title: acquire
+          description: Result of an acquire.
+          $ref: '#/components/schemas/holdfast.v1.AcquireResponse'
+        cancel:
+          title: cancel
+          description: Result of a cancellation.
+          $ref: '#/components/schemas/holdfast.v1.CancelResponse'
+        convert:
+          title: convert
+          description: Result of a conversion.
+          $ref: '#/components/schemas/holdfast.v1.ConvertResponse'
+        error:
+          title: error
+          description: Set if the operation failed.
+          $ref: '#/components/schemas/holdfast.v1.Error'
+        release:
+          title: release
+          description: Result of a release.
+          $ref: '#/components/schemas/holdfast.v1.ReleaseResponse'
+        renew:
+          title: renew
+          description: Result of a renewal.
+          $ref: '#/components/schemas/holdfast.v1.RenewResponse'
+      minProperties: 1
+      maxProperties: 1
+    holdfast.v1.Outcome:
+      type: string
+      title: Outcome
+      enum:
+        - OUTCOME_UNSPECIFIED
+        - OUTCOME_GRANTED
+        - OUTCOME_QUEUED
+        - OUTCOME_HELD
+        - OUTCOME_WAIT_LIMIT_REACHED
+        - OUTCOME_CANCELLED
+        - OUTCOME_DEADLOCK_VICTIM
+        - OUTCOME_SESSION_ENDED
+        - OUTCOME_REVOKED
+      description: |-
+        Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
+         never as an error. Every outcome except QUEUED is final.
+    holdfast.v1.Policy:
+      type: object
+      properties:
+        roles:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Role'
+          title: roles
+          description: Roles, with unique names. An action that no role allows is denied.
+        quotas:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Quota'
+          title: quotas
+          description: Quotas and rate limits.
+        audit:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.AuditRule'
+          title: audit
+          description: Locks whose operations are audited. Administrative actions and denials are always audited.
+      title: Policy
+      additionalProperties: false
+      description: |-
+        Policy is the replicated configuration of access control, quotas and auditing. A policy file is
+         this message in YAML or JSON.
+    holdfast.v1.PromoteMemberRequest:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: Node ID of the learner. Required.
+      title: PromoteMemberRequest
+      additionalProperties: false
+      description: PromoteMemberRequest identifies the learner to promote.
+      required: [nodeId]
+    holdfast.v1.PromoteMemberResponse:
+      type: object
+      title: PromoteMemberResponse
+      additionalProperties: false
+      description: PromoteMemberResponse confirms that the node is a voter.
+    holdfast.v1.Quota:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: |-
+            Namespace to limit. `*` gives these limits to each namespace that has no quota of its own.
+             Exactly one of `namespace` and `principal` must be set.
+        principal:
+          type: string
+          title: principal
+          description: Principal to limit. `*` gives these limits to each principal that has no quota of its own.
+        maxSessions:
+          type: integer
+          title: max_sessions
+          description: Maximum number of live sessions.
+        maxGrants:
+          type: integer
+          title: max_grants
+          description: Maximum number of grants, including queued acquires.
+        maxWaiters:
+          type: integer
+          title: max_waiters
+          description: Maximum number of queued requests.
+        maxWatches:
+          type: integer
+          title: max_watches
+          description: Maximum number of open WatchLocks streams on each node.
+        maxBytes:
+          type: string
+          title: max_bytes
+          format: int64
+          description: Maximum size of the replicated state, in bytes.
+          pattern: ^[0-9]{1,20}$
+        rate:
+          type: integer
+          title: rate
+          description: Maximum sustained number of operations per second.
+        burst:
+          type: integer
+          title: burst
+          description: 'Maximum number of operations in a burst (default: `rate`).'
+      title: Quota
+      additionalProperties: false
+      description: |-
+        Quota limits one namespace or one principal. A request must satisfy the quotas of both. A limit
+         of 0 means unlimited.
+    holdfast.v1.ReleaseRequest:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant to release. Required.
+          pattern: ^[0-9]{1,20}$
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
+          pattern: ^[0-9]{1,20}$
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: |-
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+             an implicit session (HF-4.12).
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+      title: ReleaseRequest
+      additionalProperties: false
+      description: ReleaseRequest identifies the grant to release.
+      required: [grantId]
+    holdfast.v1.ReleaseResponse:
+      type: object
+      properties:
+        depth:
+          type: integer
+          title: depth
+          description: Remaining reentrancy depth. 0 means that the grant has ended.
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        firstIndex:
+          type: string
+          title: first_index
+          format: int64
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
+          pattern: ^[0-9]{1,20}$
+        cluster:
+          title: cluster
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ReleaseResponse
+      additionalProperties: false
+      description: ReleaseResponse reports the result of a release.
+      required: [stamp]
+    holdfast.v1.RemoveMemberRequest:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: Node ID of the member. Required.
+      title: RemoveMemberRequest
+      additionalProperties: false
+      description: RemoveMemberRequest identifies the member to remove.
+      required: [nodeId]
+    holdfast.v1.RemoveMemberResponse:
+      type: object
+      title: RemoveMemberResponse
+      additionalProperties: false
+      description: RemoveMemberResponse confirms that the node is no longer a member.
+    holdfast.v1.RenewRequest:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant to renew. Required.
+          pattern: ^[0-9]{1,20}$
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
+          pattern: ^[0-9]{1,20}$
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: |-
+            Idempotency key, unique within the session. A retry with the same ID returns the original
+             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
+             an implicit session (HF-4.12).
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+      title: RenewRequest
+      additionalProperties: false
+      description: RenewRequest identifies the grant whose lease is renewed.
+      required: [grantId]
+    holdfast.v1.RenewResponse:
+      type: object
+      properties:
+        grant:
+          title: grant
+          description: The grant with its updated deadlines.
+          $ref: '#/components/schemas/holdfast.v1.Grant'
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        firstIndex:
+          type: string
+          title: first_index
+          format: int64
+          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
+          pattern: ^[0-9]{1,20}$
+        cluster:
+          title: cluster
+          description: |-
+            Identity and epoch of the responding cluster. Unset within `Execute`; see
+             `ExecuteResponse.cluster`.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: RenewResponse
+      additionalProperties: false
+      description: RenewResponse reports the deadlines after a renewal.
+      required: [grant, stamp]
+    holdfast.v1.RenewSessionRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session to renew. Required.
+          pattern: ^[0-9]{1,20}$
+        acked:
+          type: string
+          title: acked
+          format: int64
+          description: |-
+            Acknowledges that the client has the final result of every request ID up to and including this
+             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+      title: RenewSessionRequest
+      additionalProperties: false
+      description: RenewSessionRequest identifies the session to renew.
+      required: [sessionId]
+    holdfast.v1.RenewSessionResponse:
+      type: object
+      properties:
+        deadlines:
+          title: deadlines
+          description: The new session deadline. Only `session_ms` is set.
+          $ref: '#/components/schemas/holdfast.v1.Deadlines'
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: RenewSessionResponse
+      additionalProperties: false
+      description: RenewSessionResponse reports the deadline after a renewal.
+      required: [deadlines, stamp, cluster]
+    holdfast.v1.RevokeGrantRequest:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant to revoke. Required.
+          pattern: ^[0-9]{1,20}$
+        reason:
+          type: string
+          title: reason
+          description: Optional explanation that is delivered to the holder. At most 4 KiB.
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: |-
+            Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
+             would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
+          pattern: ^[0-9]{1,20}$
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
+      title: RevokeGrantRequest
+      additionalProperties: false
+      description: RevokeGrantRequest identifies the grant to revoke.
+      required: [grantId, sessionId]
+    holdfast.v1.RevokeGrantResponse:
+      type: object
+      properties:
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: RevokeGrantResponse
+      additionalProperties: false
+      description: RevokeGrantResponse confirms that the grant has ended.
+      required: [stamp, cluster]
+    holdfast.v1.RevokeSessionRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session to revoke. Required.
+          pattern: ^[0-9]{1,20}$
+        reason:
+          type: string
+          title: reason
+          description: Optional explanation that is delivered to the session's client. At most 4 KiB.
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
+      title: RevokeSessionRequest
+      additionalProperties: false
+      description: RevokeSessionRequest identifies the session to revoke.
+      required: [sessionId]
+    holdfast.v1.RevokeSessionResponse:
+      type: object
+      properties:
+        stamp:
+          title: stamp
+          description: Log position and cluster time at which the command was applied.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: RevokeSessionResponse
+      additionalProperties: false
+      description: RevokeSessionResponse confirms that the session has ended.
+      required: [stamp, cluster]
+    holdfast.v1.RevokeTokenRequest:
+      type: object
+      properties:
+        id:
+          type: string
+          title: id
+          description: ID of the token. Required.
+      title: RevokeTokenRequest
+      additionalProperties: false
+      description: RevokeTokenRequest identifies the token to revoke.
+      required: [id]
+    holdfast.v1.RevokeTokenResponse:
+      type: object
+      title: RevokeTokenResponse
+      additionalProperties: false
+      description: RevokeTokenResponse confirms that the token is no longer valid.
+    holdfast.v1.Role:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Name of the role.
+        subjects:
+          type: array
+          items:
+            type: string
+          title: subjects
+          description: |-
+            Principals and groups that have the role: `token:NAME`, `cert:COMMON_NAME`,
+             `spiffe://DOMAIN/PATH`, `oidc:PROVIDER:SUBJECT` or `group:PROVIDER:GROUP`. A final `*` after
+             `:` or `/` matches any suffix.
+        rules:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Rule'
+          title: rules
+          description: Actions that the role allows.
+      title: Role
+      additionalProperties: false
+      description: Role grants actions to principals and groups.
+    holdfast.v1.RotateEncryptionKeysRequest:
+      type: object
+      title: RotateEncryptionKeysRequest
+      additionalProperties: false
+      description: RotateEncryptionKeysRequest has no parameters. Keys come only from each node's configuration.
+    holdfast.v1.RotateEncryptionKeysResponse:
+      type: object
+      properties:
+        status:
+          title: status
+          description: Status of the cluster. A member with an error may not have rotated its keys.
+          $ref: '#/components/schemas/holdfast.v1.EncryptionStatus'
+      title: RotateEncryptionKeysResponse
+      additionalProperties: false
+      description: RotateEncryptionKeysResponse reports the result of a rotation.
+    holdfast.v1.Rule:
+      type: object
+      properties:
+        actions:
+          type: array
+          items:
+            type: string
+          title: actions
+          description: |-
+            Lock actions are `lock`, `read` and `revoke`. Cluster actions are `monitor`, `operate`, `audit`
+             and `admin`, which implies all other actions. A rule cannot mix the two kinds.
+        namespace:
+          type: string
+          title: namespace
+          description: Namespace, or `*` for all. Required for lock actions, and must be empty for cluster actions.
+        prefix:
+          type: string
+          title: prefix
+          description: |-
+            Lock name prefix, matched by whole segments: `jobs` matches `jobs` and `jobs/a`, but not
+             `jobs2`. Empty matches every name.
+      title: Rule
+      additionalProperties: false
+      description: Rule allows actions on a set of locks, or on the cluster.
+    holdfast.v1.SessionEventKind:
+      type: string
+      title: SessionEventKind
+      enum:
+        - SESSION_EVENT_KIND_UNSPECIFIED
+        - SESSION_EVENT_KIND_STATE
+        - SESSION_EVENT_KIND_OUTCOME
+        - SESSION_EVENT_KIND_LOST
+        - SESSION_EVENT_KIND_ENDED
+      description: SessionEventKind is the type of an `Events` message.
+    holdfast.v1.SessionInfo:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session.
+          pattern: ^[0-9]{1,20}$
+        namespace:
+          type: string
+          title: namespace
+          description: Namespace that the session belongs to.
+        metadata:
+          type: string
+          title: metadata
+          description: Metadata provided when the session was opened.
+        ttl:
+          title: ttl
+          description: Time for which the session stays alive without a renewal.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        expiresIn:
+          title: expires_in
+          description: Time until the session expires unless it is renewed.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        age:
+          title: age
+          description: Cluster time elapsed since the session was opened.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        grants:
+          type: integer
+          title: grants
+          description: Number of grants that the session holds.
+        waiting:
+          type: integer
+          title: waiting
+          description: Number of the session's queued requests.
+        implicit:
+          type: boolean
+          title: implicit
+          description: True if the session was opened implicitly by an acquire (HF-4.12).
+        principal:
+          type: string
+          title: principal
+          description: Principal that owns the session. Empty if authentication is disabled.
+      title: SessionInfo
+      additionalProperties: false
+      description: SessionInfo describes a live session.
+      required: [sessionId, namespace, ttl]
+    holdfast.v1.SetPolicyRequest:
+      type: object
+      properties:
+        policy:
+          title: policy
+          description: The new policy. Required.
+          $ref: '#/components/schemas/holdfast.v1.Policy'
+        expectedRevision:
+          type: string
+          title: expected_revision
+          format: int64
+          description: If set, the request fails unless this is the current revision.
+          pattern: ^[0-9]{1,20}$
+      title: SetPolicyRequest
+      additionalProperties: false
+      description: SetPolicyRequest contains the new policy.
+      required: [policy]
+    holdfast.v1.SetPolicyResponse:
+      type: object
+      properties:
+        revision:
+          type: string
+          title: revision
+          format: int64
+          description: Revision of the policy. Setting an identical policy does not increase it.
+          pattern: ^[0-9]{1,20}$
+      title: SetPolicyResponse
+      additionalProperties: false
+      description: SetPolicyResponse confirms that the policy is in effect.
+    holdfast.v1.Stamp:
+      type: object
+      properties:
+        index:
+          type: string
+          title: index
+          format: int64
+          description: Raft index of the log entry.
+          pattern: ^[0-9]{1,20}$
+        offset:
+          type: integer
+          title: offset
+          description: Zero-based position of the command within the entry.
+        timeMs:
+          type: string
+          title: time_ms
+          format: int64
+          description: |-
+            Cluster time of the entry, in milliseconds. Cluster time measures elapsed time and stops while
+             there is no leader; it is not a wall-clock timestamp.
+          pattern: ^[0-9]{1,20}$
+      title: Stamp
+      additionalProperties: false
+      description: Stamp is the log position and cluster time at which a command was applied (HF-2.9).
+    holdfast.v1.Tombstone:
+      type: object
+      properties:
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant that ended.
+          pattern: ^[0-9]{1,20}$
+        mode:
+          title: mode
+          description: Mode in which the grant held this name. Requests that conflict with it are blocked.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        expiresIn:
+          title: expires_in
+          description: Remaining lock delay.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: Tombstone
+      additionalProperties: false
+      description: |-
+        Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
+         lock delay expires (HF-4.11).
+      required: [grantId, mode]
+    holdfast.v1.TransferLeadershipRequest:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: Node ID of the voter that should become leader. If empty, the current leader chooses one.
+      title: TransferLeadershipRequest
+      additionalProperties: false
+      description: TransferLeadershipRequest selects the next leader.
+    holdfast.v1.TransferLeadershipResponse:
+      type: object
+      properties:
+        leaderId:
+          type: string
+          title: leader_id
+          description: Node ID of the new leader; empty if it is not known yet.
+      title: TransferLeadershipResponse
+      additionalProperties: false
+      description: TransferLeadershipResponse identifies the new leader.
+    holdfast.v1.WaitStep:
+      type: object
+      properties:
+        distance:
+          type: integer
+          title: distance
+          description: Distance from the request in the wait-for graph. 1 is a direct blocker.
+        blocker:
+          title: blocker
+          description: The blocking holder, tombstone or waiter.
+          $ref: '#/components/schemas/holdfast.v1.Blocker'
+        age:
+          title: age
+          description: Time for which the blocker has held or waited for the lock.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the blocker's session.
+        sessionExpiresIn:
+          title: session_expires_in
+          description: Time until the blocker's session expires unless it is renewed.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        sessionAtRisk:
+          type: boolean
+          title: session_at_risk
+          description: |-
+            True if less than a third of the session's TTL remains, which suggests that its client has
+             stopped renewing it.
+      title: WaitStep
+      additionalProperties: false
+      description: WaitStep is one blocker in the chain that `ExplainWait` returns.
+      required: [distance, blocker]
+    holdfast.v1.Waiter:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session that made the request.
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: Request ID of the acquire or conversion; 0 if it has none.
+          pattern: ^[0-9]{1,20}$
+        mode:
+          title: mode
+          description: Mode requested on this name.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        claims:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Claim'
+          title: claims
+          description: All claims that the request named.
+        position:
+          type: integer
+          title: position
+          description: Position in the queue of this name, where 1 is next.
+        priority:
+          type: integer
+          title: priority
+          format: int32
+          description: Priority of the request, from -100 to 100.
+        age:
+          title: age
+          description: Cluster time elapsed since the request arrived.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        waitLeft:
+          title: wait_left
+          description: Time remaining until the wait limit expires.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        metadata:
+          type: string
+          title: metadata
+          description: Metadata from the request.
+        converts:
+          type: string
+          title: converts
+          format: int64
+          description: ID of the grant being converted; 0 for an acquire.
+          pattern: ^[0-9]{1,20}$
+        principal:
+          type: string
+          title: principal
+          description: Principal that owns the session. Empty if authentication is disabled.
+      title: Waiter
+      additionalProperties: false
+      description: Waiter describes one queued request on a lock name.
+      required: [sessionId, claims]
+    holdfast.v1.WatchLocksRequest:
+      type: object
+      properties:
+        prefix:
+          type: string
+          title: prefix
+          description: 'Restricts the stream to this name and its descendants (HF-1.3). Default: all locks.'
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to watch. Default: `default`.'
+        cursor:
+          type: string
+          title: cursor
+          description: |-
+            Cursor of the last message received, or empty to start at the node's current position. The call
+             fails with COMPACTED if the events after the cursor are no longer available.
+      title: WatchLocksRequest
+      additionalProperties: false
+      description: WatchLocksRequest selects the lock events to stream.
+    holdfast.v1.WatchLocksResponse:
+      type: object
+      properties:
+        kind:
+          title: kind
+          description: Type of the event.
+          $ref: '#/components/schemas/holdfast.v1.LockEventKind'
+        claims:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Claim'
+          title: claims
+          description: Lock names and modes of the affected grant or request.
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session of the affected grant or request.
+          pattern: ^[0-9]{1,20}$
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        requestId:
+          type: string
+          title: request_id
+          format: int64
+          description: ID of the affected request; 0 if it has none.
+          pattern: ^[0-9]{1,20}$
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the affected grant; 0 if the event does not concern a grant.
+          pattern: ^[0-9]{1,20}$
+        token:
+          type: string
+          title: token
+          format: int64
+          description: Fencing token of the grant.
+          pattern: ^[0-9]{1,20}$
+        outcome:
+          title: outcome
+          description: Final outcome, if the event ends a wait.
+          $ref: '#/components/schemas/holdfast.v1.Outcome'
+        ended:
+          title: ended
+          description: End reason, if the event ends a grant.
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        cycle:
+          title: cycle
+          description: The cycle, if the event concerns a deadlock.
+          $ref: '#/components/schemas/holdfast.v1.Cycle'
+        detail:
+          type: string
+          title: detail
+          description: The operator's explanation for a revocation, if one was provided.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the event.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cursor:
+          type: string
+          title: cursor
+          description: Opaque stream position. Pass it in a new request, to any node, to resume after this message.
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        parentGrantIds:
+          type: array
+          items:
+            type: string
+            format: int64
+            pattern: ^[0-9]{1,20}$
+          title: parent_grant_ids
+          description: For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+      title: WatchLocksResponse
+      additionalProperties: false
+      description: WatchLocksResponse is one lock event.
+    holdfast.v1.WhoAmIRequest:
+      type: object
+      title: WhoAmIRequest
+      additionalProperties: false
+      description: WhoAmIRequest is empty.
+    holdfast.v1.WhoAmIResponse:
+      type: object
+      properties:
+        principal:
+          type: string
+          title: principal
+          description: The caller's principal. Empty if authentication is disabled.
+        groups:
+          type: array
+          items:
+            type: string
+          title: groups
+          description: Groups that the caller belongs to.
+        method:
+          type: string
+          title: method
+          description: 'Authentication method: `token`, `certificate`, `oidc` or `none`.'
+        expireTime:
+          title: expire_time
+          description: Expiry of the credential. Unset if it does not expire.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        roles:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Role'
+          title: roles
+          description: The caller's roles, without their subjects.
+      title: WhoAmIResponse
+      additionalProperties: false
+      description: WhoAmIResponse describes the caller.
+      required: [method]
 paths:
   /holdfast.v1.AdminService/ListDeadlocks:
     post:
@@ -136,6 +3300,340 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.RevokeSessionResponse'
+  /holdfast.v1.AuditService/GetAuditCheckpoints:
+    post:
+      tags:
+        - AuditService
+      summary: GetAuditCheckpoints
+      description: |-
+        GetAuditCheckpoints returns signed checkpoints that cover everything the node has recorded.
+         Stored elsewhere, they let `holdfast audit verify` detect truncation.
+      operationId: AuditService_GetAuditCheckpoints
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetAuditCheckpointsRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetAuditCheckpointsResponse'
+  /holdfast.v1.AuditService/ListAuditRecords:
+    post:
+      tags:
+        - AuditService
+      summary: ListAuditRecords
+      description: ListAuditRecords returns records, newest first. It does not verify them.
+      operationId: AuditService_ListAuditRecords
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListAuditRecordsRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListAuditRecordsResponse'
+  /holdfast.v1.AuthService/CheckAccess:
+    post:
+      tags:
+        - AuthService
+      summary: CheckAccess
+      description: |-
+        CheckAccess reports whether an action is allowed, without performing it. Checking on behalf of
+         another principal requires the `admin` action.
+      operationId: AuthService_CheckAccess
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.CheckAccessRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.CheckAccessResponse'
+  /holdfast.v1.AuthService/CreateToken:
+    post:
+      tags:
+        - AuthService
+      summary: CreateToken
+      description: CreateToken creates an API token. It requires the `admin` action.
+      operationId: AuthService_CreateToken
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.CreateTokenRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.CreateTokenResponse'
+  /holdfast.v1.AuthService/GetPolicy:
+    post:
+      tags:
+        - AuthService
+      summary: GetPolicy
+      description: GetPolicy returns the current policy. It requires the `audit` or `admin` action.
+      operationId: AuthService_GetPolicy
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetPolicyRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetPolicyResponse'
+  /holdfast.v1.AuthService/ListTokens:
+    post:
+      tags:
+        - AuthService
+      summary: ListTokens
+      description: |-
+        ListTokens returns the API tokens, without their secrets. It requires the `audit` or `admin`
+         action.
+      operationId: AuthService_ListTokens
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListTokensRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListTokensResponse'
+  /holdfast.v1.AuthService/RevokeToken:
+    post:
+      tags:
+        - AuthService
+      summary: RevokeToken
+      description: |-
+        RevokeToken invalidates an API token. It requires the `admin` action. It does not end sessions:
+         they expire unless they are renewed with another token of the same name.
+      operationId: AuthService_RevokeToken
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.RevokeTokenRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.RevokeTokenResponse'
+  /holdfast.v1.AuthService/SetPolicy:
+    post:
+      tags:
+        - AuthService
+      summary: SetPolicy
+      description: |-
+        SetPolicy atomically replaces the policy. It requires the `admin` action. An invalid policy
+         fails with INVALID_ARGUMENT and changes nothing.
+      operationId: AuthService_SetPolicy
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.SetPolicyRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.SetPolicyResponse'
+  /holdfast.v1.AuthService/WhoAmI:
+    post:
+      tags:
+        - AuthService
+      summary: WhoAmI
+      description: WhoAmI returns the caller's identity and roles. Any authenticated caller may use it.
+      operationId: AuthService_WhoAmI
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.WhoAmIRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.WhoAmIResponse'
   /holdfast.v1.ClusterService/AddMember:
     post:
       tags:
@@ -359,6 +3857,81 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.TransferLeadershipResponse'
+  /holdfast.v1.EncryptionService/GetEncryptionStatus:
+    post:
+      tags:
+        - EncryptionService
+      summary: GetEncryptionStatus
+      description: GetEncryptionStatus reports which keys each member uses (HF-18.7).
+      operationId: EncryptionService_GetEncryptionStatus
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetEncryptionStatusRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetEncryptionStatusResponse'
+  /holdfast.v1.EncryptionService/RotateEncryptionKeys:
+    post:
+      tags:
+        - EncryptionService
+      summary: RotateEncryptionKeys
+      description: |-
+        RotateEncryptionKeys makes each member generate a new data key, and wrap its keyset with the
+         first of its configured keys (HF-18.5). Members then retire their old data keys in the
+         background. The call is safe to repeat.
+      operationId: EncryptionService_RotateEncryptionKeys
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.RotateEncryptionKeysRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.RotateEncryptionKeysResponse'
   /holdfast.v1.LockService/Acquire:
     post:
       tags:
@@ -750,7 +4323,9 @@ paths:
       tags:
         - SessionService
       summary: ListSessions
-      description: ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1).
+      description: |-
+        ListSessions returns a page of the live sessions in a namespace, sorted by ID (HF-9.1). A
+         caller that may read only part of the namespace sees only its own sessions (HF-15.7).
       operationId: SessionService_ListSessions
       parameters:
         - name: Connect-Protocol-Version
@@ -859,2288 +4434,26 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.RenewSessionResponse'
-components:
-  schemas:
-    connect-protocol-version:
-      type: number
-      title: Connect-Protocol-Version
-      enum:
-        - 1
-      description: Define the version of the Connect protocol
-      const: 1
-    connect-timeout-header:
-      type: integer
-      title: Connect-Timeout-Ms
-      description: Define the timeout, in ms
-      minimum: 1
-      maximum: 9999999999
-    connect.error:
-      type: object
-      properties:
-        code:
-          type: string
-          examples:
-            - not_found
-          enum:
-            - canceled
-            - unknown
-            - invalid_argument
-            - deadline_exceeded
-            - not_found
-            - already_exists
-            - permission_denied
-            - resource_exhausted
-            - failed_precondition
-            - aborted
-            - out_of_range
-            - unimplemented
-            - internal
-            - unavailable
-            - data_loss
-            - unauthenticated
-          description: The status code, which should be an enum value of [google.rpc.Code][google.rpc.Code].
-        message:
-          type: string
-          description: A developer-facing error message, which should be in English. Any user-facing error message should be localized and sent in the [google.rpc.Status.details][google.rpc.Status.details] field, or localized by the client.
-        details:
-          type: array
-          items:
-            $ref: '#/components/schemas/connect.error_details.Any'
-          description: A list of messages that carry the error details. There is no limit on the number of messages.
-      title: Connect Error
-      additionalProperties: true
-      description: 'Error type returned by Connect: https://connectrpc.com/docs/go/errors/#http-representation'
-      required: [code, message]
-    connect.error_details.Any:
-      type: object
-      properties:
-        type:
-          type: string
-          description: Always `holdfast.v1.Error`.
-        value:
-          type: string
-          description: 'The message in binary protobuf, as base64 without padding.'
-        debug:
-          title: Debug
-          description: The same message in JSON.
-          $ref: '#/components/schemas/holdfast.v1.Error'
-      additionalProperties: true
-      description: Contains an arbitrary serialized message along with a @type that describes the type of the serialized message, with an additional debug field for ConnectRPC error details.
-      required: [type, value]
-    google.protobuf.Duration:
-      type: string
-      description: Seconds followed by `s`, with up to nine fractional digits.
-      pattern: '^[0-9]{1,12}(\.[0-9]{1,9})?s$'
-      examples: [30s, 0.5s]
-    holdfast.v1.AcquireRequest:
-      type: object
-      properties:
-        name:
-          type: string
-          title: name
-          description: Name of the lock to acquire, such as `orders/42` (HF-1.1). Set either `name` or `claims`.
-        mode:
-          title: mode
-          description: 'Mode for `name`. Default: exclusive. Must be unset when `claims` is used.'
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        claims:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Claim'
-          title: claims
-          description: 'Locks to acquire atomically: 1 to 64 claims with distinct names. Set either `name` or `claims`.'
-        wait:
-          title: wait
-          description: |-
-            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
-             Default: 0, which returns HELD if the request cannot be granted immediately.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: |-
-            Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
-             the grant (HF-4.12).
-          pattern: ^[0-9]{1,20}$
-        owner:
-          type: string
-          title: owner
-          description: |-
-            Owner key, at most 128 bytes. It identifies a thread, task or job within the session. Requests
-             with the same session and owner key do not conflict with each other (HF-2.4). Default: empty.
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: |-
-            Idempotency key, unique within the session and starting at 1. A retry with the same ID is not
-             executed again. 0 disables deduplication (HF-7.1). Without a session, leave this field and
-             `acked` unset and use `nonce`.
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-        priority:
-          type: integer
-          title: priority
-          format: int32
-          description: |-
-            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
-             preferred as deadlock victims (HF-8.3). Default: 0.
-        lease:
-          title: lease
-          description: |-
-            Lease duration, from 100 ms to 30 days. The grant expires after this time unless the holder
-             calls `Renew`, even if the session is alive (HF-2.5). Default: no lease.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        maxHold:
-          title: max_hold
-          description: |-
-            Maximum hold time, from 100 ms to 30 days. The grant expires after this time regardless of
-             renewals (HF-2.5). Default: unlimited.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        lockDelay:
-          title: lock_delay
-          description: |-
-            Time for which conflicting requests stay blocked after the grant ends uncleanly, for example by
-             expiry or revocation, from 0 to 60 s (HF-4.11). Default: 0.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        onDeadlock:
-          title: on_deadlock
-          description: 'Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.'
-          $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
-        reentrant:
-          type:
-            - boolean
-            - "null"
-          title: reentrant
-          description: |-
-            Whether the request may re-enter a grant of the same owner that covers all of its claims. If
-             false, such a request returns HELD (HF-5.1). Default: true.
-        metadata:
-          type: string
-          title: metadata
-          description: Free-form text that `GetLock` and `ListLocks` return with the holder or waiter. At most 4 KiB.
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace of the implicit session. Allowed only without a session. Default: `default`.'
-        ttl:
-          title: ttl
-          description: 'TTL of the implicit session, from 1 s to 24 h. Allowed only without a session. Default: 30 s.'
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        nonce:
-          type: string
-          title: nonce
-          description: |-
-            Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
-             with the same nonce is treated as the same request (HF-4.12).
-        parents:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.GrantRef'
-          title: parents
-          description: |-
-            Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-             for them, but still waits for every other holder, including other requests with the same
-             parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
-             ignored.
-      title: AcquireRequest
-      additionalProperties: false
-      description: AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
-      anyOf: [{required: [name]}, {required: [claims]}]
-    holdfast.v1.AcquireResponse:
-      type: object
-      properties:
-        outcome:
-          title: outcome
-          description: Outcome of the request. The caller holds the lock only if this is GRANTED and `ended` is unset.
-          $ref: '#/components/schemas/holdfast.v1.Outcome'
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: ID of the implicit session, if the acquire opened one. Release, Renew and Convert require it.
-          pattern: ^[0-9]{1,20}$
-        grant:
-          title: grant
-          description: The new or re-entered grant. Set when the outcome is GRANTED.
-          $ref: '#/components/schemas/holdfast.v1.Grant'
-        position:
-          type: integer
-          title: position
-          description: Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
-        blockers:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Blocker'
-          title: blockers
-          description: |-
-            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
-             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
-        blockersTotal:
-          type: integer
-          title: blockers_total
-          description: Total number of blockers, including those omitted from `blockers`.
-        cycle:
-          title: cycle
-          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
-          $ref: '#/components/schemas/holdfast.v1.Cycle'
-        ended:
-          title: ended
-          description: |-
-            For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
-             longer held, the reason the grant ended (HF-2.9).
-          $ref: '#/components/schemas/holdfast.v1.EndReason'
-        detail:
-          type: string
-          title: detail
-          description: The operator's explanation for a revocation, if one was provided.
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        firstIndex:
-          type: string
-          title: first_index
-          format: int64
-          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
-          pattern: ^[0-9]{1,20}$
-        cluster:
-          title: cluster
-          description: |-
-            Identity and epoch of the responding cluster. Unset within `Execute`; see
-             `ExecuteResponse.cluster`.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: AcquireResponse
-      additionalProperties: false
-      description: AcquireResponse reports the outcome of an acquire.
-      required: [outcome, stamp]
-    holdfast.v1.AddMemberRequest:
-      type: object
-      properties:
-        nodeId:
-          type: string
-          title: node_id
-          description: 'ID of the node: at most 128 ASCII letters, digits, `-`, `_` and `.`. Required.'
-        peerAddress:
-          type: string
-          title: peer_address
-          description: Address (`host:port`) at which other nodes reach the node, at most 256 bytes. Required.
-      title: AddMemberRequest
-      additionalProperties: false
-      description: AddMemberRequest identifies a running node that is waiting to join the cluster.
-      required: [nodeId, peerAddress]
-    holdfast.v1.AddMemberResponse:
-      type: object
-      properties:
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that the node joined.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: AddMemberResponse
-      additionalProperties: false
-      description: AddMemberResponse confirms that the node was added.
-    holdfast.v1.AwaitLeaderRequest:
-      type: object
-      properties:
-        afterTerm:
-          type: string
-          title: after_term
-          format: int64
-          description: The term from an earlier response; 0 accepts any leader.
-          pattern: ^[0-9]{1,20}$
-      title: AwaitLeaderRequest
-      additionalProperties: false
-      description: AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
-    holdfast.v1.AwaitLeaderResponse:
-      type: object
-      properties:
-        cluster:
-          title: cluster
-          description: The current term and its leader.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: AwaitLeaderResponse
-      additionalProperties: false
-      description: AwaitLeaderResponse identifies the leader.
-    holdfast.v1.Blocker:
-      type: object
-      properties:
-        name:
-          type: string
-          title: name
-          description: Lock name on which the conflict occurs.
-        mode:
-          title: mode
-          description: Mode that the blocker holds or requests.
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        kind:
-          title: kind
-          description: Whether the blocker is a holder, a tombstone or a waiter.
-          $ref: '#/components/schemas/holdfast.v1.BlockerKind'
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session of the holder or waiter; 0 for a tombstone.
-          pattern: ^[0-9]{1,20}$
-        owner:
-          type: string
-          title: owner
-          description: Owner key within the session (HF-2.4).
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the holder's grant, or of the grant that left the tombstone; 0 for a waiter.
-          pattern: ^[0-9]{1,20}$
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: Request ID of the waiter; 0 for a holder or tombstone.
-          pattern: ^[0-9]{1,20}$
-      title: Blocker
-      additionalProperties: false
-      description: Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
-      required: [name, mode, kind]
-    holdfast.v1.BlockerKind:
-      type: string
-      title: BlockerKind
-      enum:
-        - BLOCKER_KIND_UNSPECIFIED
-        - BLOCKER_KIND_HOLDER
-        - BLOCKER_KIND_TOMBSTONE
-        - BLOCKER_KIND_WAITER
-      description: BlockerKind is the type of a `Blocker`.
-    holdfast.v1.CancelRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session of the request to cancel. Required, except within `Execute`.
-          pattern: ^[0-9]{1,20}$
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: |-
-            Request ID of the acquire or conversion to cancel. Required. If that request has not arrived
-             yet, it returns CANCELLED when it does (HF-4.9).
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-      title: CancelRequest
-      additionalProperties: false
-      description: |-
-        CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
-         of its own.
-      required: [requestId]
-    holdfast.v1.CancelResponse:
-      type: object
-      properties:
-        outcome:
-          title: outcome
-          description: CANCELLED, or the final outcome that the request had already reached.
-          $ref: '#/components/schemas/holdfast.v1.Outcome'
-        grant:
-          title: grant
-          description: The grant, if the request was granted before the cancellation arrived.
-          $ref: '#/components/schemas/holdfast.v1.Grant'
-        cycle:
-          title: cycle
-          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
-          $ref: '#/components/schemas/holdfast.v1.Cycle'
-        ended:
-          title: ended
-          description: The reason the session or grant ended, if it did.
-          $ref: '#/components/schemas/holdfast.v1.EndReason'
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        firstIndex:
-          type: string
-          title: first_index
-          format: int64
-          description: If the request already had a final outcome, the Raft index of that outcome; otherwise 0.
-          pattern: ^[0-9]{1,20}$
-        cluster:
-          title: cluster
-          description: |-
-            Identity and epoch of the responding cluster. Unset within `Execute`; see
-             `ExecuteResponse.cluster`.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: CancelResponse
-      additionalProperties: false
-      description: CancelResponse reports the final outcome of the request that the caller tried to cancel.
-      required: [outcome, stamp]
-    holdfast.v1.Claim:
-      type: object
-      properties:
-        name:
-          type: string
-          title: name
-          description: 'Lock name: 1 to 32 non-empty segments joined by `/`, at most 512 bytes of UTF-8 (HF-1.1).'
-        mode:
-          title: mode
-          description: 'Lock mode. Default: exclusive.'
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        slots:
-          type: integer
-          title: slots
-          description: Reserved for semaphores. Must be 0 or 1 (HF-3.5).
-      title: Claim
-      additionalProperties: false
-      description: Claim is a lock name and the mode in which it is requested or held.
-      required: [name]
-    holdfast.v1.CloseSessionRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: ID of the session to close. Required.
-          pattern: ^[0-9]{1,20}$
-        abandon:
-          type: boolean
-          title: abandon
-          description: |-
-            Set this if the client considers the session lost and work under its locks may still be
-             running. The grants then end uncleanly, so their lock delays apply (HF-4.11).
-      title: CloseSessionRequest
-      additionalProperties: false
-      description: CloseSessionRequest identifies the session to close.
-      required: [sessionId]
-    holdfast.v1.CloseSessionResponse:
-      type: object
-      properties:
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: CloseSessionResponse
-      additionalProperties: false
-      description: CloseSessionResponse confirms that the session has ended.
-      required: [stamp, cluster]
-    holdfast.v1.ClusterRef:
-      type: object
-      properties:
-        clusterId:
-          type: string
-          title: cluster_id
-          description: Cluster ID, generated at bootstrap.
-        epoch:
-          type: integer
-          title: epoch
-          description: |-
-            Epoch of the cluster. It starts at 0, increases on every restore, and forms the upper 15 bits
-             of each fencing token (HF-6.2, HF-6.3).
-        leader:
-          type: string
-          title: leader
-          description: Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
-        term:
-          type: string
-          title: term
-          format: int64
-          description: Raft term of the responding node; see ClusterService.AwaitLeader.
-          pattern: ^[0-9]{1,20}$
-      title: ClusterRef
-      additionalProperties: false
-      description: |-
-        ClusterRef identifies the cluster incarnation that produced a response, and its leader. Clients
-         use it to detect a replaced or restored cluster.
-    holdfast.v1.ConvertRequest:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the grant to convert. Required.
-          pattern: ^[0-9]{1,20}$
-        name:
-          type: string
-          title: name
-          description: Lock name of the claim to change. Optional if the grant has only one claim and `drop` is false.
-        mode:
-          title: mode
-          description: 'New mode of the claim. There is no default: set either `mode` or `drop`.'
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        drop:
-          type: boolean
-          title: drop
-          description: |-
-            If true, removes the claim from the grant. Dropping the last claim fails with INVALID_ARGUMENT;
-             release the grant instead.
-        wait:
-          title: wait
-          description: |-
-            Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
-             Default: 0, which returns HELD if the request cannot be granted immediately.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
-          pattern: ^[0-9]{1,20}$
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: |-
-            Idempotency key, unique within the session. A retry with the same ID returns the original
-             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
-             an implicit session (HF-4.12).
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-        priority:
-          type: integer
-          title: priority
-          format: int32
-          description: |-
-            Queue priority, from -100 to 100. Higher values are served first (HF-4.4), and lower values are
-             preferred as deadlock victims (HF-8.3). Default: 0.
-        onDeadlock:
-          title: on_deadlock
-          description: 'Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.'
-          $ref: '#/components/schemas/holdfast.v1.DeadlockAction'
-        parents:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.GrantRef'
-          title: parents
-          description: |-
-            Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
-             are nested in the converted grant count as parents of the conversion, in addition to the
-             grant's own.
-        namespace:
-          type: string
-          title: namespace
-          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
-      title: ConvertRequest
-      additionalProperties: false
-      description: ConvertRequest changes or drops one claim of a grant (HF-5.2).
-      required: [grantId]
-      anyOf: [{required: [mode]}, {required: [drop, name]}]
-    holdfast.v1.ConvertResponse:
-      type: object
-      properties:
-        outcome:
-          title: outcome
-          description: Outcome of the conversion. The claim has changed only if this is GRANTED.
-          $ref: '#/components/schemas/holdfast.v1.Outcome'
-        grant:
-          title: grant
-          description: |-
-            The converted grant. Set when the outcome is GRANTED. After an upgrade it has a new fencing
-             token.
-          $ref: '#/components/schemas/holdfast.v1.Grant'
-        position:
-          type: integer
-          title: position
-          description: Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
-        blockers:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Blocker'
-          title: blockers
-          description: |-
-            The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
-             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
-        blockersTotal:
-          type: integer
-          title: blockers_total
-          description: Total number of blockers, including those omitted from `blockers`.
-        cycle:
-          title: cycle
-          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM, except in a replay (HF-7.2).
-          $ref: '#/components/schemas/holdfast.v1.Cycle'
-        ended:
-          title: ended
-          description: |-
-            The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
-             to a replayed GRANTED whose grant is no longer held.
-          $ref: '#/components/schemas/holdfast.v1.EndReason'
-        detail:
-          type: string
-          title: detail
-          description: The operator's explanation for a revocation, if one was provided.
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        firstIndex:
-          type: string
-          title: first_index
-          format: int64
-          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
-          pattern: ^[0-9]{1,20}$
-        cluster:
-          title: cluster
-          description: |-
-            Identity and epoch of the responding cluster. Unset within `Execute`; see
-             `ExecuteResponse.cluster`.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ConvertResponse
-      additionalProperties: false
-      description: ConvertResponse reports the outcome of a conversion.
-      required: [outcome, stamp]
-    holdfast.v1.Cycle:
-      type: object
-      properties:
-        steps:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.CycleStep'
-          title: steps
-          description: |-
-            Steps of the cycle, starting at the owner with the lowest session ID and owner key. Truncated
-             to 100 entries.
-      title: Cycle
-      additionalProperties: false
-      description: |-
-        Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
-         (HF-8.4).
-      required: [steps]
-    holdfast.v1.CycleStep:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session of the owner.
-          pattern: ^[0-9]{1,20}$
-        owner:
-          type: string
-          title: owner
-          description: Owner key within the session (HF-2.4).
-        name:
-          type: string
-          title: name
-          description: Lock name on which this owner waits for the next owner in the cycle.
-        mode:
-          title: mode
-          description: Mode requested on that name.
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: Request ID of the waiting request.
-          pattern: ^[0-9]{1,20}$
-      title: CycleStep
-      additionalProperties: false
-      description: CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
-      required: [sessionId, name, mode]
-    holdfast.v1.Deadlines:
-      type: object
-      properties:
-        sessionMs:
-          type: string
-          title: session_ms
-          format: int64
-          description: Time at which the session expires unless it is renewed.
-          pattern: ^[0-9]{1,20}$
-        leaseMs:
-          type: string
-          title: lease_ms
-          format: int64
-          description: Time at which the grant's lease expires unless it is renewed.
-          pattern: ^[0-9]{1,20}$
-        maxHoldMs:
-          type: string
-          title: max_hold_ms
-          format: int64
-          description: Time at which the grant expires regardless of renewals.
-          pattern: ^[0-9]{1,20}$
-      title: Deadlines
-      additionalProperties: false
-      description: |-
-        Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
-         converts a deadline D to its own clock as s + 0.99 * (D - T), where s is the local time before it
-         sent the command and T is `Stamp.time_ms` of the response (HF-2.9).
-    holdfast.v1.Deadlock:
-      type: object
-      properties:
-        cycle:
-          title: cycle
-          description: The owners that were waiting for each other.
-          $ref: '#/components/schemas/holdfast.v1.Cycle'
-        victim:
-          title: victim
-          description: The aborted request. Unset if the deadlock was resolved by reordering the wait queue (HF-8.3).
-          $ref: '#/components/schemas/holdfast.v1.CycleStep'
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the deadlock was resolved.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        age:
-          title: age
-          description: Cluster time elapsed since the deadlock was resolved.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-      title: Deadlock
-      additionalProperties: false
-      description: Deadlock describes a resolved deadlock.
-      required: [cycle, stamp]
-    holdfast.v1.DeadlockAction:
-      type: string
-      title: DeadlockAction
-      enum:
-        - DEADLOCK_ACTION_UNSPECIFIED
-        - DEADLOCK_ACTION_ABORT_WAIT
-        - DEADLOCK_ACTION_RELEASE_OWNER
-      description: |-
-        DeadlockAction selects what the server does when a request is chosen as a deadlock victim
-         (HF-8.4).
-    holdfast.v1.EndReason:
-      type: string
-      title: EndReason
-      enum:
-        - END_REASON_UNSPECIFIED
-        - END_REASON_RELEASED
-        - END_REASON_CLOSED
-        - END_REASON_ABANDONED
-        - END_REASON_SESSION_EXPIRED
-        - END_REASON_LEASE_EXPIRED
-        - END_REASON_MAX_HOLD_REACHED
-        - END_REASON_REVOKED
-        - END_REASON_DEADLOCK_VICTIM
-        - END_REASON_RESTORED
-      description: |-
-        EndReason is the reason a session or grant ended. RELEASED and CLOSED are clean ends; all others
-         trigger the grant's lock delay (HF-4.11).
-    holdfast.v1.Error:
-      type: object
-      properties:
-        reason:
-          title: reason
-          description: Machine-readable cause of the failure.
-          $ref: '#/components/schemas/holdfast.v1.ErrorReason'
-        message:
-          type: string
-          title: message
-          description: Human-readable description. The wording can change, so do not parse it.
-        field:
-          type: string
-          title: field
-          description: Path of the invalid request field, such as `operations[3].acquire.claims[0].name`.
-        limit:
-          type: string
-          title: limit
-          description: Human-readable description of the violated limit, such as `at most 64`.
-        hint:
-          type: string
-          title: hint
-          description: Human-readable suggestion for resolving the error.
-        retryAfter:
-          title: retry_after
-          description: Suggested delay before retrying. Set for QUEUE_FULL, QUOTA_EXCEEDED and RATE_LIMITED.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        leader:
-          type: string
-          title: leader
-          description: For NOT_LEADER, the base URL of the leader, if known.
-        ended:
-          title: ended
-          description: For SESSION_EXPIRED and NOT_HOLDER, the reason the session or grant ended, if known.
-          $ref: '#/components/schemas/holdfast.v1.EndReason'
-        stamp:
-          title: stamp
-          description: |-
-            Log position and cluster time of the rejection. Set only if the command was committed and then
-             rejected by the state machine (HF-7.1).
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-      title: Error
-      additionalProperties: false
-      description: |-
-        Error is attached as a detail to every failed call. It is also the result of a failed operation
-         in a batch.
-      required: [reason, message]
-    holdfast.v1.ErrorReason:
-      type: string
-      title: ErrorReason
-      enum:
-        - ERROR_REASON_UNSPECIFIED
-        - ERROR_REASON_SESSION_EXPIRED
-        - ERROR_REASON_NOT_HOLDER
-        - ERROR_REASON_STALE_REQUEST
-        - ERROR_REASON_REQUEST_ID_REUSED
-        - ERROR_REASON_FROZEN
-        - ERROR_REASON_CONVERSION_WAITING
-        - ERROR_REASON_COMPACTED
-        - ERROR_REASON_SESSION_NOT_FOUND
-        - ERROR_REASON_NOT_LEADER
-        - ERROR_REASON_NO_QUORUM
-        - ERROR_REASON_OUTCOME_UNKNOWN
-        - ERROR_REASON_SHUTTING_DOWN
-        - ERROR_REASON_QUEUE_FULL
-        - ERROR_REASON_QUOTA_EXCEEDED
-        - ERROR_REASON_RATE_LIMITED
-        - ERROR_REASON_INVALID_NAME
-        - ERROR_REASON_INVALID_MODE
-        - ERROR_REASON_INVALID_TTL
-        - ERROR_REASON_INVALID_ARGUMENT
-        - ERROR_REASON_PERMISSION_DENIED
-        - ERROR_REASON_UNAUTHENTICATED
-        - ERROR_REASON_INTERNAL
-      description: |-
-        ErrorReason identifies the cause of a failure. Programs must branch on the reason, never on the
-         message text. Each value documents its status code, retry advice and an example message.
-    holdfast.v1.EventsRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: ID of the session. Required.
-          pattern: ^[0-9]{1,20}$
-        cursor:
-          type: string
-          title: cursor
-          description: |-
-            Cursor of the last message received, or empty to start at the node's current position. If the
-             call fails with COMPACTED, open a stream without a cursor and resend each queued request with
-             its original request ID to learn its state (HF-7.5).
-      title: EventsRequest
-      additionalProperties: false
-      description: EventsRequest selects the session whose events are streamed.
-    holdfast.v1.EventsResponse:
-      type: object
-      properties:
-        kind:
-          title: kind
-          description: Type of the event.
-          $ref: '#/components/schemas/holdfast.v1.SessionEventKind'
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: For OUTCOME, the ID of the request that completed.
-          pattern: ^[0-9]{1,20}$
-        outcome:
-          title: outcome
-          description: For OUTCOME, the final outcome of the request.
-          $ref: '#/components/schemas/holdfast.v1.Outcome'
-        grant:
-          title: grant
-          description: For OUTCOME, the grant if the request was granted. For LOST, the grant that ended.
-          $ref: '#/components/schemas/holdfast.v1.Grant'
-        ended:
-          title: ended
-          description: For LOST and ENDED, the reason the grant or session ended.
-          $ref: '#/components/schemas/holdfast.v1.EndReason'
-        cycle:
-          title: cycle
-          description: The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
-          $ref: '#/components/schemas/holdfast.v1.Cycle'
-        detail:
-          type: string
-          title: detail
-          description: The operator's explanation for a revocation, if one was provided.
-        deadlines:
-          title: deadlines
-          description: For STATE, the session deadline.
-          $ref: '#/components/schemas/holdfast.v1.Deadlines'
-        stamp:
-          title: stamp
-          description: |-
-            Log position and cluster time of the event. Events can be delayed, so a client must not use
-             this time to convert deadlines to its own clock (HF-2.9).
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cursor:
-          type: string
-          title: cursor
-          description: Opaque stream position. Pass it in a new request, to any node, to resume after this message.
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: EventsResponse
-      additionalProperties: false
-      description: EventsResponse is one session event.
-    holdfast.v1.ExecuteRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: |-
-            Session that all operations belong to. Required. The operations must leave their own
-             `session_id`, `acked`, `namespace`, `ttl` and `nonce` fields unset.
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-        operations:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Operation'
-          title: operations
-          description: 'Operations to apply in order: 1 to 1,024, at most 256 KiB in total.'
-      title: ExecuteRequest
-      additionalProperties: false
-      description: ExecuteRequest is a batch of operations for one session.
-      required: [sessionId, operations]
-    holdfast.v1.ExecuteResponse:
-      type: object
-      properties:
-        results:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.OperationResult'
-          title: results
-          description: One result per operation, in request order.
-        deadlines:
-          title: deadlines
-          description: The session deadline after the batch was applied.
-          $ref: '#/components/schemas/holdfast.v1.Deadlines'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ExecuteResponse
-      additionalProperties: false
-      description: ExecuteResponse contains the results of a batch.
-      required: [results, cluster]
-    holdfast.v1.ExplainWaitRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session of the waiting request.
-          pattern: ^[0-9]{1,20}$
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: Request ID of the waiting request.
-          pattern: ^[0-9]{1,20}$
-        name:
-          type: string
-          title: name
-          description: Name of a lock. Selects the last waiter in that lock's queue.
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace of `name`. Default: `default`.'
-        stale:
-          type: boolean
-          title: stale
-          description: |-
-            If true, the node responds immediately from its local state, which may be out of date. This
-             works without a quorum. By default the read is linearizable (HF-9.1).
-      title: ExplainWaitRequest
-      additionalProperties: false
-      description: |-
-        ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
-         `name`.
-      anyOf: [{required: [name]}, {required: [sessionId, requestId]}]
-    holdfast.v1.ExplainWaitResponse:
-      type: object
-      properties:
-        waiting:
-          type: boolean
-          title: waiting
-          description: True if the request is queued. If false, `waiter` and `steps` are unset.
-        waiter:
-          title: waiter
-          description: The queued request.
-          $ref: '#/components/schemas/holdfast.v1.Waiter'
-        steps:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.WaitStep'
-          title: steps
-          description: Direct and transitive blockers in breadth-first order. Truncated to 64 entries.
-        stamp:
-          title: stamp
-          description: Log position and cluster time of the state that was read.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ExplainWaitResponse
-      additionalProperties: false
-      description: ExplainWaitResponse describes the chain of blockers of a request.
-      required: [stamp, cluster]
-    holdfast.v1.GetLockRequest:
-      type: object
-      properties:
-        name:
-          type: string
-          title: name
-          description: Name of the lock. Required.
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace to read from. Default: `default`.'
-        stale:
-          type: boolean
-          title: stale
-          description: |-
-            If true, the node responds immediately from its local state, which may be out of date. This
-             works without a quorum. By default the read is linearizable (HF-9.1).
-      title: GetLockRequest
-      additionalProperties: false
-      description: GetLockRequest identifies the lock to read.
-      required: [name]
-    holdfast.v1.GetLockResponse:
-      type: object
-      properties:
-        lock:
-          title: lock
-          description: The lock. If it has no holders, waiters or tombstones, only its name is set.
-          $ref: '#/components/schemas/holdfast.v1.Lock'
-        stamp:
-          title: stamp
-          description: Log position and cluster time of the state that was read.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: GetLockResponse
-      additionalProperties: false
-      description: GetLockResponse contains the state of one lock.
-      required: [lock, stamp, cluster]
-    holdfast.v1.GetStatusRequest:
-      type: object
-      title: GetStatusRequest
-      additionalProperties: false
-      description: GetStatusRequest has no parameters.
-    holdfast.v1.GetStatusResponse:
-      type: object
-      properties:
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-        nodeId:
-          type: string
-          title: node_id
-          description: ID of the responding node.
-        leaderId:
-          type: string
-          title: leader_id
-          description: Node ID of the leader; empty if no leader is known.
-        term:
-          type: string
-          title: term
-          format: int64
-          description: Current Raft term of the responding node.
-          pattern: ^[0-9]{1,20}$
-        members:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Member'
-          title: members
-          description: Cluster members, sorted by node ID.
-        stamp:
-          title: stamp
-          description: Last log position that the responding node applied, and its cluster time.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        stateHash:
-          type: string
-          title: state_hash
-          description: |-
-            Hexadecimal hash of the replicated state at `stamp`. All replicas have the same hash at the
-             same index (HF-10.5).
-        semanticsVersion:
-          type: integer
-          title: semantics_version
-          description: Semantics version under which new log entries are applied (HF-10.7).
-        sessions:
-          type: string
-          title: sessions
-          format: int64
-          description: Number of live sessions in all namespaces.
-          pattern: ^[0-9]{1,20}$
-        grants:
-          type: string
-          title: grants
-          format: int64
-          description: Number of grants in all namespaces.
-          pattern: ^[0-9]{1,20}$
-        waiting:
-          type: string
-          title: waiting
-          format: int64
-          description: Number of queued requests in all namespaces.
-          pattern: ^[0-9]{1,20}$
-        serverVersion:
-          type: string
-          title: server_version
-          description: Software version of the responding node.
-        uptime:
-          title: uptime
-          description: Time since the responding node started.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        healthy:
-          type: boolean
-          title: healthy
-          description: 'True if the cluster can commit commands: it has a leader that can reach a majority of voters.'
-        memoryFull:
-          type: boolean
-          title: memory_full
-          description: |-
-            True while new sessions, grants and waits are rejected with QUOTA_EXCEEDED because the leader
-             is low on memory (HF-10.6).
-      title: GetStatusResponse
-      additionalProperties: false
-      description: GetStatusResponse is one node's view of the cluster.
-      required: [nodeId]
-    holdfast.v1.Grant:
-      type: object
-      properties:
-        id:
-          type: string
-          title: id
-          format: int64
-          description: ID of the grant. It comes from the fencing token counter and never changes.
-          pattern: ^[0-9]{1,20}$
-        token:
-          type: string
-          title: token
-          format: int64
-          description: |-
-            Current fencing token, a positive number. Send it with every access to the protected resource
-             (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
-             the existing token (HF-6.1).
-          pattern: ^[0-9]{1,20}$
-        claims:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Claim'
-          title: claims
-          description: Requested names and their modes. Implied claims on ancestors are not listed.
-        depth:
-          type: integer
-          title: depth
-          description: 'Reentrancy depth: the number of releases needed to end the grant.'
-        deadlines:
-          title: deadlines
-          description: Session, lease and max_hold deadlines, in cluster time.
-          $ref: '#/components/schemas/holdfast.v1.Deadlines'
-        expiresIn:
-          title: expires_in
-          description: |-
-            Time from the stamp of this response to the grant's earliest deadline, reduced by 1% for clock
-             drift. It does not account for network delay (HF-2.9).
-          $ref: '#/components/schemas/google.protobuf.Duration'
-      title: Grant
-      additionalProperties: false
-      description: Grant is a set of locks that an owner acquired with one request (HF-5.1).
-      required: [id, token]
-    holdfast.v1.GrantRef:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the grant.
-          pattern: ^[0-9]{1,20}$
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: 'Session that holds the grant. Default: the session of the request.'
-          pattern: ^[0-9]{1,20}$
-      title: GrantRef
-      additionalProperties: false
-      description: GrantRef identifies a grant and the session that holds it.
-      required: [grantId]
-    holdfast.v1.Holder:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session that holds the grant.
-          pattern: ^[0-9]{1,20}$
-        owner:
-          type: string
-          title: owner
-          description: Owner key within the session (HF-2.4).
-        mode:
-          title: mode
-          description: Mode in which the grant holds this name.
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        implied:
-          type: boolean
-          title: implied
-          description: True if the grant holds this name only as an ancestor of a name that it requested (HF-3.3).
-        grant:
-          title: grant
-          description: The grant, including its fencing token and deadlines.
-          $ref: '#/components/schemas/holdfast.v1.Grant'
-        metadata:
-          type: string
-          title: metadata
-          description: Metadata from the acquire request.
-        age:
-          title: age
-          description: Cluster time elapsed since the grant was made.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        sessionMetadata:
-          type: string
-          title: session_metadata
-          description: Metadata of the holder's session.
-        parentGrantIds:
-          type: array
-          items:
-            type: string
-            format: int64
-            pattern: ^[0-9]{1,20}$
-          title: parent_grant_ids
-          description: IDs of the grants in which this grant is nested, in ascending order (HF-5.4).
-      title: Holder
-      additionalProperties: false
-      description: Holder describes one grant on a lock name.
-      required: [sessionId, mode, grant]
-    holdfast.v1.ListDeadlocksRequest:
-      type: object
-      properties:
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace to read from. Default: `default`.'
-        pageSize:
-          type: integer
-          title: page_size
-          description: 'Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.'
-        stale:
-          type: boolean
-          title: stale
-          description: |-
-            If true, the node responds immediately from its local state, which may be out of date. This
-             works without a quorum. By default the read is linearizable (HF-9.1).
-      title: ListDeadlocksRequest
-      additionalProperties: false
-      description: ListDeadlocksRequest selects the resolved deadlocks to return.
-    holdfast.v1.ListDeadlocksResponse:
-      type: object
-      properties:
-        deadlocks:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Deadlock'
-          title: deadlocks
-          description: Deadlocks, newest first. Truncated to 1 MiB.
-        stamp:
-          title: stamp
-          description: Log position and cluster time of the state that was read.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ListDeadlocksResponse
-      additionalProperties: false
-      description: ListDeadlocksResponse lists resolved deadlocks.
-      required: [stamp, cluster]
-    holdfast.v1.ListLocksRequest:
-      type: object
-      properties:
-        prefix:
-          type: string
-          title: prefix
-          description: |-
-            Restricts the list to this name and its descendants. It matches whole segments, so `a/b`
-             matches `a/b/c` but not `a/bc` (HF-1.3). Default: all locks.
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace to read from. Default: `default`.'
-        pageSize:
-          type: integer
-          title: page_size
-          description: 'Maximum number of locks to return, from 1 to 1,000. Default: 100.'
-        pageToken:
-          type: string
-          title: page_token
-          description: The `next_page_token` of the previous response. Empty for the first page.
-        stale:
-          type: boolean
-          title: stale
-          description: |-
-            If true, the node responds immediately from its local state, which may be out of date. This
-             works without a quorum. By default the read is linearizable (HF-9.1).
-      title: ListLocksRequest
-      additionalProperties: false
-      description: ListLocksRequest selects a page of locks.
-    holdfast.v1.ListLocksResponse:
-      type: object
-      properties:
-        locks:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Lock'
-          title: locks
-          description: |-
-            Locks sorted by name. A page that reaches a size limit has fewer than `page_size` entries even
-             if more locks follow (HF-9.1).
-        nextPageToken:
-          type: string
-          title: next_page_token
-          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
-        stamp:
-          title: stamp
-          description: Log position and cluster time of the state that was read.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ListLocksResponse
-      additionalProperties: false
-      description: ListLocksResponse is a page of locks.
-      required: [stamp, cluster]
-    holdfast.v1.ListSessionsRequest:
-      type: object
-      properties:
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace to read from. Default: `default`.'
-        pageSize:
-          type: integer
-          title: page_size
-          description: 'Maximum number of sessions to return, from 1 to 1,000. Default: 100.'
-        pageToken:
-          type: string
-          title: page_token
-          description: The `next_page_token` of the previous response. Empty for the first page.
-        stale:
-          type: boolean
-          title: stale
-          description: |-
-            If true, the node responds immediately from its local state, which may be out of date. This
-             works without a quorum. By default the read is linearizable (HF-9.1).
-      title: ListSessionsRequest
-      additionalProperties: false
-      description: ListSessionsRequest selects a page of sessions.
-    holdfast.v1.ListSessionsResponse:
-      type: object
-      properties:
-        sessions:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.SessionInfo'
-          title: sessions
-          description: |-
-            Sessions sorted by ID. A page that reaches the 1 MiB limit has fewer than `page_size` entries
-             even if more sessions follow (HF-9.1).
-        nextPageToken:
-          type: string
-          title: next_page_token
-          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
-        stamp:
-          title: stamp
-          description: Log position and cluster time of the state that was read.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ListSessionsResponse
-      additionalProperties: false
-      description: ListSessionsResponse is a page of sessions.
-      required: [stamp, cluster]
-    holdfast.v1.Lock:
-      type: object
-      properties:
-        name:
-          type: string
-          title: name
-          description: Name of the lock.
-        holders:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Holder'
-          title: holders
-          description: Current holders, sorted by grant ID. Truncated to 1,000 entries or 1 MiB.
-        holdersTotal:
-          type: integer
-          title: holders_total
-          description: Total number of holders, including those omitted from `holders`.
-        waiters:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Waiter'
-          title: waiters
-          description: Waiting requests in queue order. Truncated to 1,000 entries or 1 MiB.
-        waitersTotal:
-          type: integer
-          title: waiters_total
-          description: Total number of waiters, including those omitted from `waiters`.
-        tombstones:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Tombstone'
-          title: tombstones
-          description: Lock-delay tombstones left by grants that ended uncleanly (HF-4.11).
-      title: Lock
-      additionalProperties: false
-      description: Lock describes the state of one lock name.
-      required: [name]
-    holdfast.v1.LockEventKind:
-      type: string
-      title: LockEventKind
-      enum:
-        - LOCK_EVENT_KIND_UNSPECIFIED
-        - LOCK_EVENT_KIND_PROGRESS
-        - LOCK_EVENT_KIND_GRANTED
-        - LOCK_EVENT_KIND_QUEUED
-        - LOCK_EVENT_KIND_RELEASED
-        - LOCK_EVENT_KIND_EXPIRED
-        - LOCK_EVENT_KIND_REVOKED
-        - LOCK_EVENT_KIND_CANCELLED
-        - LOCK_EVENT_KIND_CONVERTED
-        - LOCK_EVENT_KIND_DEADLOCK
-      description: LockEventKind is the type of a `WatchLocks` message (HF-9.3).
-    holdfast.v1.Member:
-      type: object
-      properties:
-        nodeId:
-          type: string
-          title: node_id
-          description: |-
-            ID of the node. It is stored in the node's data directory and is independent of its address
-             (HF-10.8).
-        peerAddress:
-          type: string
-          title: peer_address
-          description: Address (`host:port`) at which other nodes reach this member.
-        clientUrl:
-          type: string
-          title: client_url
-          description: Base URL of the member's client API; empty if the member could not be reached.
-        role:
-          title: role
-          description: Raft role of the member.
-          $ref: '#/components/schemas/holdfast.v1.MemberRole'
-        reachable:
-          type: boolean
-          title: reachable
-          description: True if the responding node could reach this member.
-        appliedIndex:
-          type: string
-          title: applied_index
-          format: int64
-          description: Last Raft index that the member applied; 0 if the member could not be reached.
-          pattern: ^[0-9]{1,20}$
-      title: Member
-      additionalProperties: false
-      description: Member describes one node of the cluster.
-      required: [nodeId, peerAddress, role]
-    holdfast.v1.MemberRole:
-      type: string
-      title: MemberRole
-      enum:
-        - MEMBER_ROLE_UNSPECIFIED
-        - MEMBER_ROLE_LEADER
-        - MEMBER_ROLE_FOLLOWER
-        - MEMBER_ROLE_LEARNER
-      description: MemberRole is the Raft role of a member.
-    holdfast.v1.Mode:
-      type: string
-      title: Mode
-      enum:
-        - MODE_UNSPECIFIED
-        - MODE_INTENTION_SHARED
-        - MODE_INTENTION_EXCLUSIVE
-        - MODE_SHARED
-        - MODE_SHARED_INTENTION_EXCLUSIVE
-        - MODE_EXCLUSIVE
-      description: |-
-        Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
-         compatible (HF-3.1).
-    holdfast.v1.OpenSessionRequest:
-      type: object
-      properties:
-        namespace:
-          type: string
-          title: namespace
-          description: |-
-            Namespace of the session and all of its locks. It must match `[a-z][a-z0-9-]{0,62}` and must
-             not start with `sys` (HF-1.2). Default: `default`.
-        ttl:
-          title: ttl
-          description: |-
-            Time for which the session stays alive without a renewal, from 1 s to 24 h. A session with a
-             TTL under 5 s may not survive a failover (HF-2.1). Default: 30 s.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        metadata:
-          type: string
-          title: metadata
-          description: |-
-            Free-form description of the client, such as program, host and process ID, that appears in
-             listings. At most 4 KiB.
-        nonce:
-          type: string
-          title: nonce
-          description: |-
-            Client-generated idempotency key, at most 128 bytes. A retry with the same nonce returns the
-             same session (HF-7.4).
-      title: OpenSessionRequest
-      additionalProperties: false
-      description: OpenSessionRequest contains the settings of a new session.
-    holdfast.v1.OpenSessionResponse:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: 'ID of the session: an unpredictable number below 2^63 (HF-2.1).'
-          pattern: ^[0-9]{1,20}$
-        ttl:
-          title: ttl
-          description: Effective TTL of the session.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        deadlines:
-          title: deadlines
-          description: The session deadline. Only `session_ms` is set.
-          $ref: '#/components/schemas/holdfast.v1.Deadlines'
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: OpenSessionResponse
-      additionalProperties: false
-      description: OpenSessionResponse describes the new session.
-      required: [sessionId, ttl, deadlines, stamp, cluster]
-    holdfast.v1.Operation:
-      type: object
-      title: Operation
-      additionalProperties: false
-      description: Operation is one element of a batch. It wraps the request message of the corresponding RPC.
-      properties:
-        acquire:
-          title: acquire
-          description: Acquires one or more locks.
-          $ref: '#/components/schemas/holdfast.v1.AcquireRequest'
-        cancel:
-          title: cancel
-          description: Cancels a queued request.
-          $ref: '#/components/schemas/holdfast.v1.CancelRequest'
-        convert:
-          title: convert
-          description: Changes or drops a claim of a grant.
-          $ref: '#/components/schemas/holdfast.v1.ConvertRequest'
-        release:
-          title: release
-          description: Releases a grant.
-          $ref: '#/components/schemas/holdfast.v1.ReleaseRequest'
-        renew:
-          title: renew
-          description: Renews the lease of a grant.
-          $ref: '#/components/schemas/holdfast.v1.RenewRequest'
-      minProperties: 1
-      maxProperties: 1
-    holdfast.v1.OperationResult:
-      type: object
-      title: OperationResult
-      additionalProperties: false
-      description: OperationResult is the result of one operation in a batch.
-      properties:
-        acquire:
-          title: acquire
-          description: Result of an acquire.
-          $ref: '#/components/schemas/holdfast.v1.AcquireResponse'
-        cancel:
-          title: cancel
-          description: Result of a cancellation.
-          $ref: '#/components/schemas/holdfast.v1.CancelResponse'
-        convert:
-          title: convert
-          description: Result of a conversion.
-          $ref: '#/components/schemas/holdfast.v1.ConvertResponse'
-        error:
-          title: error
-          description: Set if the operation failed.
-          $ref: '#/components/schemas/holdfast.v1.Error'
-        release:
-          title: release
-          description: Result of a release.
-          $ref: '#/components/schemas/holdfast.v1.ReleaseResponse'
-        renew:
-          title: renew
-          description: Result of a renewal.
-          $ref: '#/components/schemas/holdfast.v1.RenewResponse'
-      minProperties: 1
-      maxProperties: 1
-    holdfast.v1.Outcome:
-      type: string
-      title: Outcome
-      enum:
-        - OUTCOME_UNSPECIFIED
-        - OUTCOME_GRANTED
-        - OUTCOME_QUEUED
-        - OUTCOME_HELD
-        - OUTCOME_WAIT_LIMIT_REACHED
-        - OUTCOME_CANCELLED
-        - OUTCOME_DEADLOCK_VICTIM
-        - OUTCOME_SESSION_ENDED
-        - OUTCOME_REVOKED
-      description: |-
-        Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
-         never as an error. Every outcome except QUEUED is final.
-    holdfast.v1.PromoteMemberRequest:
-      type: object
-      properties:
-        nodeId:
-          type: string
-          title: node_id
-          description: Node ID of the learner. Required.
-      title: PromoteMemberRequest
-      additionalProperties: false
-      description: PromoteMemberRequest identifies the learner to promote.
-      required: [nodeId]
-    holdfast.v1.PromoteMemberResponse:
-      type: object
-      title: PromoteMemberResponse
-      additionalProperties: false
-      description: PromoteMemberResponse confirms that the node is a voter.
-    holdfast.v1.ReleaseRequest:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the grant to release. Required.
-          pattern: ^[0-9]{1,20}$
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
-          pattern: ^[0-9]{1,20}$
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: |-
-            Idempotency key, unique within the session. A retry with the same ID returns the original
-             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
-             an implicit session (HF-4.12).
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-        namespace:
-          type: string
-          title: namespace
-          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
-      title: ReleaseRequest
-      additionalProperties: false
-      description: ReleaseRequest identifies the grant to release.
-      required: [grantId]
-    holdfast.v1.ReleaseResponse:
-      type: object
-      properties:
-        depth:
-          type: integer
-          title: depth
-          description: Remaining reentrancy depth. 0 means that the grant has ended.
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        firstIndex:
-          type: string
-          title: first_index
-          format: int64
-          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
-          pattern: ^[0-9]{1,20}$
-        cluster:
-          title: cluster
-          description: |-
-            Identity and epoch of the responding cluster. Unset within `Execute`; see
-             `ExecuteResponse.cluster`.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: ReleaseResponse
-      additionalProperties: false
-      description: ReleaseResponse reports the result of a release.
-      required: [stamp]
-    holdfast.v1.RemoveMemberRequest:
-      type: object
-      properties:
-        nodeId:
-          type: string
-          title: node_id
-          description: Node ID of the member. Required.
-      title: RemoveMemberRequest
-      additionalProperties: false
-      description: RemoveMemberRequest identifies the member to remove.
-      required: [nodeId]
-    holdfast.v1.RemoveMemberResponse:
-      type: object
-      title: RemoveMemberResponse
-      additionalProperties: false
-      description: RemoveMemberResponse confirms that the node is no longer a member.
-    holdfast.v1.RenewRequest:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the grant to renew. Required.
-          pattern: ^[0-9]{1,20}$
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session that holds the grant (HF-5.3). Required, except within `Execute`.
-          pattern: ^[0-9]{1,20}$
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: |-
-            Idempotency key, unique within the session. A retry with the same ID returns the original
-             result and is not executed again. 0 disables deduplication (HF-7.1). IDs start at 1, or at 2 in
-             an implicit session (HF-4.12).
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-        namespace:
-          type: string
-          title: namespace
-          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
-      title: RenewRequest
-      additionalProperties: false
-      description: RenewRequest identifies the grant whose lease is renewed.
-      required: [grantId]
-    holdfast.v1.RenewResponse:
-      type: object
-      properties:
-        grant:
-          title: grant
-          description: The grant with its updated deadlines.
-          $ref: '#/components/schemas/holdfast.v1.Grant'
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        firstIndex:
-          type: string
-          title: first_index
-          format: int64
-          description: For a replayed response, the Raft index of the original result; otherwise 0 (HF-7.2).
-          pattern: ^[0-9]{1,20}$
-        cluster:
-          title: cluster
-          description: |-
-            Identity and epoch of the responding cluster. Unset within `Execute`; see
-             `ExecuteResponse.cluster`.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: RenewResponse
-      additionalProperties: false
-      description: RenewResponse reports the deadlines after a renewal.
-      required: [grant, stamp]
-    holdfast.v1.RenewSessionRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: ID of the session to renew. Required.
-          pattern: ^[0-9]{1,20}$
-        acked:
-          type: string
-          title: acked
-          format: int64
-          description: |-
-            Acknowledges that the client has the final result of every request ID up to and including this
-             one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-          pattern: ^[0-9]{1,20}$
-      title: RenewSessionRequest
-      additionalProperties: false
-      description: RenewSessionRequest identifies the session to renew.
-      required: [sessionId]
-    holdfast.v1.RenewSessionResponse:
-      type: object
-      properties:
-        deadlines:
-          title: deadlines
-          description: The new session deadline. Only `session_ms` is set.
-          $ref: '#/components/schemas/holdfast.v1.Deadlines'
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: RenewSessionResponse
-      additionalProperties: false
-      description: RenewSessionResponse reports the deadline after a renewal.
-      required: [deadlines, stamp, cluster]
-    holdfast.v1.RevokeGrantRequest:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the grant to revoke. Required.
-          pattern: ^[0-9]{1,20}$
-        reason:
-          type: string
-          title: reason
-          description: Optional explanation that is delivered to the holder. At most 4 KiB.
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: |-
-            Session that holds the grant. Required, because grant IDs are sequential and a mistyped one
-             would end another grant. The call fails with NOT_HOLDER if the two do not match (HF-5.3).
-          pattern: ^[0-9]{1,20}$
-        namespace:
-          type: string
-          title: namespace
-          description: If set, the call fails with NOT_HOLDER unless the grant is in this namespace.
-      title: RevokeGrantRequest
-      additionalProperties: false
-      description: RevokeGrantRequest identifies the grant to revoke.
-      required: [grantId, sessionId]
-    holdfast.v1.RevokeGrantResponse:
-      type: object
-      properties:
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: RevokeGrantResponse
-      additionalProperties: false
-      description: RevokeGrantResponse confirms that the grant has ended.
-      required: [stamp, cluster]
-    holdfast.v1.RevokeSessionRequest:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: ID of the session to revoke. Required.
-          pattern: ^[0-9]{1,20}$
-        reason:
-          type: string
-          title: reason
-          description: Optional explanation that is delivered to the session's client. At most 4 KiB.
-        namespace:
-          type: string
-          title: namespace
-          description: If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
-      title: RevokeSessionRequest
-      additionalProperties: false
-      description: RevokeSessionRequest identifies the session to revoke.
-      required: [sessionId]
-    holdfast.v1.RevokeSessionResponse:
-      type: object
-      properties:
-        stamp:
-          title: stamp
-          description: Log position and cluster time at which the command was applied.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-      title: RevokeSessionResponse
-      additionalProperties: false
-      description: RevokeSessionResponse confirms that the session has ended.
-      required: [stamp, cluster]
-    holdfast.v1.SessionEventKind:
-      type: string
-      title: SessionEventKind
-      enum:
-        - SESSION_EVENT_KIND_UNSPECIFIED
-        - SESSION_EVENT_KIND_STATE
-        - SESSION_EVENT_KIND_OUTCOME
-        - SESSION_EVENT_KIND_LOST
-        - SESSION_EVENT_KIND_ENDED
-      description: SessionEventKind is the type of an `Events` message.
-    holdfast.v1.SessionInfo:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: ID of the session.
-          pattern: ^[0-9]{1,20}$
-        namespace:
-          type: string
-          title: namespace
-          description: Namespace that the session belongs to.
-        metadata:
-          type: string
-          title: metadata
-          description: Metadata provided when the session was opened.
-        ttl:
-          title: ttl
-          description: Time for which the session stays alive without a renewal.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        expiresIn:
-          title: expires_in
-          description: Time until the session expires unless it is renewed.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        age:
-          title: age
-          description: Cluster time elapsed since the session was opened.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        grants:
-          type: integer
-          title: grants
-          description: Number of grants that the session holds.
-        waiting:
-          type: integer
-          title: waiting
-          description: Number of the session's queued requests.
-        implicit:
-          type: boolean
-          title: implicit
-          description: True if the session was opened implicitly by an acquire (HF-4.12).
-      title: SessionInfo
-      additionalProperties: false
-      description: SessionInfo describes a live session.
-      required: [sessionId, namespace, ttl]
-    holdfast.v1.Stamp:
-      type: object
-      properties:
-        index:
-          type: string
-          title: index
-          format: int64
-          description: Raft index of the log entry.
-          pattern: ^[0-9]{1,20}$
-        offset:
-          type: integer
-          title: offset
-          description: Zero-based position of the command within the entry.
-        timeMs:
-          type: string
-          title: time_ms
-          format: int64
-          description: |-
-            Cluster time of the entry, in milliseconds. Cluster time measures elapsed time and stops while
-             there is no leader; it is not a wall-clock timestamp.
-          pattern: ^[0-9]{1,20}$
-      title: Stamp
-      additionalProperties: false
-      description: Stamp is the log position and cluster time at which a command was applied (HF-2.9).
-    holdfast.v1.Tombstone:
-      type: object
-      properties:
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the grant that ended.
-          pattern: ^[0-9]{1,20}$
-        mode:
-          title: mode
-          description: Mode in which the grant held this name. Requests that conflict with it are blocked.
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        expiresIn:
-          title: expires_in
-          description: Remaining lock delay.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-      title: Tombstone
-      additionalProperties: false
-      description: |-
-        Tombstone describes a grant that ended uncleanly and still blocks conflicting requests until its
-         lock delay expires (HF-4.11).
-      required: [grantId, mode]
-    holdfast.v1.TransferLeadershipRequest:
-      type: object
-      properties:
-        nodeId:
-          type: string
-          title: node_id
-          description: Node ID of the voter that should become leader. If empty, the current leader chooses one.
-      title: TransferLeadershipRequest
-      additionalProperties: false
-      description: TransferLeadershipRequest selects the next leader.
-    holdfast.v1.TransferLeadershipResponse:
-      type: object
-      properties:
-        leaderId:
-          type: string
-          title: leader_id
-          description: Node ID of the new leader; empty if it is not known yet.
-      title: TransferLeadershipResponse
-      additionalProperties: false
-      description: TransferLeadershipResponse identifies the new leader.
-    holdfast.v1.WaitStep:
-      type: object
-      properties:
-        distance:
-          type: integer
-          title: distance
-          description: Distance from the request in the wait-for graph. 1 is a direct blocker.
-        blocker:
-          title: blocker
-          description: The blocking holder, tombstone or waiter.
-          $ref: '#/components/schemas/holdfast.v1.Blocker'
-        age:
-          title: age
-          description: Time for which the blocker has held or waited for the lock.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        sessionMetadata:
-          type: string
-          title: session_metadata
-          description: Metadata of the blocker's session.
-        sessionExpiresIn:
-          title: session_expires_in
-          description: Time until the blocker's session expires unless it is renewed.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        sessionAtRisk:
-          type: boolean
-          title: session_at_risk
-          description: |-
-            True if less than a third of the session's TTL remains, which suggests that its client has
-             stopped renewing it.
-      title: WaitStep
-      additionalProperties: false
-      description: WaitStep is one blocker in the chain that `ExplainWait` returns.
-      required: [distance, blocker]
-    holdfast.v1.Waiter:
-      type: object
-      properties:
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session that made the request.
-          pattern: ^[0-9]{1,20}$
-        owner:
-          type: string
-          title: owner
-          description: Owner key within the session (HF-2.4).
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: Request ID of the acquire or conversion; 0 if it has none.
-          pattern: ^[0-9]{1,20}$
-        mode:
-          title: mode
-          description: Mode requested on this name.
-          $ref: '#/components/schemas/holdfast.v1.Mode'
-        claims:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Claim'
-          title: claims
-          description: All claims that the request named.
-        position:
-          type: integer
-          title: position
-          description: Position in the queue of this name, where 1 is next.
-        priority:
-          type: integer
-          title: priority
-          format: int32
-          description: Priority of the request, from -100 to 100.
-        age:
-          title: age
-          description: Cluster time elapsed since the request arrived.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        waitLeft:
-          title: wait_left
-          description: Time remaining until the wait limit expires.
-          $ref: '#/components/schemas/google.protobuf.Duration'
-        metadata:
-          type: string
-          title: metadata
-          description: Metadata from the request.
-        converts:
-          type: string
-          title: converts
-          format: int64
-          description: ID of the grant being converted; 0 for an acquire.
-          pattern: ^[0-9]{1,20}$
-      title: Waiter
-      additionalProperties: false
-      description: Waiter describes one queued request on a lock name.
-      required: [sessionId, claims]
-    holdfast.v1.WatchLocksRequest:
-      type: object
-      properties:
-        prefix:
-          type: string
-          title: prefix
-          description: 'Restricts the stream to this name and its descendants (HF-1.3). Default: all locks.'
-        namespace:
-          type: string
-          title: namespace
-          description: 'Namespace to watch. Default: `default`.'
-        cursor:
-          type: string
-          title: cursor
-          description: |-
-            Cursor of the last message received, or empty to start at the node's current position. The call
-             fails with COMPACTED if the events after the cursor are no longer available.
-      title: WatchLocksRequest
-      additionalProperties: false
-      description: WatchLocksRequest selects the lock events to stream.
-    holdfast.v1.WatchLocksResponse:
-      type: object
-      properties:
-        kind:
-          title: kind
-          description: Type of the event.
-          $ref: '#/components/schemas/holdfast.v1.LockEventKind'
-        claims:
-          type: array
-          items:
-            $ref: '#/components/schemas/holdfast.v1.Claim'
-          title: claims
-          description: Lock names and modes of the affected grant or request.
-        sessionId:
-          type: string
-          title: session_id
-          format: int64
-          description: Session of the affected grant or request.
-          pattern: ^[0-9]{1,20}$
-        owner:
-          type: string
-          title: owner
-          description: Owner key within the session (HF-2.4).
-        requestId:
-          type: string
-          title: request_id
-          format: int64
-          description: ID of the affected request; 0 if it has none.
-          pattern: ^[0-9]{1,20}$
-        grantId:
-          type: string
-          title: grant_id
-          format: int64
-          description: ID of the affected grant; 0 if the event does not concern a grant.
-          pattern: ^[0-9]{1,20}$
-        token:
-          type: string
-          title: token
-          format: int64
-          description: Fencing token of the grant.
-          pattern: ^[0-9]{1,20}$
-        outcome:
-          title: outcome
-          description: Final outcome, if the event ends a wait.
-          $ref: '#/components/schemas/holdfast.v1.Outcome'
-        ended:
-          title: ended
-          description: End reason, if the event ends a grant.
-          $ref: '#/components/schemas/holdfast.v1.EndReason'
-        cycle:
-          title: cycle
-          description: The cycle, if the event concerns a deadlock.
-          $ref: '#/components/schemas/holdfast.v1.Cycle'
-        detail:
-          type: string
-          title: detail
-          description: The operator's explanation for a revocation, if one was provided.
-        stamp:
-          title: stamp
-          description: Log position and cluster time of the event.
-          $ref: '#/components/schemas/holdfast.v1.Stamp'
-        cursor:
-          type: string
-          title: cursor
-          description: Opaque stream position. Pass it in a new request, to any node, to resume after this message.
-        cluster:
-          title: cluster
-          description: Identity and epoch of the cluster that produced this message.
-          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
-        parentGrantIds:
-          type: array
-          items:
-            type: string
-            format: int64
-            pattern: ^[0-9]{1,20}$
-          title: parent_grant_ids
-          description: For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
-      title: WatchLocksResponse
-      additionalProperties: false
-      description: WatchLocksResponse is one lock event.
-security: []
 tags:
   - name: AdminService
     description: AdminService lets operators revoke grants and sessions and inspect resolved deadlocks.
+  - name: AuditService
+    description: |-
+      AuditService reads the audit log of the node that receives the call (HF-17). Its methods require
+       the `audit` action, which reveals the lock names of all namespaces.
+  - name: AuthService
+    description: |-
+      AuthService manages the policy and API tokens, and lets callers inspect their own access.
+       While authentication is disabled, anyone may use it, and roles and tokens are stored but not
+       enforced (HF-15.11).
   - name: ClusterService
     description: |-
       ClusterService reports cluster health and manages membership and leadership. If a change fails
        with OUTCOME_UNKNOWN, check `GetStatus` before repeating it.
+  - name: EncryptionService
+    description: |-
+      EncryptionService manages encryption at rest. The responding node contacts every member, and
+       reports a member's failure in `MemberEncryption.error`. Both methods require the `operate` action.
   - name: LockService
     description: |-
       LockService acquires, converts, releases and inspects locks. Any node accepts any call and
