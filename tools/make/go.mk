@@ -10,9 +10,10 @@ E2E_PACKAGES  := server/test/(chaos|crash|cmd|security)
 server-test:
 	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)')
 
+# Results are not cached, because Go does not know that they depend on the server binary.
 .PHONY: server-e2e
 server-e2e:
-	$(GO_TEST) $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
+	$(GO_TEST) -count=1 $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
 
 .PHONY: go-test
 go-test:

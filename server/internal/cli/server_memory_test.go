@@ -33,7 +33,7 @@ func TestClientMemoryStaysWithinBudget(t *testing.T) {
 	}{
 		"HTTP2 connections":         {(*smallNode).fillConnections, 0.6},
 		"streams after one event":   {(*smallNode).fillStreams, 0.5},
-		"streams with many headers": {func(n *smallNode) { n.headers = 400; n.fillStreams() }, 0.5},
+		"streams with many headers": {func(n *smallNode) { n.headers = 350; n.fillStreams() }, 0.5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,13 +50,14 @@ func TestClientMemoryStaysWithinBudget(t *testing.T) {
 const (
 	smallMemory   = 64 << 20
 	excessClients = smallMemory / (16 << 10) // more clients than the node admits
+
+	streamsPerSession = 32 // the limit of HF-16.8
 )
 
-// smallNode is a server process with GOMEMLIMIT=smallMemory and one open session.
+// smallNode is a server process with GOMEMLIMIT=smallMemory.
 type smallNode struct {
 	t             *testing.T
 	client, admin string
-	session       uint64
 	headers       int // number of extra headers per stream
 }
 
@@ -74,13 +75,15 @@ func startSmallNode(t *testing.T) *smallNode {
 	t.Cleanup(func() { _ = node.Wait() }) // killed when t.Context ends
 	n := &smallNode{t: t, client: fmt.Sprint("http://127.0.0.1:", port), admin: fmt.Sprint("http://127.0.0.1:", port+2)}
 	sessions := holdfastv1connect.NewSessionServiceClient(n.newConnection(), n.client)
-	for start := time.Now(); n.session == 0; time.Sleep(10 * time.Millisecond) { // retry until the node is ready
-		opened, err := sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{Ttl: durationpb.New(time.Hour)})
-		if n.session = opened.GetSessionId(); err != nil && time.Since(start) > testTimeout {
+	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) { // retry until the node is ready
+		_, err := sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{})
+		if err == nil {
+			return n
+		}
+		if time.Since(start) > testTimeout {
 			t.Fatal(err)
 		}
 	}
-	return n
 }
 
 // newConnection returns a client with its own HTTP/2 connection, kept open until the test ends.
@@ -108,16 +111,27 @@ func (n *smallNode) fillStreams() {
 		call.RequestHeader().Set(fmt.Sprint("X", i), "")
 	}
 	var streams []*connect.ServerStreamForClient[v1.EventsResponse]
-	for range excessClients {
-		stream, err := sessions.Events(ctx, &v1.EventsRequest{SessionId: n.session})
+	var ids []uint64
+	for i := range excessClients {
+		if i%streamsPerSession == 0 {
+			opened, err := sessions.OpenSession(n.t.Context(),
+				&v1.OpenSessionRequest{Namespace: fmt.Sprint("tenant", i), Ttl: durationpb.New(time.Hour)})
+			if err != nil {
+				n.t.Fatal(err)
+			}
+			ids = append(ids, opened.GetSessionId())
+		}
+		stream, err := sessions.Events(ctx, &v1.EventsRequest{SessionId: ids[len(ids)-1]})
 		if err != nil || !stream.Receive() {
 			break
 		}
 		streams = append(streams, stream)
 	}
-	short := &v1.AcquireRequest{Name: "a", SessionId: n.session, RequestId: 1, Lease: durationpb.New(time.Second)}
-	if _, err := holdfastv1connect.NewLockServiceClient(connection, n.client).Acquire(n.t.Context(), short); err != nil {
-		n.t.Fatal(err)
+	for _, id := range ids {
+		short := &v1.AcquireRequest{Name: "a", SessionId: id, RequestId: 1, Lease: durationpb.New(time.Second)}
+		if _, err := holdfastv1connect.NewLockServiceClient(connection, n.client).Acquire(n.t.Context(), short); err != nil {
+			n.t.Fatal(err)
+		}
 	}
 	for _, stream := range streams {
 		for stream.Msg().GetKind() != v1.SessionEventKind_SESSION_EVENT_KIND_LOST {

@@ -40,7 +40,7 @@ func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
 	node := startLowMemory(t)
 	c := newClient(t, node.ClientURL())
 	watch := func(ctx context.Context) error {
-		stream, err := c.WatchLocks(ctx, &v1.WatchLocksRequest{Namespace: strings.ToLower(rand.Text())}) // each as a new tenant
+		stream, err := c.WatchLocks(ctx, &v1.WatchLocksRequest{Namespace: "n" + strings.ToLower(rand.Text())}) // each as a new tenant
 		if err != nil {
 			return err
 		}
