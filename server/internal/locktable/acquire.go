@@ -144,6 +144,7 @@ func (t *Table) grantImmediately(s *session, c *Acquire, spec *grantSpec, digest
 	t.emit(Event{
 		Kind: EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 		Request: c.Request, Claims: t.result.Grant.Claims, Grant: t.result.Grant,
+		SessionMetadata: s.metadata, Metadata: g.Metadata,
 	})
 }
 
@@ -243,9 +244,11 @@ func (t *Table) startWait(r *request) {
 	if r.grant != nil {
 		r.grant.mutableExtras().pendingConvert = r
 	}
+	blocking, queueLength := t.describeQueued(r)
 	t.emit(Event{
 		Kind: EventQueued, Namespace: r.ns.name, Principal: r.session.principal, Session: r.session.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival, Converts: r.converts, Claims: r.named,
+		SessionMetadata: r.session.metadata, Metadata: r.Metadata, QueueLength: queueLength, Blocking: blocking,
 	})
 	t.countOvertakes(r, nil)
 	if (len(r.owner.requests) == 1 || r.addsEdges()) && !r.duplicatesSibling() {

@@ -67,6 +67,7 @@ func (t *Table) downgrade(s *session, c *Convert, g *grant, to Claim, unchanged 
 		t.emit(Event{
 			Kind: EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 			Request: c.Request, Claims: []Claim{to}, Grant: t.grantInfo(g),
+			SessionMetadata: s.metadata, Metadata: g.Metadata,
 		})
 	}
 	t.setGranted(g)
@@ -94,6 +95,7 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 		t.emit(Event{
 			Kind: EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 			Request: c.Request, Claims: []Claim{to}, Grant: t.grantInfo(g),
+			SessionMetadata: s.metadata, Metadata: g.Metadata,
 		})
 	})
 }

@@ -196,10 +196,12 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	if g.LockDelay > 0 && reason.unclean() {
 		t.addTombstone(g)
 	}
+	blocking := t.blockingOfEnding(g, info.Claims)
 	t.dropHolds(g)
 	t.emit(Event{
 		Kind: EventGrantEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 		Claims: info.Claims, Grant: info, Ended: reason, Detail: detail,
+		SessionMetadata: s.metadata, Metadata: g.Metadata, Held: t.globals.time - g.grantedAt, Blocking: blocking,
 	})
 	t.freeIfUnreferenced(g)
 	t.endImplicit(s, reason, detail)

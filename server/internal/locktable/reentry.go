@@ -14,6 +14,7 @@ func (t *Table) acquireCovered(s *session, c *Acquire, g *grant, digest uint64) 
 		t.emit(Event{
 			Kind: EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 			Request: c.Request, Claims: cloneClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
+			SessionMetadata: s.metadata, Metadata: g.Metadata,
 		})
 	}
 	t.recordResult(s, &c.Caller, digest, dedupWaitable)

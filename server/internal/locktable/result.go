@@ -166,6 +166,18 @@ type Event struct {
 	Detail    string
 	Cycle     []CycleStep // set in EventDeadlock and in the victim's EventOutcome
 	Victim    Index       // in EventDeadlock, the victim's arrival; zero after a reorder
+
+	// The remaining fields are for statistics and history. Event streams do not carry them.
+	SessionMetadata string
+	Metadata        string // of the request or grant
+	Waited          Millis // in EventOutcome, the time since the request was queued
+	Held            Millis // in EventGrantEnded, the time since the grant was made
+	QueueLength     int    // in EventQueued, the length of the queue that blocks the request, including it
+
+	// Blocking names a grant that blocks the request in EventQueued and in an EventOutcome other than
+	// Granted. In EventGrantEnded, it describes the requests that were waiting for the grant. It is nil
+	// if there is none, for example if only a tombstone or another waiter blocks the request.
+	Blocking *Blocking
 }
 
 // Effects is the output of one batch. The Results and Events slices are overwritten by the next

@@ -213,7 +213,7 @@ func (t *Table) endSession(s *session, reason EndReason, detail string) {
 func (t *Table) emitSessionEnded(s *session) {
 	t.emit(Event{
 		Kind: EventSessionEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id,
-		Ended: s.ended, Detail: s.detail,
+		Ended: s.ended, Detail: s.detail, SessionMetadata: s.metadata,
 	})
 }
 

@@ -59,6 +59,8 @@ func (t *Table) finishWait(r *request, final Result) {
 		Kind: EventOutcome, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
 		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cycle: final.Cycle,
+		SessionMetadata: s.metadata, Metadata: r.Metadata, Waited: t.globals.time - r.arrivedAt,
+		Blocking: t.blockingOfFinished(r, final.Outcome),
 	})
 	if t.currentRequest == r {
 		res := t.result

@@ -1,0 +1,149 @@
+package locktable
+
+import "slices"
+
+// maxBlockingScan bounds the holds or waiters of one lock that are examined to describe an event.
+const maxBlockingScan = 32
+
+// Blocking attributes waiting time to a grant, for statistics and history. It is not part of the
+// state, and no locking decision depends on it.
+type Blocking struct {
+	Name     string // the lock on which the conflict occurs
+	Holder   GrantHolder
+	Requests int    // number of requests that waited
+	Time     Millis // sum of the parts of their waits during which the grant was held
+}
+
+// GrantHolder describes a grant and who holds it.
+type GrantHolder struct {
+	Grant           GrantID
+	Claims          []Claim // named claims
+	Principal       string
+	Session         SessionID
+	SessionMetadata string
+	Owner           string
+	Metadata        string
+	Held            Millis // age of the grant
+}
+
+func (g *grant) holder(named []Claim) GrantHolder {
+	s := g.session()
+	return GrantHolder{
+		Grant: g.id, Claims: named, Principal: s.principal, Session: s.id, SessionMetadata: s.metadata,
+		Owner: g.owner.key, Metadata: g.Metadata, Held: g.table().globals.time - g.grantedAt,
+	}
+}
+
+// blockingGrant returns a grant that blocks r's claim on l, or nil. It examines only the oldest holds
+// and the newest one. r need not be queued any more.
+func (l *lock) blockingGrant(r *request, mode Mode) *grant {
+	if l == nil || l.conflictingHolds(mode) == 0 {
+		return nil
+	}
+	t := l.ns.t
+	for n, seen := l.firstHold(), 1; n != 0; seen++ {
+		h := t.holds.At(n)
+		if g := t.grantOf(h); !compatible[mode][h.mode] && !r.isRelatedTo(g) {
+			return g
+		}
+		if n = h.links.Next; n != 0 && seen == maxBlockingScan {
+			n = l.holds.Last
+		}
+	}
+	return nil
+}
+
+// isRelatedTo is like ignores, but also works for a request that has left the queue.
+func (r *request) isRelatedTo(g *grant) bool {
+	return g.session() == r.session && g.owner.key == r.ownerKey || slices.Contains(r.parents, g.id)
+}
+
+// firstBlockingGrant returns a grant that blocks a queued request and the contested lock, or nil.
+func (r *request) firstBlockingGrant() (*grant, *lock) {
+	for i := range r.entries {
+		qe := &r.entries[i]
+		if g := qe.lock.blockingGrant(r, qe.mode); g != nil {
+			return g, qe.lock
+		}
+	}
+	return nil, nil
+}
+
+// timeBlockedBy returns the part of r's wait during which g was held.
+func (r *request) timeBlockedBy(g *grant) Millis {
+	return g.table().globals.time - max(r.arrivedAt, g.grantedAt)
+}
+
+func (t *Table) newBlocking(r *request, g *grant, l *lock) *Blocking {
+	return &Blocking{Name: l.name, Holder: g.holder(t.allocClaims(g.namedClaims)), Requests: 1, Time: r.timeBlockedBy(g)}
+}
+
+// describeQueued returns Event.Blocking and Event.QueueLength for a request that starts to wait.
+func (t *Table) describeQueued(r *request) (_ *Blocking, queueLength int) {
+	if g, l := r.firstBlockingGrant(); g != nil {
+		return t.newBlocking(r, g, l), l.queued
+	}
+	for i := range r.entries {
+		if qe := &r.entries[i]; qe.isBlocked() {
+			return nil, qe.lock.queued
+		}
+	}
+	return nil, 1
+}
+
+// blockingOfFinished returns Event.Blocking for a request that has left the queue.
+func (t *Table) blockingOfFinished(r *request, outcome Outcome) *Blocking {
+	if outcome == Granted {
+		return nil
+	}
+	var buf [8]Claim
+	for _, c := range expandClaims(buf[:0], r.named) {
+		l := r.session.ns.find(c.Name)
+		if g := l.blockingGrant(r, c.Mode); g != nil {
+			return t.newBlocking(r, g, l)
+		}
+	}
+	return nil
+}
+
+// blockingOfEnding returns Event.Blocking for a grant that is about to drop its holds. Of several
+// locks with waiters, it reports the one with the most waiting time.
+func (t *Table) blockingOfEnding(g *grant, named []Claim) (worst *Blocking) {
+	if t.waiterCount == 0 {
+		return nil
+	}
+	for h := range g.eachHold() {
+		l := t.lockOf(h)
+		if requests, time := l.waitingFor(g, h.mode); requests > 0 && (worst == nil || time > worst.Time) {
+			worst = &Blocking{Name: l.name, Holder: g.holder(named), Requests: requests, Time: time}
+		}
+	}
+	return worst
+}
+
+// waitingFor estimates how many requests wait for g's hold on l, and for how long they have done so
+// in total. It scans from the back of the queue until it finds a request that is older than the
+// grant, and assumes that those ahead have waited as long as the last one that it examined.
+func (l *lock) waitingFor(g *grant, held Mode) (requests int, total Millis) {
+	for m := range modeCount {
+		if compatible[held][m] {
+			continue
+		}
+		rest, last := int(l.waiting[m]), Millis(0)
+		for qe, seen := l.lastOf[m], 0; rest > 0 && seen < maxBlockingScan; qe, seen = qe.prevInMode, seen+1 {
+			if qe.satisfied {
+				continue
+			}
+			if rest--; qe.request.isRelatedTo(g) {
+				continue
+			}
+			last = qe.request.timeBlockedBy(g)
+			requests, total = requests+1, total+last
+			if qe.request.arrivedAt <= g.grantedAt {
+				break
+			}
+		}
+		requests, total = requests+rest, total+Millis(rest)*last
+	}
+	return requests, total
+}
