@@ -36,6 +36,25 @@ type State struct {
 	ProposerRateLimited uint64
 
 	RequestsShed uint64
+
+	ClusterID   string
+	Ready       bool
+	CommitIndex uint64
+	Voters      int
+	Peers       []Peer
+
+	MemoryUsage                 float64
+	Connections, MaxConnections int64
+	ConnectionAttempts          uint64
+	ConnectionsRejected         uint64
+	HandshakeFailures           uint64
+}
+
+// Peer is this node's view of another member.
+type Peer struct {
+	ID        string
+	Reachable bool
+	Lag       *uint64 // entries; nil unless this node is the leader and has heard from the member
 }
 
 // Metrics holds one node's collectors in a private registry. It is safe for concurrent use.
@@ -46,6 +65,7 @@ type Metrics struct {
 	entryCommands   prometheus.Histogram
 	forwarded       prometheus.Histogram
 	requests        *prometheus.CounterVec
+	results         *prometheus.CounterVec
 	requestDuration *prometheus.HistogramVec
 	parked          prometheus.Gauge
 	streams         prometheus.Gauge
@@ -57,6 +77,7 @@ type Metrics struct {
 type requestMetrics struct {
 	count    prometheus.Counter
 	duration prometheus.Observer
+	result   prometheus.Counter // nil for streams
 }
 
 // labelCache caches the children of a metric vector with two labels, because WithLabelValues is
@@ -84,6 +105,7 @@ func (b *labelCache[M]) get(first, second string, create func() M) M {
 func New(nodeID, version string, state func() State) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
+		results:  newResults(),
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "holdfast_operations_total",
 			Help: "Total number of client commands applied, by kind and outcome. Counted on the leader only.",
@@ -130,7 +152,7 @@ func New(nodeID, version string, state func() State) *Metrics {
 	})
 	info.Set(1)
 	m.registry.MustRegister(info, m.operations, m.commitDuration, m.entryCommands, m.forwarded, m.requests, m.requestDuration,
-		m.parked, m.streams, newStateCollector(state),
+		m.results, m.parked, m.streams, newStateCollector(state),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -162,9 +184,12 @@ func (m *Metrics) Forwarded(calls int) { m.forwarded.Observe(float64(calls)) }
 // Called records a completed client request.
 func (m *Metrics) Called(method, code string, latency time.Duration) {
 	c := m.requestCache.get(method, code, func() requestMetrics {
-		return requestMetrics{m.requests.WithLabelValues(method, code), m.requestDuration.WithLabelValues(method)}
+		return requestMetrics{m.requests.WithLabelValues(method, code), m.requestDuration.WithLabelValues(method), m.resultCounter(method, code)}
 	})
 	c.count.Inc()
+	if c.result != nil {
+		c.result.Inc()
+	}
 	c.duration.Observe(latency.Seconds())
 }
 

@@ -14,6 +14,8 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 	m.Operations("acquire", "granted", 1)
 	m.Operations("release", "not_holder", 1)
 	m.Called("LockService/Acquire", "ok", time.Millisecond)
+	m.Called("LockService/Acquire", "unavailable", time.Millisecond)
+	m.Called("SessionService/Events", "unavailable", time.Hour)
 	m.Parked(2)
 	m.Parked(-1)
 	m.Applied(7)
@@ -27,6 +29,9 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 		`holdfast_operations_total{kind="acquire",outcome="granted"} 2`,
 		`holdfast_operations_total{kind="release",outcome="not_holder"} 1`,
 		`holdfast_requests_total{code="ok",method="LockService/Acquire"} 1`,
+		`holdfast_request_results_total{result="ok"} 1`,
+		`holdfast_request_results_total{result="server_error"} 1`,
+		`holdfast_request_results_total{result="client_error"} 0`,
 		`holdfast_blocked_requests 1`,
 		`holdfast_entry_commands_sum 7`,
 		`holdfast_sessions 2`,

@@ -2,6 +2,15 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
+var (
+	clusterInfo = prometheus.NewDesc("holdfast_cluster_info",
+		"Constant 1, labeled with the ID of this node's cluster.", []string{"cluster_id"}, nil)
+	peerReachable = prometheus.NewDesc("holdfast_peer_reachable",
+		"Whether another member responded to this node's last poll (1 or 0).", []string{"peer"}, nil)
+	replicationLag = prometheus.NewDesc("holdfast_replication_lag_entries",
+		"Number of entries in the leader's log that another member has not acknowledged.", []string{"peer"}, nil)
+)
+
 // stateCollector exports the node's State, which it reads once per scrape.
 type stateCollector struct {
 	state   func() State
@@ -62,6 +71,24 @@ func newStateCollector(state func() State) *stateCollector {
 		func(s *State) float64 { return float64(s.ProposerRateLimited) })
 	add(counterType, "requests_shed_total", "Total number of requests rejected or aborted by admission control to limit memory or CPU use.",
 		func(s *State) float64 { return float64(s.RequestsShed) })
+	add(gaugeType, "ready", "Whether this node passes its readiness check (1 or 0).",
+		func(s *State) float64 { return boolToFloat(s.Ready) })
+	add(gaugeType, "commit_index", "Raft index of the last entry that this node knows to be committed.",
+		func(s *State) float64 { return float64(s.CommitIndex) })
+	add(gaugeType, "voters", "Number of voting members.",
+		func(s *State) float64 { return float64(s.Voters) })
+	add(gaugeType, "memory_usage_ratio", "Live memory as a fraction of the memory limit.",
+		func(s *State) float64 { return s.MemoryUsage })
+	add(gaugeType, "connections", "Number of open connections on the client port.",
+		func(s *State) float64 { return float64(s.Connections) })
+	add(gaugeType, "max_connections", "Number of client connections that the open file limit allows.",
+		func(s *State) float64 { return float64(s.MaxConnections) })
+	add(counterType, "connection_attempts_total", "Total number of TCP connections to the client port.",
+		func(s *State) float64 { return float64(s.ConnectionAttempts) })
+	add(counterType, "connections_rejected_total", "Total number of new client connections closed for lack of file descriptors or memory.",
+		func(s *State) float64 { return float64(s.ConnectionsRejected) })
+	add(counterType, "connection_handshake_failures_total", "Total number of failed TLS handshakes on the client port.",
+		func(s *State) float64 { return float64(s.HandshakeFailures) })
 	return c
 }
 
@@ -74,6 +101,9 @@ func boolToFloat(b bool) float64 {
 
 // Describe implements prometheus.Collector.
 func (c *stateCollector) Describe(out chan<- *prometheus.Desc) {
+	out <- clusterInfo
+	out <- peerReachable
+	out <- replicationLag
 	for _, m := range c.metrics {
 		out <- m.desc
 	}
@@ -82,6 +112,13 @@ func (c *stateCollector) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	state := c.state()
+	out <- prometheus.MustNewConstMetric(clusterInfo, prometheus.GaugeValue, 1, state.ClusterID)
+	for _, p := range state.Peers {
+		out <- prometheus.MustNewConstMetric(peerReachable, prometheus.GaugeValue, boolToFloat(p.Reachable), p.ID)
+		if p.Lag != nil {
+			out <- prometheus.MustNewConstMetric(replicationLag, prometheus.GaugeValue, float64(*p.Lag), p.ID)
+		}
+	}
 	for _, m := range c.metrics {
 		out <- prometheus.MustNewConstMetric(m.desc, m.kind, m.value(&state))
 	}

@@ -46,6 +46,8 @@ type Config struct {
 	AuthenticatesClients bool
 	// HandshakeTimeout limits connection setup (default: 2s).
 	HandshakeTimeout time.Duration
+	// WrapConn, if set, wraps every accepted and dialed connection, below TLS.
+	WrapConn func(net.Conn) net.Conn
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 }
@@ -53,6 +55,7 @@ type Config struct {
 // Port is one listening peer port. It is safe for concurrent use.
 type Port struct {
 	listener    net.Listener
+	wrap        func(net.Conn) net.Conn
 	advertise   string
 	node        string
 	cluster     atomic.Pointer[string]
@@ -114,6 +117,7 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	p := &Port{
 		listener:    l,
+		wrap:        cfg.WrapConn,
 		advertise:   cfg.Advertise,
 		node:        cfg.NodeID,
 		timeout:     cfg.HandshakeTimeout,
@@ -130,6 +134,9 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	if p.timeout == 0 {
 		p.timeout = defaultHandshakeTimeout
+	}
+	if p.wrap == nil {
+		p.wrap = func(c net.Conn) net.Conn { return c }
 	}
 	if p.log == nil {
 		p.log = slog.Default()
@@ -228,6 +235,7 @@ func (p *Port) acceptLoop() {
 			_ = conn.Close()
 			return
 		}
+		conn = p.wrap(conn)
 		p.pending.add(conn)
 		p.running.Go(func() {
 			defer func() { <-p.handshakes }()
@@ -325,6 +333,7 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	if err != nil {
 		return nil, err
 	}
+	conn = p.wrap(conn)
 	deadline, _ := ctx.Deadline()
 	stop := closeOn(ctx.Done(), conn)
 	if conn, err = p.dialTLS(conn, deadline); err == nil {

@@ -43,6 +43,19 @@ func (r *hashRing) list() []Checkpoint {
 // StateHashes returns up to 256 recent checkpoints, oldest first.
 func (n *Node) StateHashes() []Checkpoint { return n.hashes.list() }
 
+// ExchangeHashes is like StateHashes, but also counts a mismatch if another member's checkpoints
+// contradict them. That member may be about to stop, and then cannot report the divergence itself.
+func (n *Node) ExchangeHashes(theirs []Checkpoint) []Checkpoint {
+	ours := n.StateHashes()
+	for _, p := range theirs {
+		if slices.ContainsFunc(ours, func(own Checkpoint) bool { return own.Index == p.Index && own.Hash != p.Hash }) {
+			n.metrics.hashMismatches.Inc()
+			break
+		}
+	}
+	return ours
+}
+
 // StateHash returns the hash and index of the current state.
 func (n *Node) StateHash() Checkpoint {
 	n.fsm.mu.Lock()
@@ -85,6 +98,7 @@ func (n *Node) checkHashes(ctx context.Context, fetch FetchHashes) {
 			others = append(others, m)
 		}
 	}
+	ours := n.StateHashes() // before fetch, so that the others see any checkpoint that stops this node
 	responses := make([][]Checkpoint, len(others))
 	var wg sync.WaitGroup
 	for i, m := range others {
@@ -105,7 +119,7 @@ func (n *Node) checkHashes(ctx context.Context, fetch FetchHashes) {
 		}
 	}
 	self, _ := n.member(n.ID())
-	v := compareHashes(n.StateHashes(), votes, voters, isVoter(self))
+	v := compareHashes(ours, votes, voters, isVoter(self))
 	switch v.kind {
 	case hashMinority, hashNoMajority:
 		n.failStop.Fatal(datadir.Corruptionf("%w", v.err()))

@@ -82,6 +82,7 @@ type Node struct {
 	raft      *raft.Raft
 	hashes    hashRing
 	members   membership
+	metrics   *metrics
 
 	started      atomic.Bool               // set once the raft field is assigned; see hooks
 	leaderLostAt atomic.Pointer[time.Time] // initially the start time
@@ -133,6 +134,7 @@ func newNode(cfg Config) *Node {
 		timing:         cfg.Timing.orDefault(),
 		log:            cfg.Logger,
 		observer:       cfg.Observer,
+		metrics:        newMetrics(),
 		proposals:      make(chan *Future, maxQueuedProposals),
 		leadershipCh:   make(chan bool, leadershipBuffer),
 		transferLock:   make(chan struct{}, 1),
@@ -156,6 +158,7 @@ func newNode(cfg Config) *Node {
 	n.watchdog = &datadir.Watchdog{
 		SlowAfter: n.timing.DiskSlow, StuckAfter: n.timing.DiskStuck,
 		OnSlow: n.onSlowDisk, OnStuck: n.failStop.Fatal,
+		OnDone: func(d time.Duration) { n.metrics.diskWrites.Observe(d.Seconds()) },
 	}
 	n.trigger.minBytes, n.trigger.due = cmp.Or(cfg.SnapshotBytes, defaultSnapshotBytes), make(chan struct{}, 1)
 	n.trigger.lock = make(chan struct{}, 1)

@@ -120,12 +120,17 @@ func (n *Node) takeSnapshot(compactTo uint64) error {
 		return err
 	}
 	n.trigger.retention.add(span{n.trigger.lastIndex, logBytes})
+	start := time.Now()
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrRaftShutdown) {
 		return ErrStopped
 	}
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		n.metrics.snapshotFailures.Inc()
 		return err
+	}
+	if err == nil {
+		n.metrics.snapshots.Observe(time.Since(start).Seconds())
 	}
 	n.trigger.bytes.Add(-logBytes)
 	n.trigger.lastIndex = index

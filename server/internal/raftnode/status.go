@@ -66,6 +66,7 @@ func (n *Node) onObservation(o *raft.Observation) bool {
 		if seen.LeaderID == "" {
 			n.recordLeaderLost()
 		}
+		n.metrics.observeLeader(seen.LeaderID != "", n.Term())
 		n.leaderChanged.broadcast()
 	}
 	return false // the observer has no channel

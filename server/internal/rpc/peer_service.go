@@ -28,9 +28,9 @@ func (s peerService) Admin(ctx context.Context, req *peerv1.AdminRequest) (*peer
 }
 
 func (s peerService) StateHash(
-	context.Context, *peerv1.StateHashRequest,
+	_ context.Context, req *peerv1.StateHashRequest,
 ) (*peerv1.StateHashResponse, error) {
-	return &peerv1.StateHashResponse{Checkpoints: s.Members.StateHashes(), NodeId: s.NodeID}, nil
+	return &peerv1.StateHashResponse{Checkpoints: s.Members.ExchangeHashes(req.GetCheckpoints()), NodeId: s.NodeID}, nil
 }
 
 func (s peerService) ReadIndex(ctx context.Context, _ *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {

@@ -36,8 +36,8 @@ type Members interface {
 	Status(ctx context.Context, resp *v1.GetStatusResponse)
 	// Describe records the calling node's address and returns this node's description.
 	Describe(*peerv1.DescribeRequest) *peerv1.DescribeResponse
-	// StateHashes returns the state hashes at recent checkpoints, oldest first.
-	StateHashes() []*peerv1.Checkpoint
+	// ExchangeHashes takes another member's recent state hashes and returns this node's, oldest first.
+	ExchangeHashes([]*peerv1.Checkpoint) []*peerv1.Checkpoint
 }
 
 // Observer receives metrics. It must be safe for concurrent use.

@@ -38,6 +38,7 @@ func (s *Server) openAudit(dir *datadir.Dir) (raftnode.Journal, error) {
 	}
 	s.audit.Store(log)
 	s.metrics.Registry().MustRegister(log.Collectors()...)
+	s.metrics.RegisterDisk("audit", settings.Directory(s.config.Dir))
 	return auditJournal{log, activity.NewDeriver((*policy.Policy).Audited)}, nil
 }
 

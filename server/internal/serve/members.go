@@ -214,9 +214,20 @@ func (m members) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse 
 	}
 }
 
-// StateHashes returns the state hashes at recent checkpoints (HF-10.5).
-func (m members) StateHashes() []*peerv1.Checkpoint {
-	checkpoints := m.node.StateHashes()
+// ExchangeHashes takes another member's recent state hashes and returns this node's (HF-10.5).
+func (m members) ExchangeHashes(theirs []*peerv1.Checkpoint) []*peerv1.Checkpoint {
+	return encodeCheckpoints(m.node.ExchangeHashes(decodeCheckpoints(theirs)))
+}
+
+func decodeCheckpoints(checkpoints []*peerv1.Checkpoint) []raftnode.Checkpoint {
+	out := make([]raftnode.Checkpoint, len(checkpoints))
+	for i, p := range checkpoints {
+		out[i] = raftnode.Checkpoint{Index: p.GetIndex(), Hash: p.GetHash()}
+	}
+	return out
+}
+
+func encodeCheckpoints(checkpoints []raftnode.Checkpoint) []*peerv1.Checkpoint {
 	out := make([]*peerv1.Checkpoint, len(checkpoints))
 	for i, p := range checkpoints {
 		out[i] = &peerv1.Checkpoint{Index: p.Index, Hash: p.Hash}

@@ -57,6 +57,8 @@ type Server struct {
 
 	clientTLS, peerTLS *certstore.Store // nil without TLS
 
+	clientTraffic, peerTraffic metrics.Traffic
+
 	authenticator *authn.Authenticator // nil without authentication
 	guard         *guard.Guard
 
@@ -165,6 +167,7 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 		Advertise: s.config.AdvertisePeer,
 		NodeID:    dir.NodeID(),
 		ClusterID: dir.ClusterID(),
+		WrapConn:  s.peerTraffic.Conn,
 		Logger:    s.log,
 
 		TLS:                  s.peerTLS,
@@ -210,6 +213,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		return err // Open has closed the directory
 	}
 	s.node, s.observers.announce = node, node.Announce
+	s.registerNodeMetrics()
 	s.port.SetClusterID(node.ClusterID())
 	s.proposer.Start(raftLog{node})
 	s.services = rpc.New(rpc.Config{
@@ -279,7 +283,7 @@ func (s *Server) serve() {
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
 	clients = s.config.withHostCheck(s.config.ClientAddr, withCORS(s.config.AllowOrigins, clients))
-	s.clientHTTP = s.startHTTPServer(clients, s.withTLS(admission.ThrottledListener(s.clientListener)),
+	s.clientHTTP = s.startHTTPServer(clients, s.withTLS(admission.ThrottledListener(s.clientTraffic.Listener(s.clientListener))),
 		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
 	s.peerHTTP = s.startHTTPServer(peers, s.peerListener(), nil)
 }
@@ -404,6 +408,8 @@ func (s *Server) metricsState() metrics.State {
 		ProposerRateLimited: p.RateLimited,
 		RequestsShed:        s.budget.Stats().Shed,
 	}
+	s.sampleCluster(&out)
+	s.sampleResources(&out)
 	out.DataKeys, out.DataKeyAge = s.encryptionMetrics()
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()

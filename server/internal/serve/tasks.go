@@ -101,18 +101,15 @@ func (s *Server) poll(ctx context.Context) {
 
 // fetchHashes returns another member's state hashes (HF-10.5).
 func (s *Server) fetchHashes(ctx context.Context, m raftnode.Member) ([]raftnode.Checkpoint, error) {
-	resp, err := s.peers.Client(s.port.AddressOf(m.ID, m.Address)).StateHash(ctx, &peerv1.StateHashRequest{})
+	resp, err := s.peers.Client(s.port.AddressOf(m.ID, m.Address)).StateHash(ctx,
+		&peerv1.StateHashRequest{Checkpoints: encodeCheckpoints(s.node.StateHashes())})
 	if err != nil {
 		return nil, err
 	}
 	if other := resp.GetNodeId(); other != "" && other != m.ID { // do not count one node's hashes twice
 		return nil, fmt.Errorf("found node %s at the address of node %s", other, m.ID)
 	}
-	checkpoints := make([]raftnode.Checkpoint, len(resp.GetCheckpoints()))
-	for i, p := range resp.GetCheckpoints() {
-		checkpoints[i] = raftnode.Checkpoint{Index: p.GetIndex(), Hash: p.GetHash()}
-	}
-	return checkpoints, nil
+	return decodeCheckpoints(resp.GetCheckpoints()), nil
 }
 
 // upgradeSemantics activates the highest semantics version that all members support (HF-10.7). It

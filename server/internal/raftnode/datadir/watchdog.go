@@ -9,11 +9,12 @@ import (
 // Watchdog detects hanging disk writes. Heartbeats do not touch the disk, so without it a leader
 // with a hanging disk would stay leader forever while committing nothing.
 //
-// A Watchdog is safe for concurrent use. Its callbacks run on their own goroutines.
+// A Watchdog is safe for concurrent use. OnSlow and OnStuck run on their own goroutines.
 type Watchdog struct {
 	SlowAfter, StuckAfter time.Duration
-	OnSlow                func()      // called when a write has taken SlowAfter
-	OnStuck               func(error) // called when a write has taken StuckAfter
+	OnSlow                func()              // called when a write has taken SlowAfter
+	OnStuck               func(error)         // called when a write has taken StuckAfter
+	OnDone                func(time.Duration) // called with the duration of every write; may be nil
 
 	slowWrites atomic.Int64 // running writes that have exceeded SlowAfter
 }
@@ -25,6 +26,7 @@ func (w *Watchdog) Stalled() bool { return w.slowWrites.Load() > 0 }
 // suspended process gets time to finish the write after it resumes.
 func (w *Watchdog) Watch(op string, write func() error) error {
 	var claimed, done atomic.Bool
+	start := time.Now()
 	slow := time.AfterFunc(w.SlowAfter, func() {
 		if !claimed.CompareAndSwap(false, true) {
 			return
@@ -40,6 +42,9 @@ func (w *Watchdog) Watch(op string, write func() error) error {
 	defer func() {
 		done.Store(true)
 		slow.Stop()
+		if w.OnDone != nil {
+			w.OnDone(time.Since(start))
+		}
 		if !claimed.CompareAndSwap(false, true) {
 			w.slowWrites.Add(-1)
 		}

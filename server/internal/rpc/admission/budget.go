@@ -59,6 +59,8 @@ type Budget struct {
 	reserved   atomic.Int64 // bytes for connections, long-lived calls and large headers
 	shed       atomic.Uint64
 
+	connections connectionCounters
+
 	longLived, batches usage
 	authenticating     atomic.Int64 // bytes
 
@@ -95,6 +97,7 @@ func (b *Budget) Stats() Stats {
 // addConnections accounts for opened (+1) or closed (-1) connections and reports whether the total
 // is within the budget.
 func (b *Budget) addConnections(delta int64) bool {
+	b.connections.open.Add(delta)
 	return b.reserved.Add(delta*connectionBytes) <= connectionPercent*b.onePercent
 }
 

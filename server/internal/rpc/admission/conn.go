@@ -123,6 +123,10 @@ func (c *conn) handshake(secure *tls.Conn) error {
 	timeout := time.AfterFunc(handshakeTimeout, func() { abort(c) })
 	defer timeout.Stop()
 	if err := secure.Handshake(); err != nil {
+		if c.tlsInput > 0 { // A TCP health check sends nothing.
+			c.budget.connections.handshakeFailures.Add(1)
+			c.tlsInput = 0 // net/http may read again.
+		}
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 			_, _ = io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 		}

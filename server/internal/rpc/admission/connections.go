@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -30,6 +31,25 @@ func MaxClientConnections() int64 {
 	}
 	files := int64(min(limit.Cur, math.MaxInt32))
 	return max(files-reservedFiles, files/2)
+}
+
+type connectionCounters struct {
+	open                                  atomic.Int64
+	attempts, rejected, handshakeFailures atomic.Uint64
+}
+
+// ConnectionStats describes the connections that are charged to a Budget.
+type ConnectionStats struct {
+	Open              int64
+	Attempts          uint64 // total accepted from the kernel, including the failures below
+	Rejected          uint64 // total closed immediately because of the ConnectionLimit
+	HandshakeFailures uint64 // total that sent data but did not complete a TLS handshake
+}
+
+// ConnectionStats returns the current counters.
+func (b *Budget) ConnectionStats() ConnectionStats {
+	c := &b.connections
+	return ConnectionStats{c.open.Load(), c.attempts.Load(), c.rejected.Load(), c.handshakeFailures.Load()}
 }
 
 // ConnectionLimit bounds the connections of one port by count and by memory.
@@ -73,11 +93,13 @@ func (l *ConnectionLimit) onConnState(conn net.Conn, state http.ConnState) {
 		l.setState(conn, state)
 		return
 	}
+	l.budget.connections.attempts.Add(1)
 	open, withinLimit := l.add(conn)
 	if withinLimit {
 		return
 	}
 	if !l.closeIdle() {
+		l.budget.connections.rejected.Add(1)
 		l.setState(conn, http.StateClosed)
 		abort(conn)
 	}

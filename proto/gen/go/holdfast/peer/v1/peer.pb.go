@@ -1615,9 +1615,12 @@ func (*AdminResponse_RemoveMember) isAdminResponse_Reply() {}
 
 func (*AdminResponse_TransferLeadership) isAdminResponse_Reply() {}
 
-// StateHashRequest has no parameters.
+// StateHashRequest contains the caller's recent state hashes.
 type StateHashRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Recent checkpoints, oldest first. The receiver reports a difference in its metrics, because a
+	// caller that has diverged stops before it can be scraped.
+	Checkpoints   []*Checkpoint `protobuf:"bytes,1,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1650,6 +1653,13 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
 	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *StateHashRequest) GetCheckpoints() []*Checkpoint {
+	if x != nil {
+		return x.Checkpoints
+	}
+	return nil
 }
 
 // StateHashResponse contains a node's recent state hashes.
@@ -2258,8 +2268,9 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0epromote_member\x18\x03 \x01(\v2\".holdfast.v1.PromoteMemberResponseH\x00R\rpromoteMember\x12H\n" +
 	"\rremove_member\x18\x04 \x01(\v2!.holdfast.v1.RemoveMemberResponseH\x00R\fremoveMember\x12Z\n" +
 	"\x13transfer_leadership\x18\x05 \x01(\v2'.holdfast.v1.TransferLeadershipResponseH\x00R\x12transferLeadershipB\a\n" +
-	"\x05reply\"\x12\n" +
-	"\x10StateHashRequest\"l\n" +
+	"\x05reply\"R\n" +
+	"\x10StateHashRequest\x12>\n" +
+	"\vcheckpoints\x18\x01 \x03(\v2\x1c.holdfast.peer.v1.CheckpointR\vcheckpoints\"l\n" +
 	"\x11StateHashResponse\x12>\n" +
 	"\vcheckpoints\x18\x01 \x03(\v2\x1c.holdfast.peer.v1.CheckpointR\vcheckpoints\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"6\n" +
@@ -2414,29 +2425,30 @@ var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	54, // 42: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
 	55, // 43: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
 	56, // 44: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	16, // 45: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	57, // 46: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	0,  // 47: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	8,  // 48: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	10, // 49: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	12, // 50: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	14, // 51: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	17, // 52: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	21, // 53: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	19, // 54: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	1,  // 55: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	9,  // 56: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	11, // 57: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	13, // 58: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	15, // 59: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	18, // 60: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	22, // 61: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	20, // 62: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	55, // [55:63] is the sub-list for method output_type
-	47, // [47:55] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	16, // 45: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	16, // 46: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	57, // 47: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	0,  // 48: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	8,  // 49: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	10, // 50: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	12, // 51: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	14, // 52: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	17, // 53: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	21, // 54: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	19, // 55: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	1,  // 56: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	9,  // 57: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	11, // 58: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	13, // 59: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	15, // 60: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	18, // 61: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	22, // 62: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	20, // 63: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	56, // [56:64] is the sub-list for method output_type
+	48, // [48:56] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
