@@ -39,6 +39,7 @@ func TestCredentialVectors(t *testing.T) {
 	var v struct {
 		Valid        []string `json:"valid_tokens"`
 		Malformed    []string `json:"malformed_tokens"`
+		Secrets      []string `json:"secrets_as_paths"`
 		Confidential []string `json:"confidential_endpoints"`
 		Exposed      []string `json:"exposed_endpoints"`
 	}
@@ -48,6 +49,10 @@ func TestCredentialVectors(t *testing.T) {
 	}
 	for _, token := range v.Malformed {
 		wantErr(t, newError(t, v.Confidential[0], WithAuthToken(token)), ErrInvalidArgument)
+	}
+	for _, secret := range v.Secrets {
+		wantErr(t, newError(t, v.Confidential[0], WithAuthTokenFile(secret)), ErrInvalidArgument)
+		wantErr(t, newError(t, v.Confidential[0], WithTLSFiles("", secret, "")), ErrInvalidArgument)
 	}
 	for _, endpoint := range v.Confidential {
 		wantErr(t, newError(t, endpoint, WithAuthToken("s3cret")), nil)

@@ -8,12 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
 )
 
 const fileCheckInterval = time.Second
+
+// secretPattern matches an admin token, an API token, a JWT or a PEM-encoded private key.
+var secretPattern = regexp.MustCompile(`hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----`)
 
 // watchedFiles caches a value parsed from files. It compares contents, because modification times are
 // unreliable when a rotation swaps symbolic links.
@@ -28,6 +32,9 @@ type watchedFiles[T any] struct {
 }
 
 func watchFiles[T any](paths []string, parse func([][]byte) (T, error)) (*watchedFiles[T], error) {
+	if slices.ContainsFunc(paths, secretPattern.MatchString) { // the error from opening it would reveal it
+		return nil, errors.New("expected the path of a file, not the token or key itself")
+	}
 	w := &watchedFiles[T]{paths: paths, parse: parse}
 	return w, w.load()
 }

@@ -37,6 +37,20 @@ def test_tokens_are_validated_and_hidden() -> None:
         assert "s3cret" not in str(e.value)
 
 
+def test_secret_passed_as_path_is_hidden() -> None:
+    for secret in VECTORS["secrets_as_paths"]:
+        for option in ({"auth_token_file": secret}, {"tls": holdfast.TLSFiles(cert=secret)}):
+            with pytest.raises(holdfast.InvalidArgumentError, match="expected the path") as e:
+                holdfast.Client("https://localhost:1", **option)
+            assert "s3cret" not in str(e.value)
+
+
+def test_tls_option_of_wrong_type_is_rejected() -> None:
+    for tls in ("ca.pem", True, False):
+        with pytest.raises(holdfast.InvalidArgumentError, match="tls: must be"):
+            holdfast.Client("https://localhost:1", tls=tls)
+
+
 def test_plaintext_needs_opt_in() -> None:
     with holdfast.Client(VECTORS["confidential_endpoints"], auth_token="s3cret") as client:
         for endpoint in VECTORS["exposed_endpoints"]:

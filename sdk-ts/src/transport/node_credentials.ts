@@ -13,6 +13,9 @@ import { parseToken, tokenSource, type TokenSource } from "./token_source.js";
 
 const FILE_CHECK_INTERVAL_MS = 1000;
 
+/** Matches an admin token, an API token, a JWT or a PEM-encoded private key. */
+const SECRET = /hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----/;
+
 type Watched<T> = (reload?: boolean) => T;
 
 /**
@@ -20,6 +23,10 @@ type Watched<T> = (reload?: boolean) => T;
  * modification times are unreliable when a rotation swaps symbolic links. An absent path has empty contents.
  */
 function watchFiles<T>(field: string, paths: (string | undefined)[], parse: (contents: string[]) => T): Watched<T> {
+  if (paths.some((path) => SECRET.test(path ?? ""))) {
+    // The error from opening it would reveal it.
+    throw invalidArgument(field, "expected the path of a file, not the token or key itself");
+  }
   const absolute = paths.map((path) => path && resolve(path));
   let checkedAt = 0;
   let contents: string[] = [];

@@ -18,7 +18,7 @@ import * as web from "../../src/web.js";
 import { PACKAGE } from "../support/server.js";
 
 const vectors = JSON.parse(readFileSync(`${PACKAGE}/../conformance/vectors/credentials.json`, "utf8")) as Record<
-  "valid_tokens" | "malformed_tokens" | "confidential_endpoints" | "exposed_endpoints",
+  "valid_tokens" | "malformed_tokens" | "secrets_as_paths" | "confidential_endpoints" | "exposed_endpoints",
   string[]
 >;
 const hidesToken = (value: unknown): boolean => !inspect(value, { depth: null }).includes("s3cret");
@@ -33,6 +33,14 @@ test("tokens and endpoints are validated, and tokens are hidden", () => {
       assert.throws(() => newClient({ endpoints: exposed, authToken: "s3cret" }), invalid);
       newClient({ endpoints: exposed, authToken: "s3cret", insecureAuth: true });
     }
+  }
+});
+
+test("a secret that is passed as a path is hidden", () => {
+  const endpoints = "https://localhost:1";
+  for (const secret of vectors.secrets_as_paths) {
+    assert.throws(() => createClient({ endpoints, authTokenFile: secret }), invalid);
+    assert.throws(() => createClient({ endpoints, tls: { certFile: secret } }), invalid);
   }
 });
 

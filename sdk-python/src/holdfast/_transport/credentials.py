@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 import os
+import re
 import ssl
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -17,6 +18,9 @@ from .token_sources import CallbackToken, FilePath, TokenCallback, WatchedFiles,
 
 MAX_TOKEN_WAIT = 5.0  # seconds for which a call waits for a token callback
 MIN_BLOCKED_TIME = 1.0  # seconds after which a blocking call is taken to have been accepted
+
+# Matches an admin token, an API token, a JWT or a PEM-encoded private key.
+_SECRET = re.compile(r"hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----")
 
 T = TypeVar("T")
 
@@ -124,7 +128,7 @@ def load_token(
         with _validating(path_name):
             if token:
                 raise ValueError(f"cannot be combined with {token_name}")
-            paths: list[FilePath] = [os.path.abspath(path)]
+            paths: list[FilePath] = [_absolute(path)]
             return WatchedFiles(paths, lambda data: parse_token(data[0].decode("latin-1")))
     if callable(token):
         return CallbackToken(token)
@@ -138,9 +142,12 @@ def load_tls(
     """Return the TLS source for the client's option or, without it, for the environment."""
     if tls is None and not all(b.startswith("http://") and _is_loopback(b) for b in bases):
         tls = TLSFiles(*(os.environ.get(f"HOLDFAST_{n}") for n in ("CACERT", "CERT", "KEY")))
-    if not isinstance(tls, TLSFiles):
+    if tls is None or isinstance(tls, ssl.SSLContext):
         return tls
-    ca, cert, key = (os.path.abspath(p) if p else None for p in (tls.ca, tls.cert, tls.key))
+    with _validating("tls"):
+        if not isinstance(tls, TLSFiles):
+            raise ValueError("must be an ssl.SSLContext or TLSFiles, such as TLSFiles(ca=path)")
+        ca, cert, key = (_absolute(p) if p else None for p in (tls.ca, tls.cert, tls.key))
 
     def parse(_: list[bytes]) -> ssl.SSLContext:
         context = ssl.create_default_context(cafile=ca)
@@ -153,6 +160,12 @@ def load_tls(
     paths: list[FilePath] = [path for path in (ca, cert, key) if path]
     with _validating("tls"):
         return WatchedFiles(paths, parse) if paths else None
+
+
+def _absolute(path: FilePath) -> str:
+    if _SECRET.search(os.fsdecode(path)):  # The error from opening it would reveal it.
+        raise ValueError("expected the path of a file, not the token or key itself")
+    return os.path.abspath(path)
 
 
 @contextlib.contextmanager

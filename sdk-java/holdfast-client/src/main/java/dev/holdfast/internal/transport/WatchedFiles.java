@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.Arrays;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.regex.Pattern;
 
 /**
  * The last valid value parsed from files. It compares contents, because modification times are unreliable when a
@@ -14,6 +15,8 @@ import java.util.concurrent.locks.ReentrantLock;
  */
 final class WatchedFiles<T> {
   private static final long CHECK_INTERVAL = 1_000_000_000;
+  /** Matches an admin token, an API token, a JWT or a PEM-encoded private key. */
+  private static final Pattern SECRET = Pattern.compile("hf[at]_[0-9a-f_]{64}|eyJ[\\w-]+\\.eyJ|PRIVATE KEY-----");
 
   /** Parses the contents of the files. Those of a null path are null. */
   interface Parser<T> {
@@ -31,6 +34,9 @@ final class WatchedFiles<T> {
   WatchedFiles(String option, Parser<T> parser, Path... paths) {
     this.parser = parser;
     this.paths = paths;
+    if (SECRET.matcher(Arrays.toString(paths)).find()) { // the error from opening it would reveal it
+      throw Credentials.invalid(option, "expected the path of a file, not the token or key itself");
+    }
     try {
       load();
     } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {

@@ -61,6 +61,16 @@ class CredentialsTest {
   }
 
   @Test
+  void secretPassedAsPathIsHidden() {
+    for (String secret : vectors("secrets_as_paths")) {
+      for (String name : List.of("HOLDFAST_AUTH_TOKEN_FILE", "HOLDFAST_CERT")) {
+        Exception e = assertThrows(InvalidArgumentException.class, () -> transport("https://n1", Map.of(name, secret)));
+        assertFalse(e.toString().contains("s3cret"), e.toString());
+      }
+    }
+  }
+
+  @Test
   void environmentTokenIgnoresPlaintextLeader() {
     Map<String, String> env = Map.of("HOLDFAST_AUTH_TOKEN", "s3cret", "HOLDFAST_CACERT", "missing.pem");
     Transport transport = transport("localhost:1", env);
