@@ -103,6 +103,11 @@ type Status struct {
 	ReloadFailures uint64
 }
 
+// CoversHost reports whether the current certificate is valid for a host name or IP address.
+func (s *Store) CoversHost(host string) bool {
+	return s.current.Load().cert.Leaf.VerifyHostname(host) == nil
+}
+
 // Status returns the Store's current status.
 func (s *Store) Status() Status {
 	b := s.current.Load()

@@ -50,6 +50,9 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 			if err != nil {
 				return err
 			}
+			for _, warning := range settings.Warnings(!skipFiles) {
+				fmt.Fprintln(a.stderr, "warning:", printable(warning))
+			}
 			return a.printCheckedSettings(settings, show)
 		},
 	}

@@ -55,7 +55,7 @@ stops it immediately.`,
 			}
 			node.Version, node.Logger = a.version, newLogger(settings.Log, cmd.ErrOrStderr())
 			node.EncryptionKey.OpenKMS = awskms.Open
-			for _, warning := range config.CheckEnvironment(os.Environ()) {
+			for _, warning := range append(config.CheckEnvironment(os.Environ()), settings.Warnings(true)...) {
 				node.Logger.Warn(warning)
 			}
 			return runServer(cmd.Context(), node, settings.Drain)

@@ -99,7 +99,7 @@ func splitList(text string) []string {
 	return items
 }
 
-// checkKeys rejects the keys in value that t does not define. path is the full key of value.
+// checkKeys rejects the keys in value that t does not define, and blank strings. path is the full key of value.
 func checkKeys(origin, path string, value any, t reflect.Type) error {
 	if items, ok := value.([]any); ok && t.Kind() == reflect.Slice {
 		for i, item := range items {
@@ -107,6 +107,9 @@ func checkKeys(origin, path string, value any, t reflect.Type) error {
 				return err
 			}
 		}
+	}
+	if value == nil && t.Kind() == reflect.String { // a template that leaves encryption.key blank must not disable encryption
+		return Errorf("set a value, or remove the key", "%s: %s has no value", origin, path)
 	}
 	if value == nil || !isSection(t) {
 		return nil
@@ -141,8 +144,8 @@ func suggestKey(path, key string, t reflect.Type) string {
 		for _, name := range []string{f.key, f.Tag.Get("key"), f.flag()} {
 			if distance := levenshtein.ComputeDistance(strings.ToLower(key), name); distance < best {
 				hint, best = fmt.Sprintf("did you mean %q?", path+f.key), distance
-				if strings.Contains(f.key, ".") {
-					hint += " Each dot stands for one level of nesting"
+				if depth := strings.Count(f.key, "."); depth > 0 {
+					hint += " Write it as nested keys: " + strings.ReplaceAll(f.key, ".", ": {") + ": ..." + strings.Repeat("}", depth)
 				}
 			}
 		}

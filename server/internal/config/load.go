@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,10 @@ const (
 	fileFlag = "config"
 	fileEnv  = envPrefix + "CONFIG"
 )
+
+// secretPattern matches an admin token, an API token, a JWT or a PEM-encoded private key. Such a
+// value is rejected in other settings than secrets, because errors and logs quote paths and names.
+var secretPattern = regexp.MustCompile(`hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----`)
 
 // AddFlags defines --config and the flags of all settings.
 func AddFlags(flags *pflag.FlagSet) { addFlags(flags, reflect.TypeFor[Config]()) }
@@ -93,6 +98,9 @@ func load(root reflect.Value, flags *pflag.FlagSet, getenv func(string) string) 
 			sources = append(sources, source{"--" + f.flag(), flags.Lookup(f.flag()).Value.String()})
 		}
 		for _, s := range sources {
+			if !f.secret() && secretPattern.MatchString(fmt.Sprint(s.value)) {
+				return Errorf("save the secret in a file, and pass its path", "%s: must not contain a token or a private key", s.name)
+			}
 			if err := s.decode(root.FieldByIndex(f.Index)); err != nil {
 				return err
 			}

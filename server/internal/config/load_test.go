@@ -76,7 +76,9 @@ func TestInvalidSettings(t *testing.T) {
 	for in, want := range map[input]string{
 		{file: "tls: {dri: x}"}:                    `unknown key "tls.dri"; did you mean "tls.dir"?`,
 		{file: "tls-dir: x"}:                       `did you mean "tls.dir"?`,
-		{file: "tls.dir: x"}:                       "one level of nesting",
+		{file: "tls.dir: x"}:                       "nested keys: tls: {dir: ...}",
+		{file: "encryption: {key: }"}:              "encryption.key has no value",
+		{args: "--encryption-key arn:aws:kms:x"}:   "must have the form awskms://",
 		{file: "pprof: true"}:                      `did you mean "admin.pprof"?`,
 		{file: "frobnicate:"}:                      `unknown key "frobnicate"; see docs/`,
 		{file: "tls: true"}:                        "tls must be a mapping",

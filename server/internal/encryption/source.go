@@ -56,7 +56,7 @@ func (s KeySource) Validate() error {
 	switch {
 	case strings.Contains(s.Location, secretPrefix):
 		return errors.New("expected the path of a key file, not the key itself")
-	case isURI(s.Location) && !kmsPattern.MatchString(s.Location):
+	case isURI(s.Location) && !kmsPattern.MatchString(s.Location), strings.HasPrefix(s.Location, "arn:"):
 		return errInvalidURI
 	}
 	return nil

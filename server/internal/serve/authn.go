@@ -16,9 +16,6 @@ func (s *Server) openAuthenticator() (err error) {
 	if !s.config.Authenticate {
 		return nil
 	}
-	if !s.config.Auth.HasAdmin() {
-		s.log.Warn("neither --admin-token-file nor --auth-admins is set, so only roles in an existing policy give access")
-	}
 	config := s.config.Auth.Authenticator()
 	config.Tokens = tokenStore{s}
 	config.KeyCache = keyCache(s.config.Dir)
