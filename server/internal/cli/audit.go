@@ -54,6 +54,9 @@ each record is printed in full on its own line.`,
 			if limit == 0 {
 				return usageError("for example --limit 1000", "--limit must be at least 1")
 			}
+			if req.Principal != "" && !isPrincipal(req.Principal) {
+				return usageError("for example --principal token:billing", "--principal must name a principal")
+			}
 			if cmd.Flags().Changed("namespace") { // HOLDFAST_NAMESPACE would silently hide records
 				req.Namespace = a.namespace
 			}
@@ -112,6 +115,9 @@ func (a *app) listAuditRecords(ctx context.Context, req *holdfastv1.ListAuditRec
 	}
 	if a.format == outputJSON {
 		return nil
+	}
+	if len(rows) == 0 && req.Category == "" {
+		fmt.Fprintln(a.stderr, "no admin records match; also try 'audit list locks' and 'audit list denials'")
 	}
 	t := newTable(a.stdout, "TIME", "PRINCIPAL", "ACTION", "RESULT", "NAMESPACE", "LOCKS", "DETAILS")
 	for _, row := range rows {

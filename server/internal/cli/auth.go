@@ -45,6 +45,9 @@ func newWhoAmICommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if a.auth.origin != "" && a.tls.certFile != "" {
+				fmt.Fprintf(a.stderr, "warning: the token from %s takes precedence over the client certificate\n", a.auth.origin)
+			}
 			if a.format == outputJSON || res.GetPrincipal() == "" {
 				return a.printResult(res, "anonymous: authentication is disabled, so every action is allowed")
 			}
@@ -97,8 +100,13 @@ omitted. The actions monitor, operate, audit and admin apply to the cluster.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Action, request.Name = args[0], strings.Join(args[1:], "")
-			if request.GetPrincipal() == "" && (cmd.Flags().Changed("as") || len(request.GetGroups()) > 0) {
+			if !isPrincipal(request.GetPrincipal()) && (cmd.Flags().Changed("as") || len(request.GetGroups()) > 0) {
 				return usageError("for example --as token:billing", "--as must name a principal")
+			}
+			for _, group := range request.GetGroups() {
+				if !strings.Contains(group, ":") {
+					return usageError("for example --as-group group:corp:sre", "--as-group must name a group")
+				}
 			}
 			switch action, ok := policy.ParseAction(args[0]); {
 			case !ok:
@@ -115,6 +123,9 @@ omitted. The actions monitor, operate, audit and admin apply to the cluster.`,
 	cmd.Flags().StringArrayVar(&request.Groups, "as-group", nil, "`group` to assume for --as; can be repeated")
 	return cmd
 }
+
+// isPrincipal reports whether s has the form KIND:NAME. A bare name or a group would silently match nothing.
+func isPrincipal(s string) bool { return strings.Contains(s, ":") && !strings.HasPrefix(s, "group:") }
 
 func (a *app) checkAccess(ctx context.Context, request *holdfastv1.CheckAccessRequest) error {
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.CheckAccessResponse, error) {

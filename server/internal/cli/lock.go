@@ -140,8 +140,7 @@ func (a *app) runLocked(ctx context.Context, s *supervise.Supervisor, name strin
 	case w.wrapperDied && f.lockDelay > 0:
 		// Let the lock expire, because a release would skip the lock delay.
 	case w.lost:
-		code = exitLost
-		closeSDK(client, closeTimeoutAfterLoss)
+		return closeAfterLoss(client)
 	default:
 		a.release(h, name)
 		closeSDK(client, closeTimeout)

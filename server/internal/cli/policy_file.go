@@ -95,6 +95,10 @@ func checkPolicyYAML(node *yaml.Node, path string) error {
 	switch node.ShortTag() {
 	case "!!null":
 		return fmt.Errorf("line %d: %s has no value", node.Line, path)
+	case "!!int":
+		if node.Value == "0" && strings.Contains(path, "quotas[") && !strings.HasSuffix(path, ".burst") {
+			return fmt.Errorf("line %d: %s must be at least 1; omit it for no limit, or remove the role to deny access", node.Line, path)
+		}
 	case "!!timestamp":
 		return fmt.Errorf("line %d: %s looks like a date and must be quoted", node.Line, path)
 	}

@@ -85,7 +85,7 @@ its roles first, or its clients will open new sessions.`,
 		Example: `  holdfast revoke principal token:billing --all-namespaces --reason "token leaked"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !strings.Contains(args[0], ":") || strings.HasPrefix(args[0], "group:") {
+			if !isPrincipal(args[0]) {
 				return usageError("use a principal that 'holdfast sessions' shows, such as token:billing", "invalid principal %q", args[0])
 			}
 			ctx, stop := cancelOnInterrupt(cmd.Context())

@@ -35,6 +35,18 @@ const (
 	closeTimeoutAfterLoss = time.Second
 )
 
+// closeAfterLoss closes the client and returns the error to exit with. It reports a rejected
+// credential, which explains why the lock could not be renewed.
+func closeAfterLoss(client *holdfast.Client) error {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeoutAfterLoss)
+	defer cancel()
+	if e := fromSDK(client.Close(ctx)); e != nil && e.reason == "UNAUTHENTICATED" {
+		e.code = exitLost
+		return e
+	}
+	return exitWith(exitLost)
+}
+
 func closeSDK(client *holdfast.Client, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -87,9 +87,17 @@ func (f *tlsFlags) improveHint(err error) error {
 		e.hint = "check the server certificate's validity period and host names"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &noTLS):
 		e.hint = "the port does not serve TLS; use http://, or start the node with --tls-dir"
+	case strings.Contains(e.message, "connection refused"): // certRequested may have been set by another node
+	case strings.Contains(e.message, "remote error: tls: expired certificate"):
+		e.hint = "the client certificate " + f.certFile + " has expired or is not valid yet; see 'holdfast cert renew'"
+	case strings.Contains(e.message, "remote error: tls: unknown certificate authority"):
+		e.hint = "the server does not trust the CA of the client certificate " + f.certFile
+	case strings.Contains(e.message, "remote error: tls: no application protocol"):
+		e.hint = "check that the endpoint is the client port (default 7480), not the peer port"
 	case f.certRequested.Load(), // a rejected certificate can look like any broken connection
 		strings.Contains(e.message, "remote error: tls:"):
-		e.hint = "the server requested a client certificate; if the cluster is up, specify a trusted one with --cert and --key"
+		e.hint = "check that the node is running and that this is its client port; " +
+			"if it requires a client certificate, specify a trusted one with --cert and --key"
 	}
 	return e
 }

@@ -200,7 +200,11 @@ func (w *watchdog) handleLoss() {
 		grace = min(grace, w.flags.lockDelay/2)
 	}
 	if !w.lost {
-		w.stop(fmt.Sprintf("was lost: %v", w.lock.Err()))
+		reason := "was lost: " + string(w.lock.LostReason())
+		if lost, ok := errors.AsType[*holdfast.LostError](w.lock.Err()); ok && lost.Detail != "" {
+			reason += ": " + printable(lost.Detail)
+		}
+		w.stop(reason)
 	}
 	w.killWithin(grace)
 }

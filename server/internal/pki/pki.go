@@ -106,6 +106,8 @@ func (ca *CA) IssueNode(r Request) (*Certificate, error) {
 	}
 	for _, host := range r.Hosts {
 		switch ip := net.ParseIP(strings.Trim(host, "[]")); {
+		case ip.IsUnspecified():
+			return nil, fmt.Errorf("host %q: must be an address that clients connect to, not a wildcard address", host)
 		case ip != nil:
 			identity.IPAddresses = append(identity.IPAddresses, ip)
 		case dnsNamePattern.MatchString(host):
