@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -15,7 +16,6 @@ import (
 	"github.com/tink-crypto/tink-go/v2/aead"
 	"github.com/tink-crypto/tink-go/v2/core/cryptofmt"
 	"github.com/tink-crypto/tink-go/v2/keyset"
-	tinkpb "github.com/tink-crypto/tink-go/v2/proto/tink_go_proto"
 	"github.com/tink-crypto/tink-go/v2/tink"
 )
 
@@ -127,7 +127,7 @@ func findKey(source KeySource, id string) (wrappingKey, error) {
 func (k *Keyring) associatedData() []byte { return []byte("holdfast keyset " + k.config.Owner) }
 
 func (k *Keyring) unwrap(ctx context.Context, wrapping wrappingKey, stored storedKeyset) (*keyState, error) {
-	src := &keyset.MemReaderWriter{EncryptedKeyset: &tinkpb.EncryptedKeyset{EncryptedKeyset: stored.Keyset}}
+	src := keyset.NewBinaryReader(bytes.NewReader(stored.Keyset))
 	handle, err := keyset.ReadWithContext(ctx, src, wrapping, k.associatedData())
 	if err != nil {
 		return nil, fmt.Errorf("unwrap the keyset with %s: %w", wrapping.id, err)
@@ -145,11 +145,11 @@ func (k *Keyring) update(ctx context.Context, keys *keyset.Manager, wrapping wra
 	if err != nil {
 		return err
 	}
-	var wrapped keyset.MemReaderWriter
-	if err := handle.WriteWithContext(ctx, &wrapped, wrapping, k.associatedData()); err != nil {
+	var wrapped bytes.Buffer
+	if err := handle.WriteWithContext(ctx, keyset.NewBinaryWriter(&wrapped), wrapping, k.associatedData()); err != nil {
 		return fmt.Errorf("wrap the keyset with %s: %w", wrapping.id, err)
 	}
-	stored := storedKeyset{keysetFormat, wrapping.id, rotatedAt, wrapped.EncryptedKeyset.GetEncryptedKeyset()}
+	stored := storedKeyset{keysetFormat, wrapping.id, rotatedAt, wrapped.Bytes()}
 	next, err := k.unwrap(ctx, wrapping, stored)
 	if err != nil {
 		return err
