@@ -106,7 +106,8 @@ func list(root fs.FS) ([]string, error) {
 }
 
 func isTest(path string) bool {
-	return strings.HasSuffix(path, "_test.go") || strings.Contains(filepath.ToSlash(path), "/testdata/")
+	path = filepath.ToSlash(path)
+	return strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/testdata/") || strings.Contains(path, "conformance/cases/")
 }
 
 // mentions returns the clauses cited by the files under dirs that choose accepts. For a mutant,
