@@ -5,7 +5,7 @@
 //	clauses ROOT
 //
 // A citation is a clause number, such as HF-4.5, in a Go test file, in a file under a testdata
-// directory, or in the header of a mutant.
+// directory, in a conformance case, or in the header of a mutant.
 package main
 
 import (
