@@ -45,6 +45,9 @@ components:
     holdfast.v1.CloseSessionRequest: {required: [sessionId]}
     holdfast.v1.CreateTokenRequest: {required: [name]}
     holdfast.v1.ExecuteRequest: {required: [sessionId, operations]}
+    holdfast.v1.GetSessionRequest: {required: [sessionId]}
+    holdfast.v1.PreviewRevokeRequest: {required: [sessionId]}
+    holdfast.v1.SearchLocksRequest: {required: [query]}
     holdfast.v1.GetLockRequest: {required: [name]}
     holdfast.v1.GrantRef: {required: [grantId]}
     holdfast.v1.PromoteMemberRequest: {required: [nodeId]}

@@ -47,6 +47,8 @@ type Config struct {
 	SnapshotBytes int64  `key:"snapshot_bytes" hidden:"true" help:"mean log bytes between snapshots (default: 16 MiB)"`
 	Trailing      uint64 `key:"trailing" hidden:"true" help:"minimum number of log entries kept after a snapshot (default: 256)"`
 
+	Console Console `key:"console" help:"the web console"`
+
 	Client Client `key:"client" help:"the client port, which serves Connect, gRPC and gRPC-Web"`
 	Peer   Peer   `key:"peer" help:"the peer port, which carries traffic between nodes"`
 	Admin  Admin  `key:"admin" help:"the admin port, which serves health checks and metrics"`
@@ -96,6 +98,9 @@ func (c *Config) Validate() error {
 		return err
 	}
 	if err := c.validateAuth(); err != nil {
+		return err
+	}
+	if err := c.validateConsole(); err != nil {
 		return err
 	}
 	if err := c.validateAuditKey(); err != nil {

@@ -103,6 +103,7 @@ type HolderView struct {
 	Ending    bool // the grant is awaiting removal (HF-2.3a)
 	Metadata  string
 	GrantedAt Millis
+	LockDelay Millis
 
 	SessionMetadata string
 }
@@ -122,6 +123,8 @@ type WaiterView struct {
 	Until     Millis
 	Metadata  string
 	Converts  GrantID
+
+	SessionMetadata string
 }
 
 // TombstoneView describes a lock-delay tombstone on one lock.
@@ -147,13 +150,7 @@ func (l *lock) view() LockView {
 		if len(v.Holders) == maxViewEntries {
 			break
 		}
-		g := l.ns.t.grantOf(h)
-		s := g.session()
-		v.Holders = append(v.Holders, HolderView{
-			Grant: g.info(g.namedClaims(nil)), Session: s.id, Owner: g.owner.key, Mode: h.mode, Implied: h.named == None,
-			Ending: g.isEnding(), Metadata: g.Metadata, GrantedAt: g.grantedAt,
-			Principal: s.principal, SessionMetadata: s.metadata,
-		})
+		v.Holders = append(v.Holders, l.ns.t.holderView(h))
 	}
 	for h := range l.eachTombstone() {
 		if len(v.Tombstones) == maxViewEntries {
@@ -166,6 +163,22 @@ func (l *lock) view() LockView {
 		}
 	}
 	return v
+}
+
+func (t *Table) holderView(h *hold) HolderView {
+	v := t.grantOf(h).view()
+	v.Mode, v.Implied = h.mode, h.named == None
+	return v
+}
+
+// view describes the grant as the holder of its first claim.
+func (g *grant) view() HolderView {
+	s, claims := g.session(), g.namedClaims(nil)
+	return HolderView{
+		Grant: g.info(claims), Session: s.id, Owner: g.owner.key, Mode: claims[0].Mode,
+		Ending: g.isEnding(), Metadata: g.Metadata, GrantedAt: g.grantedAt, LockDelay: g.LockDelay,
+		Principal: s.principal, SessionMetadata: s.metadata,
+	}
 }
 
 // waiterViews describes the front of the queue in a single pass. A waiter's position counts only
@@ -194,7 +207,7 @@ func (r *request) view() WaiterView {
 	return WaiterView{
 		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named,
 		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.deadline, Metadata: r.Metadata, Converts: r.converts,
-		Principal: r.session.principal,
+		Principal: r.session.principal, SessionMetadata: r.session.metadata, Mode: r.named[0].Mode,
 	}
 }
 

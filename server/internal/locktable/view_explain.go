@@ -1,5 +1,7 @@
 package locktable
 
+import "sort"
+
 // WaitStep is a direct or indirect blocker of a request. Distance is 1 for a direct blocker.
 type WaitStep struct {
 	Distance        int
@@ -9,6 +11,12 @@ type WaitStep struct {
 	SessionTTL      Millis
 	SessionDeadline Millis
 	SessionEnded    bool
+	Principal       string
+	Metadata        string  // of the grant or request
+	Claims          []Claim // named by the grant or request
+	LockDelay       Millis  // of the grant
+	Blocks          int     // one-based index of the step that led to this one; 0 for a direct blocker
+	Waiting         bool    // the owner, or a request nested in the grant, is waiting
 }
 
 // Explanation describes why a request waits (HF-9.2). It is zero if the request is not queued.
@@ -50,17 +58,17 @@ func (t *Table) explain(r *request, limit int) Explanation {
 	e := Explanation{Waiting: true, Waiter: r.view()}
 	position, _, _ := r.blockers()
 	e.Waiter.Position = position
-	e.Waiter.Mode = r.named[0].Mode
 	type reached struct {
 		owner    *owner
 		distance int
+		step     int
 	}
 	seen := map[*owner]bool{r.owner: true}
-	queue := []reached{{r.owner, 1}}
+	queue := []reached{{r.owner, 1, 0}}
 	follow := func(o *owner, distance int) {
 		if o != nil && !seen[o] {
 			seen[o] = true
-			queue = append(queue, reached{o, distance})
+			queue = append(queue, reached{o, distance, len(e.Steps)})
 		}
 	}
 	for len(queue) > 0 && len(e.Steps) < limit {
@@ -80,6 +88,7 @@ func (t *Table) explain(r *request, limit int) Explanation {
 					break
 				}
 				step, next := t.explainBlocker(b, at.distance)
+				step.Blocks = at.step
 				e.Steps = append(e.Steps, step)
 				follow(next, at.distance+1)
 				if children := r.ns.children[b.Grant]; b.Kind == Holder {
@@ -103,18 +112,16 @@ func (t *Table) explainBlocker(b Blocker, distance int) (WaitStep, *owner) {
 		}
 		return step, nil
 	}
-	step.SessionMetadata, step.SessionTTL = s.metadata, s.ttl
+	step.Principal, step.SessionMetadata, step.SessionTTL = s.principal, s.metadata, s.ttl
 	step.SessionDeadline, step.SessionEnded = s.deadline, !s.alive()
 	if g := t.grant(b.Grant); g != nil {
-		step.Since = g.grantedAt
+		step.Since, step.Metadata, step.Claims, step.LockDelay = g.grantedAt, g.Metadata, g.namedClaims(nil), g.LockDelay
 	}
 	o := s.findOwner(b.Owner)
+	step.Waiting = o != nil && len(o.requests) > 0 || len(s.ns.children[b.Grant]) > 0
 	if o != nil && b.Kind == WaiterAhead {
-		for _, r := range o.requests {
-			if r.arrival == b.Arrival {
-				step.Since = r.arrivedAt
-			}
-		}
+		r := o.requests[sort.Search(len(o.requests), func(i int) bool { return !o.requests[i].arrival.before(b.Arrival) })]
+		step.Since, step.Metadata, step.Claims = r.arrivedAt, r.Metadata, r.named
 	}
 	return step, o
 }

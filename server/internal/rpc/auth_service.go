@@ -126,3 +126,7 @@ func (s authService) readAuthState(ctx context.Context, need guard.Requirement) 
 	err = s.readTable(ctx, false, need, nil, func(t *tableView) { state = t.AuthState() })
 	return state, err
 }
+
+func (s authService) GetSignInOptions(context.Context, *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error) {
+	return &v1.GetSignInOptionsResponse{AuthenticationEnabled: s.Guard.Enabled(), Oidc: s.OIDCSignIn}, nil
+}

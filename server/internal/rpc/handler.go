@@ -30,6 +30,7 @@ var serviceNames = []string{
 	holdfastv1connect.AdminServiceName,
 	holdfastv1connect.AuditServiceName,
 	holdfastv1connect.AuthServiceName,
+	holdfastv1connect.BrowseServiceName,
 	holdfastv1connect.ClusterServiceName,
 	holdfastv1connect.EncryptionServiceName,
 	holdfastv1connect.LockServiceName,
@@ -61,6 +62,7 @@ func (s *Services) Handler() http.Handler {
 	filter.register(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
 	filter.register(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
 	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
+	filter.register(holdfastv1connect.NewBrowseServiceHandler(browseService{s}, options))
 	filter.register(holdfastv1connect.NewAuditServiceHandler(auditService{s}, options))
 	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
 	filter.register(holdfastv1connect.NewEncryptionServiceHandler(encryptionService{s}, options))
@@ -70,7 +72,14 @@ func (s *Services) Handler() http.Handler {
 	filter.limitReads(admission.NewLimiter(s.Budget, "lock reads"),
 		holdfastv1connect.LockServiceGetLockProcedure,
 		holdfastv1connect.LockServiceExplainWaitProcedure)
+	filter.limitReads(admission.NewLimiter(s.Budget, "searches"), holdfastv1connect.BrowseServiceSearchLocksProcedure)
 	filter.limitReads(admission.NewLimiter(s.Budget, "list requests"),
+		holdfastv1connect.BrowseServiceListNamespacesProcedure,
+		holdfastv1connect.BrowseServiceListChildrenProcedure,
+		holdfastv1connect.BrowseServiceListWaitsProcedure,
+		holdfastv1connect.BrowseServiceGetSessionProcedure,
+		holdfastv1connect.BrowseServicePreviewRevokeProcedure,
+		holdfastv1connect.BrowseServiceListQuotaUsageProcedure,
 		holdfastv1connect.LockServiceListLocksProcedure,
 		holdfastv1connect.SessionServiceListSessionsProcedure,
 		holdfastv1connect.AuthServiceGetPolicyProcedure,

@@ -56,6 +56,14 @@ var permissions = map[string]permission{
 	api.AdminServiceRevokeSessionProcedure: checkedByTable,
 	api.AdminServiceListDeadlocksProcedure: checkedByHandler,
 
+	api.BrowseServiceListNamespacesProcedure: checkedByHandler,
+	api.BrowseServiceListChildrenProcedure:   checkedByHandler,
+	api.BrowseServiceSearchLocksProcedure:    checkedByHandler,
+	api.BrowseServiceListWaitsProcedure:      checkedByHandler,
+	api.BrowseServiceGetSessionProcedure:     checkedByHandler,
+	api.BrowseServicePreviewRevokeProcedure:  checkedByHandler,
+	api.BrowseServiceListQuotaUsageProcedure: {action: policy.Audit},
+
 	api.ClusterServiceGetStatusProcedure:          {local: true}, // redacted without policy.Monitor
 	api.ClusterServiceAwaitLeaderProcedure:        {local: true},
 	api.ClusterServiceAddMemberProcedure:          {action: policy.Operate},
@@ -68,6 +76,8 @@ var permissions = map[string]permission{
 
 	api.AuditServiceListAuditRecordsProcedure:    {action: policy.Audit},
 	api.AuditServiceGetAuditCheckpointsProcedure: {action: policy.Audit},
+
+	api.AuthServiceGetSignInOptionsProcedure: {public: true},
 
 	api.AuthServiceWhoAmIProcedure:      checkedByHandler,
 	api.AuthServiceCheckAccessProcedure: checkedByHandler,

@@ -60,10 +60,13 @@ func (n *securedNode) post(ctx context.Context, principal, path, contentType str
 	return w
 }
 
+// publicMethod is the only method that needs no credential (HF-21.3).
+const publicMethod = "AuthService/GetSignInOptions"
+
 // HF-15.5
 func TestEveryMethodDeclaresPermission(t *testing.T) {
 	for method := range apiMethods() {
-		if required, declared := permissions["/holdfast.v1."+method]; !declared || required.public {
+		if required, declared := permissions["/holdfast.v1."+method]; !declared || required.public != (method == publicMethod) {
 			t.Errorf("%s needs an entry in permissions that is not public", method)
 		}
 	}
@@ -78,6 +81,9 @@ func TestEveryMethodDeclaresPermission(t *testing.T) {
 func TestAuthenticationPrecedesReadingBody(t *testing.T) {
 	n := newSecuredNode()
 	for method := range apiMethods() {
+		if method == publicMethod {
+			continue
+		}
 		body := strings.NewReader("{}")
 		r := httptest.NewRequest(http.MethodPost, "/holdfast.v1."+method, body)
 		r.Header.Set("Content-Type", "application/json")

@@ -34,6 +34,14 @@ func mayReadPartOf(namespace, prefix string) guard.Requirement {
 // linearizable unless stale is true (HF-9.1). read blocks the state machine, so it should do no more
 // than copy data out.
 func (s *Services) readTable(ctx context.Context, stale bool, need guard.Requirement, resp proto.Message, read func(*tableView)) error {
+	if err := s.beginRead(ctx, stale, need); err != nil {
+		return err
+	}
+	return s.viewTable(ctx, need, resp, read)
+}
+
+// beginRead is the first half of readTable. It applies the limits and waits for the read barrier.
+func (s *Services) beginRead(ctx context.Context, stale bool, need guard.Requirement) error {
 	if err := s.admitRead(ctx, need); err != nil {
 		return apierror.ToConnect(err)
 	}
@@ -45,6 +53,11 @@ func (s *Services) readTable(ctx context.Context, stale bool, need guard.Require
 	if err := admission.AcquireReadPermit(ctx); err != nil {
 		return apierror.ToConnect(err)
 	}
+	return nil
+}
+
+// viewTable is the second half of readTable. A long read calls it repeatedly.
+func (s *Services) viewTable(ctx context.Context, need guard.Requirement, resp proto.Message, read func(*tableView)) error {
 	view := &tableView{filter: redact.Filter{Namespace: need.Namespace}}
 	var denied *v1.Error
 	s.Node.View(func(t *locktable.Table) { // The policy and the locks come from the same log position.

@@ -23,6 +23,7 @@ var unredactedFields = map[string][]string{
 	"any caller may see it": {
 		"ClusterRef.cluster_id", "ClusterRef.leader", "GetStatusResponse.node_id", "GetStatusResponse.leader_id",
 		"Member.node_id", "Member.client_url", "EventsResponse.cursor", "WatchLocksResponse.cursor",
+		"Member.name", "OidcSignIn.provider", "OidcSignIn.issuer", "OidcSignIn.client_id", "OidcSignIn.scopes",
 	},
 	"it describes the caller": {
 		"WhoAmIResponse.principal", "WhoAmIResponse.groups", "WhoAmIResponse.method", "CheckAccessResponse.role",
@@ -39,9 +40,18 @@ var unredactedFields = map[string][]string{
 	"the handler returns only visible locks": {
 		"Lock.name", "ListLocksResponse.next_page_token",
 		"Lock.holders Holder.owner", "Lock.holders Holder.principal", "Lock.holders Holder.session_metadata",
-		"Lock.waiters Waiter.owner", "Lock.waiters Waiter.principal",
+		"Lock.waiters Waiter.owner", "Lock.waiters Waiter.principal", "Lock.waiters Waiter.session_metadata",
+		"LockSummary.name", "ListChildrenResponse.next_page_token", "SearchLocksResponse.next_page_token",
+		"NamespaceInfo.name", "ListNamespacesResponse.next_page_token",
+	},
+	"the handler returns only grants and waits with a visible claim or session": {
+		"LockSummary.oldest_holder Holder.owner", "LockSummary.oldest_holder Holder.principal", "LockSummary.oldest_holder Holder.session_metadata",
+		"HeldGrant.holder Holder.owner", "HeldGrant.holder Holder.principal", "HeldGrant.holder Holder.session_metadata",
+		"Wait.waiter Waiter.owner", "Wait.waiter Waiter.principal", "Wait.waiter Waiter.session_metadata",
+		"PredictedOutcome.waiter Waiter.owner", "PredictedOutcome.waiter Waiter.principal", "PredictedOutcome.waiter Waiter.session_metadata",
 	},
 	"the handler returns only visible sessions": {
+		"GetSessionResponse.detail",
 		"SessionInfo.namespace", "SessionInfo.metadata", "SessionInfo.principal", "ListSessionsResponse.next_page_token",
 	},
 }

@@ -64,6 +64,8 @@ type Config struct {
 	Budget *admission.Budget
 	// Guard authenticates and authorizes callers. The default allows everything.
 	Guard *guard.Guard
+	// OIDCSignIn is nil unless users can sign in to the console with OIDC.
+	OIDCSignIn *v1.OidcSignIn
 	// Interceptors wrap every RPC on the client port, including health checks and reflection. The
 	// first is outermost. They run after authentication, and do not apply to the peer port.
 	//

@@ -278,6 +278,59 @@ var validationCases = map[string]methodCases{
 			{`{"sessionId":1,"reason":"` + filler(4097) + `"}`, invalidArgument, "reason", "at most 4096 bytes"},
 		},
 	},
+	"AuthService/GetSignInOptions": {valid: []string{`{}`}},
+	"BrowseService/ListNamespaces": {
+		valid: []string{`{}`},
+		bad: []badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageToken":"x"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+		},
+	},
+	"BrowseService/ListQuotaUsage": {
+		valid: []string{`{}`},
+		bad: []badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageToken":"x"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+		},
+	},
+	"BrowseService/ListChildren": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"pageToken":"x"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+			{`{"parent":"` + filler(513) + `"}`, "INVALID_NAME", "parent", "at most 512 bytes"},
+		}, badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"BrowseService/SearchLocks": {
+		valid: []string{`{"query":"a"}`},
+		bad: slices.Concat([]badRequest{
+			{`{"query":"a","pageToken":"x"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+			{`{"query":"a","prefix":"` + filler(513) + `"}`, "INVALID_NAME", "prefix", "at most 512 bytes"},
+			{`{}`, invalidArgument, "query", "at least 1 byte"},
+			{`{"query":"` + filler(513) + `"}`, invalidArgument, "query", "at most 512 bytes"},
+		}, badNamespaces(`{"query":"a","namespace":"%s"}`)),
+	},
+	"BrowseService/ListWaits": {
+		valid: []string{`{}`},
+		bad: slices.Concat([]badRequest{
+			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"prefix":"` + filler(513) + `"}`, "INVALID_NAME", "prefix", "at most 512 bytes"},
+		}, badNamespaces(`{"namespace":"%s"}`)),
+	},
+	"BrowseService/GetSession": {
+		valid: []string{`{"sessionId":"1"}`},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":"1","pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+		}, badNamespaces(`{"sessionId":"1","namespace":"%s"}`)),
+	},
+	"BrowseService/PreviewRevoke": {
+		valid: []string{`{"sessionId":"1"}`},
+		bad: slices.Concat([]badRequest{
+			{`{}`, invalidArgument, "session_id", "at least 1"},
+			{`{"sessionId":"1","grantId":"-1"}`, invalidArgument, "grant_id", "at least 1"},
+		}, badNamespaces(`{"sessionId":"1","namespace":"%s"}`)),
+	},
 	"AdminService/ListDeadlocks": {
 		valid: []string{`{}`},
 		bad: slices.Concat([]badRequest{

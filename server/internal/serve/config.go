@@ -55,6 +55,8 @@ type Config struct {
 	// AllowHosts lists further host names that a node without authentication accepts in the Host
 	// header, or "*" for all (HF-13.3).
 	AllowHosts []string
+	// Console configures the web console (default: disabled).
+	Console config.Console
 
 	// TLS secures all three ports (default: no TLS).
 	TLS config.TLS

@@ -251,12 +251,26 @@ func (m members) Status(ctx context.Context, resp *v1.GetStatusResponse) {
 	for _, member := range m.node.Members() {
 		resp.Members = append(resp.Members, m.memberStatus(member))
 	}
+	setLag(resp.Members)
 	reachable, voters := m.countReachable("")
 	resp.Healthy = leader != "" && 2*reachable > voters
 }
 
+// setLag compares each reachable member with the most advanced one.
+func setLag(members []*v1.Member) {
+	var latest uint64
+	for _, member := range members {
+		latest = max(latest, member.GetAppliedIndex())
+	}
+	for _, member := range members {
+		if member.GetReachable() {
+			member.Lag = latest - member.GetAppliedIndex()
+		}
+	}
+}
+
 func (m members) memberStatus(member raftnode.Member) *v1.Member {
-	out := &v1.Member{NodeId: member.ID, PeerAddress: member.Address, Role: role(member)}
+	out := &v1.Member{NodeId: member.ID, Name: member.Name(), PeerAddress: member.Address, Role: role(member)}
 	if member.ID == m.node.ID() {
 		out.ClientUrl, out.Reachable, out.AppliedIndex = m.clientURL, true, m.node.AppliedIndex()
 		return out

@@ -232,6 +232,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Ready:    s.Ready,
 
 		Encryption: encryptionKeys{s},
+		OIDCSignIn: s.config.oidcSignIn(),
 
 		Audit:         s.audit.Load(),
 		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log
@@ -282,7 +283,7 @@ func (s *Server) serve() {
 }
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
-	clients = s.config.withHostCheck(s.config.ClientAddr, withCORS(s.config.AllowOrigins, clients))
+	clients = s.config.withHostCheck(s.config.ClientAddr, s.withConsole(withCORS(s.config.AllowOrigins, clients)))
 	s.clientHTTP = s.startHTTPServer(clients, s.withTLS(admission.ThrottledListener(s.clientTraffic.Listener(s.clientListener))),
 		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
 	s.peerHTTP = s.startHTTPServer(peers, s.peerListener(), nil)

@@ -32,6 +32,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 		Join:            settings.Join,
 		AllowOrigins:    settings.Client.AllowOrigins,
 		AllowHosts:      settings.AllowHosts,
+		Console:         settings.Console,
 		TLS:             settings.TLS,
 		Authenticate:    settings.AuthEnabled(),
 		Auth:            settings.Auth,

@@ -22,7 +22,7 @@ func FromProto(m *v1.Policy) policy.Document {
 func ToProto(d policy.Document) *v1.Policy {
 	return &v1.Policy{
 		Roles:  RolesToProto(d.Roles),
-		Quotas: convert(d.Quotas, quotaToProto),
+		Quotas: convert(d.Quotas, QuotaToProto),
 		Audit: convert(d.Audit, func(r policy.AuditRule) *v1.AuditRule {
 			return &v1.AuditRule{Namespace: r.Namespace, Prefix: r.Prefix}
 		}),
@@ -54,7 +54,8 @@ func quotaFromProto(m *v1.Quota) policy.Quota {
 	}
 }
 
-func quotaToProto(q policy.Quota) *v1.Quota {
+// QuotaToProto converts a quota to its message.
+func QuotaToProto(q policy.Quota) *v1.Quota {
 	return &v1.Quota{
 		Namespace: q.Namespace, Principal: q.Principal,
 		MaxSessions: q.MaxSessions, MaxGrants: q.MaxGrants, MaxWaiters: q.MaxWaiters,

@@ -86,7 +86,11 @@ func encodePageToken(prefix, last string) string {
 }
 
 func decodePageToken(prefix, token string) (string, *v1.Error) {
-	if err := (fieldPath{}).checkString("page_token", token, maxPageTokenBytes); err != nil || token == "" {
+	return decodeTokenUpTo(maxPageTokenBytes, prefix, token)
+}
+
+func decodeTokenUpTo(maxBytes int, prefix, token string) (string, *v1.Error) {
+	if err := (fieldPath{}).checkString("page_token", token, maxBytes); err != nil || token == "" {
 		return "", err
 	}
 	data, err := base64.RawURLEncoding.DecodeString(token)

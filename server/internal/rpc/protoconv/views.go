@@ -18,24 +18,7 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 		WaitersTotal: uint32(l.WaitersTotal),
 	}
 	for i := range l.Holders {
-		h := &l.Holders[i]
-		grant := toGrant(&h.Grant)
-		SetExpiresIn(grant, now)
-		if h.Ending { // The grant is about to be removed, regardless of its deadlines.
-			grant.ExpiresIn = toDuration(0)
-		}
-		out.Holders = append(out.Holders, &v1.Holder{
-			SessionId:       uint64(h.Session),
-			Principal:       h.Principal,
-			Owner:           h.Owner,
-			Mode:            modes[h.Mode],
-			Implied:         h.Implied,
-			Grant:           grant,
-			Metadata:        h.Metadata,
-			Age:             toDuration(now - h.GrantedAt),
-			SessionMetadata: h.SessionMetadata,
-			ParentGrantIds:  toGrantIDs(h.Grant.Parents),
-		})
+		out.Holders = append(out.Holders, toHolder(&l.Holders[i], now))
 	}
 	for i := range l.Waiters {
 		out.Waiters = append(out.Waiters, Waiter(&l.Waiters[i], now))
@@ -46,6 +29,26 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 		})
 	}
 	return out
+}
+
+func toHolder(h *locktable.HolderView, now locktable.Millis) *v1.Holder {
+	grant := toGrant(&h.Grant)
+	SetExpiresIn(grant, now)
+	if h.Ending { // The grant is about to be removed, regardless of its deadlines.
+		grant.ExpiresIn = toDuration(0)
+	}
+	return &v1.Holder{
+		SessionId:       uint64(h.Session),
+		Principal:       h.Principal,
+		Owner:           h.Owner,
+		Mode:            modes[h.Mode],
+		Implied:         h.Implied,
+		Grant:           grant,
+		Metadata:        h.Metadata,
+		Age:             toDuration(now - h.GrantedAt),
+		SessionMetadata: h.SessionMetadata,
+		ParentGrantIds:  toGrantIDs(h.Grant.Parents),
+	}
 }
 
 // Waiter converts a waiting request that was read at cluster time now.
@@ -63,6 +66,8 @@ func Waiter(w *locktable.WaiterView, now locktable.Millis) *v1.Waiter {
 		WaitLeft:  toDuration(max(w.Until-now, 0)),
 		Metadata:  w.Metadata,
 		Converts:  int64(w.Converts),
+
+		SessionMetadata: w.SessionMetadata,
 	}
 }
 
@@ -72,9 +77,18 @@ func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 		Distance:        uint32(step.Distance),
 		Blocker:         toBlockers(step.Blocker)[0],
 		SessionMetadata: step.SessionMetadata,
+		Principal:       step.Principal,
+		Metadata:        step.Metadata,
+		Claims:          toClaims(step.Claims),
+		BlocksStep:      uint32(step.Blocks),
+		Waiting:         step.Waiting,
 	}
 	if step.Blocker.Kind == locktable.Tombstone {
+		out.LockDelay = toDuration(max(step.Since-now, 0))
 		return out // A tombstone has no session and no age.
+	}
+	if step.LockDelay > 0 {
+		out.LockDelay = toDuration(step.LockDelay)
 	}
 	out.Age = toDuration(now - step.Since)
 	remaining := max(step.SessionDeadline-now, 0)

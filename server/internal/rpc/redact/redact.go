@@ -71,6 +71,8 @@ func (f Filter) Response(response proto.Message) {
 		f.lockEvent(r)
 	case *v1.EventsResponse:
 		f.cycle(r.GetCycle())
+	default:
+		f.browse(r)
 	}
 }
 
@@ -95,12 +97,16 @@ func (f Filter) result(r *v1.OperationResult) {
 // claim. Metadata describes all claims of a request, so one hidden claim hides it.
 func (f Filter) lock(lock *v1.Lock) {
 	for _, holder := range lock.GetHolders() {
-		if f.claims(holder.GetGrant().GetClaims()) > 0 {
-			holder.Metadata = ""
-		}
+		f.holder(holder)
 	}
 	for _, waiter := range lock.GetWaiters() {
 		f.waiter(waiter)
+	}
+}
+
+func (f Filter) holder(holder *v1.Holder) {
+	if f.claims(holder.GetGrant().GetClaims()) > 0 {
+		holder.Metadata = ""
 	}
 }
 
@@ -117,10 +123,16 @@ func (f Filter) explanation(r *v1.ExplainWaitResponse) {
 	if !f.waiter(r.GetWaiter()) {
 		r.Waiting, r.Waiter, r.Steps = false, nil, nil
 	}
-	for i, step := range r.GetSteps() {
+	f.waitSteps(r.GetSteps())
+}
+
+func (f Filter) waitSteps(steps []*v1.WaitStep) {
+	for i, step := range steps {
 		if !f.Visible(step.GetBlocker().GetName()) {
 			f.blockers(step.GetBlocker())
-			r.Steps[i] = &v1.WaitStep{Distance: step.GetDistance(), Blocker: step.GetBlocker()}
+			steps[i] = &v1.WaitStep{Distance: step.GetDistance(), Blocker: step.GetBlocker(), BlocksStep: step.GetBlocksStep()}
+		} else if f.claims(step.GetClaims()) > 0 {
+			step.Metadata = ""
 		}
 	}
 }
@@ -187,7 +199,7 @@ func Status(full *v1.GetStatusResponse) *v1.GetStatusResponse {
 	}
 	for _, m := range full.GetMembers() {
 		status.Members = append(status.Members,
-			&v1.Member{NodeId: m.GetNodeId(), ClientUrl: m.GetClientUrl(), Role: m.GetRole(), Reachable: m.GetReachable()})
+			&v1.Member{NodeId: m.GetNodeId(), Name: m.GetName(), ClientUrl: m.GetClientUrl(), Role: m.GetRole(), Reachable: m.GetReachable()})
 	}
 	return status
 }

@@ -200,6 +200,8 @@ func (m *matrix) testMonitoring(t *testing.T) {
 	anonymous := m.newCredential("no credential", "", nil)
 	health := method{"/grpc.health.v1.Health/Check", emptyMessage, false}
 	m.each(t, health, anonymous, func() string { return "" }, func(err error) bool { return err == nil })
+	signIn := method{"/holdfast.v1.AuthService/GetSignInOptions", emptyMessage, false} // HF-21.3
+	m.each(t, signIn, anonymous, func() string { return "" }, func(err error) bool { return err == nil })
 	expectHTTP(t, anonymous, m.follower, "/healthz", http.StatusOK)
 	if !m.noQuorum {
 		expectHTTP(t, anonymous, m.third, "/metrics", http.StatusOK)
@@ -267,7 +269,7 @@ func (c *cluster) state() []proto.Message {
 		must(root.ListTokens(ctx, &v1.ListTokensRequest{PageSize: 1000})),
 		c.status(),
 	}
-	volatile := []protoreflect.Name{"stamp", "age", "expires_in", "wait_left", "uptime", "state_hash", "applied_index", "reachable", "healthy"}
+	volatile := []protoreflect.Name{"stamp", "age", "expires_in", "wait_left", "uptime", "state_hash", "applied_index", "lag", "reachable", "healthy"}
 	for _, message := range state {
 		must(0, protorange.Range(message.ProtoReflect(), func(path protopath.Values) error {
 			if field := path.Index(-1).Step.FieldDescriptor(); field != nil && slices.Contains(volatile, field.Name()) {

@@ -59,6 +59,14 @@ var methodCases = map[string]methodCase{
 	"AdminService/RevokeSession": {allowed: "admin", request: ofSession}, // needs the whole namespace
 	"AdminService/ListDeadlocks": {allowed: readers + " neighbor"},
 
+	"BrowseService/ListNamespaces": {allowed: anyone},
+	"BrowseService/ListChildren":   {allowed: readers, request: `{"parent":"billing","pageSize":1}`},
+	"BrowseService/SearchLocks":    {allowed: readers, request: `{"prefix":"billing","query":"victim"}`},
+	"BrowseService/ListWaits":      {allowed: readers, request: `{"prefix":"billing"}`},
+	"BrowseService/GetSession":     {allowed: anyone, request: ofSession, fails: connect.CodeNotFound}, // as if it did not exist
+	"BrowseService/PreviewRevoke":  {allowed: anyone, request: ofGrant, fails: connect.CodeFailedPrecondition},
+	"BrowseService/ListQuotaUsage": {allowed: "audit"},
+
 	"ClusterService/GetStatus":          {allowed: anyone},
 	"ClusterService/AwaitLeader":        {allowed: anyone},
 	"ClusterService/AddMember":          {allowed: "operate", request: `{"nodeId":"$third","peerAddress":"$address"}`},
@@ -126,7 +134,8 @@ func methodsOf(pkg protoreflect.FullName) (methods []method) {
 
 // clientMethods returns the methods of the client port that need a credential.
 func clientMethods() []method {
-	return append(methodsOf("holdfast.v1"),
+	public := func(m method) bool { return m.name() == "AuthService/GetSignInOptions" }
+	return append(slices.DeleteFunc(methodsOf("holdfast.v1"), public),
 		method{"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", emptyMessage, true},
 		method{"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", emptyMessage, true})
 }

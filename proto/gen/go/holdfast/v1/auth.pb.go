@@ -395,6 +395,181 @@ func (x *AuditRule) GetPrefix() string {
 	return ""
 }
 
+// GetSignInOptionsRequest is empty.
+type GetSignInOptionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSignInOptionsRequest) Reset() {
+	*x = GetSignInOptionsRequest{}
+	mi := &file_holdfast_v1_auth_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSignInOptionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSignInOptionsRequest) ProtoMessage() {}
+
+func (x *GetSignInOptionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_auth_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSignInOptionsRequest.ProtoReflect.Descriptor instead.
+func (*GetSignInOptionsRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{5}
+}
+
+// GetSignInOptionsResponse describes the ways to sign in to the responding node.
+type GetSignInOptionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if calls need a credential. Tokens are then always accepted.
+	AuthenticationEnabled bool `protobuf:"varint,1,opt,name=authentication_enabled,json=authenticationEnabled,proto3" json:"authentication_enabled,omitempty"`
+	// Set if `console.oidc.provider` is configured.
+	Oidc          *OidcSignIn `protobuf:"bytes,2,opt,name=oidc,proto3" json:"oidc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSignInOptionsResponse) Reset() {
+	*x = GetSignInOptionsResponse{}
+	mi := &file_holdfast_v1_auth_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSignInOptionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSignInOptionsResponse) ProtoMessage() {}
+
+func (x *GetSignInOptionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_auth_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSignInOptionsResponse.ProtoReflect.Descriptor instead.
+func (*GetSignInOptionsResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GetSignInOptionsResponse) GetAuthenticationEnabled() bool {
+	if x != nil {
+		return x.AuthenticationEnabled
+	}
+	return false
+}
+
+func (x *GetSignInOptionsResponse) GetOidc() *OidcSignIn {
+	if x != nil {
+		return x.Oidc
+	}
+	return nil
+}
+
+// OidcSignIn describes a public OIDC client for the authorization code flow with PKCE.
+type OidcSignIn struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the provider in `auth.oidc`.
+	Provider string `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
+	// Issuer URL, at which the provider's endpoints are discovered.
+	Issuer string `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// OAuth client ID.
+	ClientId string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// Scopes to request. They include `openid`.
+	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// True if the bearer token is the access token, because the audience that the node requires is
+	// not the client ID. Otherwise it is the ID token.
+	UseAccessToken bool `protobuf:"varint,5,opt,name=use_access_token,json=useAccessToken,proto3" json:"use_access_token,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *OidcSignIn) Reset() {
+	*x = OidcSignIn{}
+	mi := &file_holdfast_v1_auth_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OidcSignIn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OidcSignIn) ProtoMessage() {}
+
+func (x *OidcSignIn) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_auth_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OidcSignIn.ProtoReflect.Descriptor instead.
+func (*OidcSignIn) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *OidcSignIn) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *OidcSignIn) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *OidcSignIn) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *OidcSignIn) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *OidcSignIn) GetUseAccessToken() bool {
+	if x != nil {
+		return x.UseAccessToken
+	}
+	return false
+}
+
 // WhoAmIRequest is empty.
 type WhoAmIRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -404,7 +579,7 @@ type WhoAmIRequest struct {
 
 func (x *WhoAmIRequest) Reset() {
 	*x = WhoAmIRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[5]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -416,7 +591,7 @@ func (x *WhoAmIRequest) String() string {
 func (*WhoAmIRequest) ProtoMessage() {}
 
 func (x *WhoAmIRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[5]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -429,7 +604,7 @@ func (x *WhoAmIRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoAmIRequest.ProtoReflect.Descriptor instead.
 func (*WhoAmIRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{8}
 }
 
 // WhoAmIResponse describes the caller.
@@ -451,7 +626,7 @@ type WhoAmIResponse struct {
 
 func (x *WhoAmIResponse) Reset() {
 	*x = WhoAmIResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[6]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +638,7 @@ func (x *WhoAmIResponse) String() string {
 func (*WhoAmIResponse) ProtoMessage() {}
 
 func (x *WhoAmIResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[6]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +651,7 @@ func (x *WhoAmIResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoAmIResponse.ProtoReflect.Descriptor instead.
 func (*WhoAmIResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WhoAmIResponse) GetPrincipal() string {
@@ -533,7 +708,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[7]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +720,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[7]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +733,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckAccessRequest) GetAction() string {
@@ -609,7 +784,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[8]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -621,7 +796,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[8]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -634,7 +809,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckAccessResponse) GetAllowed() bool {
@@ -660,7 +835,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[9]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +847,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[9]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +860,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{12}
 }
 
 // GetPolicyResponse contains the current policy.
@@ -701,7 +876,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[10]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +888,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[10]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +901,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetPolicyResponse) GetPolicy() *Policy {
@@ -756,7 +931,7 @@ type SetPolicyRequest struct {
 
 func (x *SetPolicyRequest) Reset() {
 	*x = SetPolicyRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[11]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -768,7 +943,7 @@ func (x *SetPolicyRequest) String() string {
 func (*SetPolicyRequest) ProtoMessage() {}
 
 func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[11]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -781,7 +956,7 @@ func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetPolicyRequest) GetPolicy() *Policy {
@@ -809,7 +984,7 @@ type SetPolicyResponse struct {
 
 func (x *SetPolicyResponse) Reset() {
 	*x = SetPolicyResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[12]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +996,7 @@ func (x *SetPolicyResponse) String() string {
 func (*SetPolicyResponse) ProtoMessage() {}
 
 func (x *SetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[12]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +1009,7 @@ func (x *SetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*SetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetPolicyResponse) GetRevision() uint64 {
@@ -864,7 +1039,7 @@ type ApiToken struct {
 
 func (x *ApiToken) Reset() {
 	*x = ApiToken{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[13]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +1051,7 @@ func (x *ApiToken) String() string {
 func (*ApiToken) ProtoMessage() {}
 
 func (x *ApiToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[13]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +1064,7 @@ func (x *ApiToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiToken.ProtoReflect.Descriptor instead.
 func (*ApiToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ApiToken) GetId() string {
@@ -940,7 +1115,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[14]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1127,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[14]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1140,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CreateTokenRequest) GetName() string {
@@ -996,7 +1171,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[15]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1183,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[15]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1196,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CreateTokenResponse) GetToken() *ApiToken {
@@ -1051,7 +1226,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[16]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1238,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[16]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1251,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -1106,7 +1281,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1293,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1306,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListTokensResponse) GetTokens() []*ApiToken {
@@ -1159,7 +1334,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1346,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1359,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -1203,7 +1378,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1390,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1403,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{22}
 }
 
 var File_holdfast_v1_auth_proto protoreflect.FileDescriptor
@@ -1263,7 +1438,18 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"\x05burst\x18\t \x01(\rR\x05burst\"A\n" +
 	"\tAuditRule\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"\x0f\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"\x19\n" +
+	"\x17GetSignInOptionsRequest\"~\n" +
+	"\x18GetSignInOptionsResponse\x125\n" +
+	"\x16authentication_enabled\x18\x01 \x01(\bR\x15authenticationEnabled\x12+\n" +
+	"\x04oidc\x18\x02 \x01(\v2\x17.holdfast.v1.OidcSignInR\x04oidc\"\x9f\x01\n" +
+	"\n" +
+	"OidcSignIn\x12\x1a\n" +
+	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x16\n" +
+	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12(\n" +
+	"\x10use_access_token\x18\x05 \x01(\bR\x0euseAccessToken\"\x0f\n" +
 	"\rWhoAmIRequest\"\xc4\x01\n" +
 	"\x0eWhoAmIResponse\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
@@ -1315,8 +1501,9 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse2\xad\x04\n" +
-	"\vAuthService\x12A\n" +
+	"\x13RevokeTokenResponse2\x8e\x05\n" +
+	"\vAuthService\x12_\n" +
+	"\x10GetSignInOptions\x12$.holdfast.v1.GetSignInOptionsRequest\x1a%.holdfast.v1.GetSignInOptionsResponse\x12A\n" +
 	"\x06WhoAmI\x12\x1a.holdfast.v1.WhoAmIRequest\x1a\x1b.holdfast.v1.WhoAmIResponse\x12P\n" +
 	"\vCheckAccess\x12\x1f.holdfast.v1.CheckAccessRequest\x1a .holdfast.v1.CheckAccessResponse\x12J\n" +
 	"\tGetPolicy\x12\x1d.holdfast.v1.GetPolicyRequest\x1a\x1e.holdfast.v1.GetPolicyResponse\x12J\n" +
@@ -1338,64 +1525,70 @@ func file_holdfast_v1_auth_proto_rawDescGZIP() []byte {
 	return file_holdfast_v1_auth_proto_rawDescData
 }
 
-var file_holdfast_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_holdfast_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_holdfast_v1_auth_proto_goTypes = []any{
-	(*Policy)(nil),                // 0: holdfast.v1.Policy
-	(*Role)(nil),                  // 1: holdfast.v1.Role
-	(*Rule)(nil),                  // 2: holdfast.v1.Rule
-	(*Quota)(nil),                 // 3: holdfast.v1.Quota
-	(*AuditRule)(nil),             // 4: holdfast.v1.AuditRule
-	(*WhoAmIRequest)(nil),         // 5: holdfast.v1.WhoAmIRequest
-	(*WhoAmIResponse)(nil),        // 6: holdfast.v1.WhoAmIResponse
-	(*CheckAccessRequest)(nil),    // 7: holdfast.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),   // 8: holdfast.v1.CheckAccessResponse
-	(*GetPolicyRequest)(nil),      // 9: holdfast.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),     // 10: holdfast.v1.GetPolicyResponse
-	(*SetPolicyRequest)(nil),      // 11: holdfast.v1.SetPolicyRequest
-	(*SetPolicyResponse)(nil),     // 12: holdfast.v1.SetPolicyResponse
-	(*ApiToken)(nil),              // 13: holdfast.v1.ApiToken
-	(*CreateTokenRequest)(nil),    // 14: holdfast.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),   // 15: holdfast.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),     // 16: holdfast.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),    // 17: holdfast.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),    // 18: holdfast.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),   // 19: holdfast.v1.RevokeTokenResponse
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
+	(*Policy)(nil),                   // 0: holdfast.v1.Policy
+	(*Role)(nil),                     // 1: holdfast.v1.Role
+	(*Rule)(nil),                     // 2: holdfast.v1.Rule
+	(*Quota)(nil),                    // 3: holdfast.v1.Quota
+	(*AuditRule)(nil),                // 4: holdfast.v1.AuditRule
+	(*GetSignInOptionsRequest)(nil),  // 5: holdfast.v1.GetSignInOptionsRequest
+	(*GetSignInOptionsResponse)(nil), // 6: holdfast.v1.GetSignInOptionsResponse
+	(*OidcSignIn)(nil),               // 7: holdfast.v1.OidcSignIn
+	(*WhoAmIRequest)(nil),            // 8: holdfast.v1.WhoAmIRequest
+	(*WhoAmIResponse)(nil),           // 9: holdfast.v1.WhoAmIResponse
+	(*CheckAccessRequest)(nil),       // 10: holdfast.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 11: holdfast.v1.CheckAccessResponse
+	(*GetPolicyRequest)(nil),         // 12: holdfast.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),        // 13: holdfast.v1.GetPolicyResponse
+	(*SetPolicyRequest)(nil),         // 14: holdfast.v1.SetPolicyRequest
+	(*SetPolicyResponse)(nil),        // 15: holdfast.v1.SetPolicyResponse
+	(*ApiToken)(nil),                 // 16: holdfast.v1.ApiToken
+	(*CreateTokenRequest)(nil),       // 17: holdfast.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),      // 18: holdfast.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),        // 19: holdfast.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),       // 20: holdfast.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),       // 21: holdfast.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),      // 22: holdfast.v1.RevokeTokenResponse
+	(*timestamppb.Timestamp)(nil),    // 23: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 24: google.protobuf.Duration
 }
 var file_holdfast_v1_auth_proto_depIdxs = []int32{
 	1,  // 0: holdfast.v1.Policy.roles:type_name -> holdfast.v1.Role
 	3,  // 1: holdfast.v1.Policy.quotas:type_name -> holdfast.v1.Quota
 	4,  // 2: holdfast.v1.Policy.audit:type_name -> holdfast.v1.AuditRule
 	2,  // 3: holdfast.v1.Role.rules:type_name -> holdfast.v1.Rule
-	20, // 4: holdfast.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
-	1,  // 5: holdfast.v1.WhoAmIResponse.roles:type_name -> holdfast.v1.Role
-	0,  // 6: holdfast.v1.GetPolicyResponse.policy:type_name -> holdfast.v1.Policy
-	0,  // 7: holdfast.v1.SetPolicyRequest.policy:type_name -> holdfast.v1.Policy
-	20, // 8: holdfast.v1.ApiToken.create_time:type_name -> google.protobuf.Timestamp
-	20, // 9: holdfast.v1.ApiToken.expire_time:type_name -> google.protobuf.Timestamp
-	21, // 10: holdfast.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	13, // 11: holdfast.v1.CreateTokenResponse.token:type_name -> holdfast.v1.ApiToken
-	13, // 12: holdfast.v1.ListTokensResponse.tokens:type_name -> holdfast.v1.ApiToken
-	5,  // 13: holdfast.v1.AuthService.WhoAmI:input_type -> holdfast.v1.WhoAmIRequest
-	7,  // 14: holdfast.v1.AuthService.CheckAccess:input_type -> holdfast.v1.CheckAccessRequest
-	9,  // 15: holdfast.v1.AuthService.GetPolicy:input_type -> holdfast.v1.GetPolicyRequest
-	11, // 16: holdfast.v1.AuthService.SetPolicy:input_type -> holdfast.v1.SetPolicyRequest
-	14, // 17: holdfast.v1.AuthService.CreateToken:input_type -> holdfast.v1.CreateTokenRequest
-	16, // 18: holdfast.v1.AuthService.ListTokens:input_type -> holdfast.v1.ListTokensRequest
-	18, // 19: holdfast.v1.AuthService.RevokeToken:input_type -> holdfast.v1.RevokeTokenRequest
-	6,  // 20: holdfast.v1.AuthService.WhoAmI:output_type -> holdfast.v1.WhoAmIResponse
-	8,  // 21: holdfast.v1.AuthService.CheckAccess:output_type -> holdfast.v1.CheckAccessResponse
-	10, // 22: holdfast.v1.AuthService.GetPolicy:output_type -> holdfast.v1.GetPolicyResponse
-	12, // 23: holdfast.v1.AuthService.SetPolicy:output_type -> holdfast.v1.SetPolicyResponse
-	15, // 24: holdfast.v1.AuthService.CreateToken:output_type -> holdfast.v1.CreateTokenResponse
-	17, // 25: holdfast.v1.AuthService.ListTokens:output_type -> holdfast.v1.ListTokensResponse
-	19, // 26: holdfast.v1.AuthService.RevokeToken:output_type -> holdfast.v1.RevokeTokenResponse
-	20, // [20:27] is the sub-list for method output_type
-	13, // [13:20] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	7,  // 4: holdfast.v1.GetSignInOptionsResponse.oidc:type_name -> holdfast.v1.OidcSignIn
+	23, // 5: holdfast.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
+	1,  // 6: holdfast.v1.WhoAmIResponse.roles:type_name -> holdfast.v1.Role
+	0,  // 7: holdfast.v1.GetPolicyResponse.policy:type_name -> holdfast.v1.Policy
+	0,  // 8: holdfast.v1.SetPolicyRequest.policy:type_name -> holdfast.v1.Policy
+	23, // 9: holdfast.v1.ApiToken.create_time:type_name -> google.protobuf.Timestamp
+	23, // 10: holdfast.v1.ApiToken.expire_time:type_name -> google.protobuf.Timestamp
+	24, // 11: holdfast.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	16, // 12: holdfast.v1.CreateTokenResponse.token:type_name -> holdfast.v1.ApiToken
+	16, // 13: holdfast.v1.ListTokensResponse.tokens:type_name -> holdfast.v1.ApiToken
+	5,  // 14: holdfast.v1.AuthService.GetSignInOptions:input_type -> holdfast.v1.GetSignInOptionsRequest
+	8,  // 15: holdfast.v1.AuthService.WhoAmI:input_type -> holdfast.v1.WhoAmIRequest
+	10, // 16: holdfast.v1.AuthService.CheckAccess:input_type -> holdfast.v1.CheckAccessRequest
+	12, // 17: holdfast.v1.AuthService.GetPolicy:input_type -> holdfast.v1.GetPolicyRequest
+	14, // 18: holdfast.v1.AuthService.SetPolicy:input_type -> holdfast.v1.SetPolicyRequest
+	17, // 19: holdfast.v1.AuthService.CreateToken:input_type -> holdfast.v1.CreateTokenRequest
+	19, // 20: holdfast.v1.AuthService.ListTokens:input_type -> holdfast.v1.ListTokensRequest
+	21, // 21: holdfast.v1.AuthService.RevokeToken:input_type -> holdfast.v1.RevokeTokenRequest
+	6,  // 22: holdfast.v1.AuthService.GetSignInOptions:output_type -> holdfast.v1.GetSignInOptionsResponse
+	9,  // 23: holdfast.v1.AuthService.WhoAmI:output_type -> holdfast.v1.WhoAmIResponse
+	11, // 24: holdfast.v1.AuthService.CheckAccess:output_type -> holdfast.v1.CheckAccessResponse
+	13, // 25: holdfast.v1.AuthService.GetPolicy:output_type -> holdfast.v1.GetPolicyResponse
+	15, // 26: holdfast.v1.AuthService.SetPolicy:output_type -> holdfast.v1.SetPolicyResponse
+	18, // 27: holdfast.v1.AuthService.CreateToken:output_type -> holdfast.v1.CreateTokenResponse
+	20, // 28: holdfast.v1.AuthService.ListTokens:output_type -> holdfast.v1.ListTokensResponse
+	22, // 29: holdfast.v1.AuthService.RevokeToken:output_type -> holdfast.v1.RevokeTokenResponse
+	22, // [22:30] is the sub-list for method output_type
+	14, // [14:22] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_auth_proto_init() }
@@ -1403,14 +1596,14 @@ func file_holdfast_v1_auth_proto_init() {
 	if File_holdfast_v1_auth_proto != nil {
 		return
 	}
-	file_holdfast_v1_auth_proto_msgTypes[11].OneofWrappers = []any{}
+	file_holdfast_v1_auth_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_auth_proto_rawDesc), len(file_holdfast_v1_auth_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

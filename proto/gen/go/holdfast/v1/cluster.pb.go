@@ -417,7 +417,13 @@ type Member struct {
 	// True if the responding node could reach this member.
 	Reachable bool `protobuf:"varint,5,opt,name=reachable,proto3" json:"reachable,omitempty"`
 	// Last Raft index that the member applied; 0 if the member could not be reached.
-	AppliedIndex  uint64 `protobuf:"varint,6,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	AppliedIndex uint64 `protobuf:"varint,6,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	// Name of the node, which is the prefix of its ID. Names need not be unique.
+	Name string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
+	// Number of log entries by which `applied_index` trails the most advanced reachable member; 0 if
+	// the member could not be reached. Members are sampled at slightly different times, so a small
+	// lag is normal under load.
+	Lag           uint64 `protobuf:"varint,8,opt,name=lag,proto3" json:"lag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -490,6 +496,20 @@ func (x *Member) GetReachable() bool {
 func (x *Member) GetAppliedIndex() uint64 {
 	if x != nil {
 		return x.AppliedIndex
+	}
+	return 0
+}
+
+func (x *Member) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Member) GetLag() uint64 {
+	if x != nil {
+		return x.Lag
 	}
 	return 0
 }
@@ -884,7 +904,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"after_term\x18\x01 \x01(\x04R\tafterTerm\"H\n" +
 	"\x13AwaitLeaderResponse\x121\n" +
-	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xd3\x01\n" +
+	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xf9\x01\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\x12\x1d\n" +
@@ -892,7 +912,9 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"client_url\x18\x03 \x01(\tR\tclientUrl\x12+\n" +
 	"\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n" +
 	"\treachable\x18\x05 \x01(\bR\treachable\x12#\n" +
-	"\rapplied_index\x18\x06 \x01(\x04R\fappliedIndex\"N\n" +
+	"\rapplied_index\x18\x06 \x01(\x04R\fappliedIndex\x12\x12\n" +
+	"\x04name\x18\a \x01(\tR\x04name\x12\x10\n" +
+	"\x03lag\x18\b \x01(\x04R\x03lag\"N\n" +
 	"\x10AddMemberRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"F\n" +

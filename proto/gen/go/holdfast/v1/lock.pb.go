@@ -2264,9 +2264,11 @@ type Waiter struct {
 	// ID of the grant being converted; 0 for an acquire.
 	Converts int64 `protobuf:"varint,11,opt,name=converts,proto3" json:"converts,omitempty"`
 	// Principal that owns the session. Empty if authentication is disabled.
-	Principal     string `protobuf:"bytes,12,opt,name=principal,proto3" json:"principal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Principal string `protobuf:"bytes,12,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Metadata of the waiter's session.
+	SessionMetadata string `protobuf:"bytes,13,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Waiter) Reset() {
@@ -2379,6 +2381,13 @@ func (x *Waiter) GetConverts() int64 {
 func (x *Waiter) GetPrincipal() string {
 	if x != nil {
 		return x.Principal
+	}
+	return ""
+}
+
+func (x *Waiter) GetSessionMetadata() string {
+	if x != nil {
+		return x.SessionMetadata
 	}
 	return ""
 }
@@ -2867,6 +2876,21 @@ type WaitStep struct {
 	// True if less than a third of the session's TTL remains, which suggests that its client has
 	// stopped renewing it.
 	SessionAtRisk bool `protobuf:"varint,6,opt,name=session_at_risk,json=sessionAtRisk,proto3" json:"session_at_risk,omitempty"`
+	// Principal that owns the blocker's session. Empty if authentication is disabled.
+	Principal string `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Metadata of the blocker's grant or request.
+	Metadata string `protobuf:"bytes,8,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// All claims that the blocker's grant or request named. They show the cause of a conflict on an
+	// ancestor.
+	Claims []*Claim `protobuf:"bytes,9,rep,name=claims,proto3" json:"claims,omitempty"`
+	// One-based index of the earlier step whose owner, or a request nested in whose grant, waits for
+	// this blocker. 0 for a direct blocker.
+	BlocksStep uint32 `protobuf:"varint,10,opt,name=blocks_step,json=blocksStep,proto3" json:"blocks_step,omitempty"`
+	// True if the blocker's owner, or a request nested in its grant, is itself waiting. A holder that
+	// is not waiting is a root cause of the wait.
+	Waiting bool `protobuf:"varint,11,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// For a tombstone, the remaining lock delay. For a holder, the delay that a revocation would start.
+	LockDelay     *durationpb.Duration `protobuf:"bytes,12,opt,name=lock_delay,json=lockDelay,proto3" json:"lock_delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2941,6 +2965,48 @@ func (x *WaitStep) GetSessionAtRisk() bool {
 		return x.SessionAtRisk
 	}
 	return false
+}
+
+func (x *WaitStep) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *WaitStep) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
+}
+
+func (x *WaitStep) GetClaims() []*Claim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *WaitStep) GetBlocksStep() uint32 {
+	if x != nil {
+		return x.BlocksStep
+	}
+	return 0
+}
+
+func (x *WaitStep) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
+func (x *WaitStep) GetLockDelay() *durationpb.Duration {
+	if x != nil {
+		return x.LockDelay
+	}
+	return nil
 }
 
 var File_holdfast_v1_lock_proto protoreflect.FileDescriptor
@@ -3136,7 +3202,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x10session_metadata\x18\b \x01(\tR\x0fsessionMetadata\x12(\n" +
 	"\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds\x12\x1c\n" +
 	"\tprincipal\x18\n" +
-	" \x01(\tR\tprincipal\"\xa2\x03\n" +
+	" \x01(\tR\tprincipal\"\xcd\x03\n" +
 	"\x06Waiter\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -3152,7 +3218,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bmetadata\x18\n" +
 	" \x01(\tR\bmetadata\x12\x1a\n" +
 	"\bconverts\x18\v \x01(\x03R\bconverts\x12\x1c\n" +
-	"\tprincipal\x18\f \x01(\tR\tprincipal\"\x87\x01\n" +
+	"\tprincipal\x18\f \x01(\tR\tprincipal\x12)\n" +
+	"\x10session_metadata\x18\r \x01(\tR\x0fsessionMetadata\"\x87\x01\n" +
 	"\tTombstone\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x128\n" +
@@ -3194,14 +3261,23 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x06waiter\x18\x02 \x01(\v2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n" +
 	"\x05steps\x18\x03 \x03(\v2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n" +
 	"\x05stamp\x18\x04 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x9f\x02\n" +
+	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xfa\x03\n" +
 	"\bWaitStep\x12\x1a\n" +
 	"\bdistance\x18\x01 \x01(\rR\bdistance\x12.\n" +
 	"\ablocker\x18\x02 \x01(\v2\x14.holdfast.v1.BlockerR\ablocker\x12+\n" +
 	"\x03age\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12)\n" +
 	"\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n" +
 	"\x12session_expires_in\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n" +
-	"\x0fsession_at_risk\x18\x06 \x01(\bR\rsessionAtRisk*\xbb\x02\n" +
+	"\x0fsession_at_risk\x18\x06 \x01(\bR\rsessionAtRisk\x12\x1c\n" +
+	"\tprincipal\x18\a \x01(\tR\tprincipal\x12\x1a\n" +
+	"\bmetadata\x18\b \x01(\tR\bmetadata\x12*\n" +
+	"\x06claims\x18\t \x03(\v2\x12.holdfast.v1.ClaimR\x06claims\x12\x1f\n" +
+	"\vblocks_step\x18\n" +
+	" \x01(\rR\n" +
+	"blocksStep\x12\x18\n" +
+	"\awaiting\x18\v \x01(\bR\awaiting\x128\n" +
+	"\n" +
+	"lock_delay\x18\f \x01(\v2\x19.google.protobuf.DurationR\tlockDelay*\xbb\x02\n" +
 	"\rLockEventKind\x12\x1f\n" +
 	"\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n" +
@@ -3370,31 +3446,33 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	38, // 82: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
 	34, // 83: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
 	34, // 84: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	1,  // 85: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,  // 86: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	8,  // 87: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	10, // 88: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	12, // 89: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	14, // 90: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	16, // 91: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	18, // 92: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	24, // 93: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	26, // 94: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,  // 95: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	7,  // 96: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	9,  // 97: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	11, // 98: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	13, // 99: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	15, // 100: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	17, // 101: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	19, // 102: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	25, // 103: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	27, // 104: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	95, // [95:105] is the sub-list for method output_type
-	85, // [85:95] is the sub-list for method input_type
-	85, // [85:85] is the sub-list for extension type_name
-	85, // [85:85] is the sub-list for extension extendee
-	0,  // [0:85] is the sub-list for field type_name
+	33, // 85: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
+	34, // 86: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
+	1,  // 87: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,  // 88: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	8,  // 89: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	10, // 90: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	12, // 91: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	14, // 92: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	16, // 93: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	18, // 94: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	24, // 95: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	26, // 96: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,  // 97: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	7,  // 98: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	9,  // 99: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	11, // 100: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	13, // 101: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	15, // 102: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	17, // 103: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	19, // 104: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	25, // 105: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	27, // 106: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	97, // [97:107] is the sub-list for method output_type
+	87, // [87:97] is the sub-list for method input_type
+	87, // [87:87] is the sub-list for extension type_name
+	87, // [87:87] is the sub-list for extension extendee
+	0,  // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }

@@ -33,6 +33,9 @@ const (
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
+	// AuthServiceGetSignInOptionsProcedure is the fully-qualified name of the AuthService's
+	// GetSignInOptions RPC.
+	AuthServiceGetSignInOptionsProcedure = "/holdfast.v1.AuthService/GetSignInOptions"
 	// AuthServiceWhoAmIProcedure is the fully-qualified name of the AuthService's WhoAmI RPC.
 	AuthServiceWhoAmIProcedure = "/holdfast.v1.AuthService/WhoAmI"
 	// AuthServiceCheckAccessProcedure is the fully-qualified name of the AuthService's CheckAccess RPC.
@@ -51,6 +54,9 @@ const (
 
 // AuthServiceClient is a client for the holdfast.v1.AuthService service.
 type AuthServiceClient interface {
+	// GetSignInOptions tells a browser how to obtain a credential. It needs neither a credential nor
+	// a quorum (HF-21.3).
+	GetSignInOptions(context.Context, *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error)
 	// WhoAmI returns the caller's identity and roles. Any authenticated caller may use it.
 	WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error)
 	// CheckAccess reports whether an action is allowed, without performing it. Checking on behalf of
@@ -82,6 +88,12 @@ func NewAuthServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 	baseURL = strings.TrimRight(baseURL, "/")
 	authServiceMethods := v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods()
 	return &authServiceClient{
+		getSignInOptions: connect.NewClient[v1.GetSignInOptionsRequest, v1.GetSignInOptionsResponse](
+			httpClient,
+			baseURL+AuthServiceGetSignInOptionsProcedure,
+			connect.WithSchema(authServiceMethods.ByName("GetSignInOptions")),
+			connect.WithClientOptions(opts...),
+		),
 		whoAmI: connect.NewClient[v1.WhoAmIRequest, v1.WhoAmIResponse](
 			httpClient,
 			baseURL+AuthServiceWhoAmIProcedure,
@@ -129,13 +141,23 @@ func NewAuthServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // authServiceClient implements AuthServiceClient.
 type authServiceClient struct {
-	whoAmI      *connect.Client[v1.WhoAmIRequest, v1.WhoAmIResponse]
-	checkAccess *connect.Client[v1.CheckAccessRequest, v1.CheckAccessResponse]
-	getPolicy   *connect.Client[v1.GetPolicyRequest, v1.GetPolicyResponse]
-	setPolicy   *connect.Client[v1.SetPolicyRequest, v1.SetPolicyResponse]
-	createToken *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
-	listTokens  *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
-	revokeToken *connect.Client[v1.RevokeTokenRequest, v1.RevokeTokenResponse]
+	getSignInOptions *connect.Client[v1.GetSignInOptionsRequest, v1.GetSignInOptionsResponse]
+	whoAmI           *connect.Client[v1.WhoAmIRequest, v1.WhoAmIResponse]
+	checkAccess      *connect.Client[v1.CheckAccessRequest, v1.CheckAccessResponse]
+	getPolicy        *connect.Client[v1.GetPolicyRequest, v1.GetPolicyResponse]
+	setPolicy        *connect.Client[v1.SetPolicyRequest, v1.SetPolicyResponse]
+	createToken      *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
+	listTokens       *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
+	revokeToken      *connect.Client[v1.RevokeTokenRequest, v1.RevokeTokenResponse]
+}
+
+// GetSignInOptions calls holdfast.v1.AuthService.GetSignInOptions.
+func (c *authServiceClient) GetSignInOptions(ctx context.Context, req *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error) {
+	response, err := c.getSignInOptions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
 // WhoAmI calls holdfast.v1.AuthService.WhoAmI.
@@ -203,6 +225,9 @@ func (c *authServiceClient) RevokeToken(ctx context.Context, req *v1.RevokeToken
 
 // AuthServiceHandler is an implementation of the holdfast.v1.AuthService service.
 type AuthServiceHandler interface {
+	// GetSignInOptions tells a browser how to obtain a credential. It needs neither a credential nor
+	// a quorum (HF-21.3).
+	GetSignInOptions(context.Context, *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error)
 	// WhoAmI returns the caller's identity and roles. Any authenticated caller may use it.
 	WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error)
 	// CheckAccess reports whether an action is allowed, without performing it. Checking on behalf of
@@ -230,6 +255,12 @@ type AuthServiceHandler interface {
 // and JSON codecs. They also support gzip compression.
 func NewAuthServiceHandler(svc AuthServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
 	authServiceMethods := v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods()
+	authServiceGetSignInOptionsHandler := connect.NewUnaryHandlerSimple(
+		AuthServiceGetSignInOptionsProcedure,
+		svc.GetSignInOptions,
+		connect.WithSchema(authServiceMethods.ByName("GetSignInOptions")),
+		connect.WithHandlerOptions(opts...),
+	)
 	authServiceWhoAmIHandler := connect.NewUnaryHandlerSimple(
 		AuthServiceWhoAmIProcedure,
 		svc.WhoAmI,
@@ -274,6 +305,8 @@ func NewAuthServiceHandler(svc AuthServiceHandler, opts ...connect.HandlerOption
 	)
 	return "/holdfast.v1.AuthService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
+		case AuthServiceGetSignInOptionsProcedure:
+			authServiceGetSignInOptionsHandler.ServeHTTP(w, r)
 		case AuthServiceWhoAmIProcedure:
 			authServiceWhoAmIHandler.ServeHTTP(w, r)
 		case AuthServiceCheckAccessProcedure:
@@ -296,6 +329,10 @@ func NewAuthServiceHandler(svc AuthServiceHandler, opts ...connect.HandlerOption
 
 // UnimplementedAuthServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAuthServiceHandler struct{}
+
+func (UnimplementedAuthServiceHandler) GetSignInOptions(context.Context, *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.GetSignInOptions is not implemented"))
+}
 
 func (UnimplementedAuthServiceHandler) WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.WhoAmI is not implemented"))

@@ -1,0 +1,164 @@
+package locktable
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// maxExcerptWork limits the entities, holds and queue entries that an excerpt visits.
+	maxExcerptWork = 20_000
+	// maxExcerptBytes limits the encoded size of an excerpt.
+	maxExcerptBytes = 4 << 20
+)
+
+// excerpt selects a part of the table that behaves as it does in the whole: some grants and requests,
+// and everything that is connected to them by a conflict, a waiting owner or nesting. Grants that merely
+// share an ancestor are not connected, so an excerpt is usually small. It does not modify the table.
+type excerpt struct {
+	t        *Table
+	entities []entity
+	seen     map[any]bool // entities, owners and conflictSets
+	work     int
+}
+
+// conflictSet identifies the waiters, or else the holds and tombstones, that conflict with a claim.
+type conflictSet struct {
+	lock    *lock
+	mode    Mode
+	waiters bool
+}
+
+func newExcerpt(t *Table) *excerpt { return &excerpt{t: t, seen: map[any]bool{}} }
+
+// spend counts work before it is done, and reports whether it is within the limit.
+func (x *excerpt) spend(work int) bool {
+	x.work += work
+	return x.work <= maxExcerptWork
+}
+
+// visit reports whether key is new and the limit has not been reached.
+func (x *excerpt) visit(key any) bool {
+	if !x.spend(1) || x.seen[key] {
+		return false
+	}
+	x.seen[key] = true
+	return true
+}
+
+func (x *excerpt) add(e entity) {
+	if x.visit(e) {
+		x.entities = append(x.entities, e)
+	}
+}
+
+func (x *excerpt) addWholeSession(s *session) {
+	if x.add(s); !x.spend(int(s.grants.Len) + s.waits.Len) {
+		return
+	}
+	for g := range s.eachGrant() {
+		x.add(g)
+	}
+	for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
+		if r.isQueued() {
+			x.add(r)
+		}
+	}
+}
+
+// snapshot adds everything that is connected and returns input for Restore, or nil if a limit is
+// exceeded.
+func (x *excerpt) snapshot() []byte {
+	var requests []*request
+	data := appendRecord(nil, &x.t.globals)
+	for i := 0; i < len(x.entities) && x.spend(0) && len(data) <= maxExcerptBytes; i++ {
+		switch e := x.entities[i].(type) {
+		case *request:
+			x.followRequest(e)
+			requests = append(requests, e)
+			continue
+		case *grant:
+			x.followGrant(e)
+		}
+		data = appendRecord(data, x.entities[i])
+	}
+	if !x.spend(0) {
+		return nil
+	}
+	slices.SortFunc(requests, func(a, b *request) int { return cmp.Compare(a.label, b.label) })
+	var relinked request
+	for i := 0; i < len(requests) && len(data) <= maxExcerptBytes; i++ {
+		predecessor := relinked.arrival
+		relinked = *requests[i]
+		relinked.predecessor = predecessor
+		data = appendRecord(data, &relinked)
+	}
+	if len(data) > maxExcerptBytes {
+		return nil
+	}
+	return append(data, 0) // end marker
+}
+
+func (x *excerpt) followGrant(g *grant) {
+	x.followOwner(g.owner)
+	for _, child := range g.session().ns.children[g.id] {
+		x.add(child)
+	}
+	for h := range g.eachHold() {
+		x.addWaiters(x.t.lockOf(h), h.mode)
+	}
+}
+
+func (x *excerpt) followRequest(r *request) {
+	x.followOwner(r.owner)
+	for parent := range x.t.liveGrants(r.parents) {
+		x.add(parent)
+	}
+	for i := range r.entries {
+		x.addWaiters(r.entries[i].lock, r.entries[i].mode)
+		x.addHolders(r.entries[i].lock, r.entries[i].mode)
+	}
+}
+
+func (x *excerpt) followOwner(o *owner) {
+	if x.add(o.session); len(o.requests) == 0 || !x.visit(o) {
+		return
+	}
+	for _, r := range o.requests {
+		x.add(r)
+	}
+	if o.grants > 0 && (o.soleGrant != 0 || x.spend(int(o.session.grants.Len))) { // see eachGrant
+		for g := range o.eachGrant() {
+			x.add(g)
+		}
+	}
+}
+
+func (x *excerpt) addWaiters(l *lock, mode Mode) {
+	if !x.visit(conflictSet{l, mode, true}) {
+		return
+	}
+	for m, qe := range l.firstOf {
+		for ; qe != nil && !compatible[mode][m] && x.spend(0); qe = qe.nextInMode {
+			x.add(qe.request)
+		}
+	}
+}
+
+func (x *excerpt) addHolders(l *lock, mode Mode) {
+	if !x.visit(conflictSet{l, mode, false}) {
+		return
+	}
+	if l.conflictingHolds(mode) > 0 && x.spend(l.holders()) {
+		for h := range l.eachHold() {
+			if !compatible[mode][h.mode] {
+				x.add(x.t.grantOf(h))
+			}
+		}
+	}
+	if l.delayed.conflicting(mode) > 0 && x.spend(l.tombstones.Len()) {
+		for ts := range l.eachTombstone() {
+			x.add(ts)
+		}
+	}
+}
