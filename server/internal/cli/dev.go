@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"regexp"
@@ -15,6 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/console"
+	"github.com/holdfast-dev/holdfast/server/internal/demo"
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
 )
 
@@ -25,7 +30,7 @@ const (
 
 func newDevCommand(a *app) *cobra.Command {
 	config := devcluster.Config{}
-	var verbose, untilStdinEnds, temporary bool
+	var verbose, untilStdinEnds, temporary, withDemo bool
 	var origins []string
 	var configFile string
 	cmd := &cobra.Command{
@@ -40,10 +45,14 @@ By default there is no TLS or authentication. --secure enables both, and writes 
 certificate to DIR/ca.pem and an admin token to DIR/admin.token. To issue client
 certificates, use 'holdfast cert client --ca-dir DIR/ca'.
 
+The web console is at /ui/ on each client port. --demo gives it something to show: a
+simulated online shop with contention, a slow holder, timeouts, expiries and deadlocks.
+
 A node that exits is restarted after one second, so you can test failover with kill -9.
 A node removed with 'cluster remove' stays stopped and is replaced on the next run.
 On Linux, killing this command also kills the nodes.`,
 		Example: `  holdfast dev
+  holdfast dev --demo
   holdfast dev --nodes 3 --dir /var/tmp/holdfast --client-port 7480
   holdfast dev --secure --dir secure-data`,
 		Args: cobra.NoArgs, PreRunE: rejectTLSFlags,
@@ -75,12 +84,13 @@ On Linux, killing this command also kills the nodes.`,
 					stop()
 				}()
 			}
-			return a.dev(ctx, config, temporary)
+			return a.dev(ctx, config, temporary, withDemo)
 		},
 	}
 	cmd.Flags().IntVar(&config.Nodes, "nodes", 1, "number of nodes: 1, 3 or 5")
 	cmd.Flags().StringVar(&config.Dir, "dir", "holdfast-data", "directory for node data and logs")
 	cmd.Flags().IntVar(&config.ClientPort, "client-port", 7480, "client port of the first node (0 picks free ports)")
+	cmd.Flags().BoolVar(&withDemo, "demo", false, "run a small sample workload")
 	cmd.Flags().BoolVar(&config.Secure, "secure", false, "enable TLS and authentication, with credentials generated in --dir")
 	cmd.Flags().StringVar(&configFile, "config", "", "configuration `file` for all nodes; it must not set addresses, TLS or bootstrapping")
 	cmd.Flags().BoolVar(&untilStdinEnds, "until-stdin-ends", false,
@@ -92,7 +102,7 @@ On Linux, killing this command also kills the nodes.`,
 	return cmd
 }
 
-func (a *app) dev(ctx context.Context, config devcluster.Config, temporary bool) error {
+func (a *app) dev(ctx context.Context, config devcluster.Config, temporary, withDemo bool) error {
 	exe, err := os.Executable()
 	if err != nil {
 		return err
@@ -130,6 +140,10 @@ func (a *app) dev(ctx context.Context, config devcluster.Config, temporary bool)
 	} else {
 		a.printDevBanner(cluster, config, temporary)
 	}
+	stopDemo := func() {}
+	if withDemo {
+		stopDemo = a.startDemo(ctx, cluster)
+	}
 	err = cluster.Supervise(ctx, func(format string, args ...any) { fmt.Fprintf(a.stderr, format+"\n", args...) })
 
 	fmt.Fprintln(a.stderr, "stopping; press Ctrl-C again to kill")
@@ -139,11 +153,47 @@ func (a *app) dev(ctx context.Context, config devcluster.Config, temporary bool)
 		<-signals
 		kill()
 	}()
+	stopDemo()
 	cluster.Stop(stopCtx)
 	if err != nil {
 		return exitErrorf(exitFailed, "", "%v", err)
 	}
 	return nil
+}
+
+// startDemo runs the sample workload. The function that it returns stops it and closes its sessions.
+func (a *app) startDemo(ctx context.Context, cluster *devcluster.Cluster) (stop func()) {
+	// These options override the environment, whose credentials may be meant for another cluster.
+	c := cmp.Or(cluster.Credentials, &devcluster.Credentials{})
+	options := []holdfast.Option{
+		holdfast.Endpoints(cluster.Endpoints()...), holdfast.WithTLSFiles(c.CAFile, "", ""), holdfast.WithAuthTokenSource(nil),
+	}
+	if c.AdminTokenFile != "" {
+		options = append(options, holdfast.WithAuthTokenFile(c.AdminTokenFile))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := demo.Run(ctx, options...); err != nil {
+			fmt.Fprintf(a.stderr, "cannot run the demo: %v\n", err)
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// consoleURL returns the URL of the web console, or "" if the nodes' configuration disables it.
+func consoleURL(cluster *devcluster.Cluster) string {
+	url, client := cluster.Nodes[0].ClientURL+console.Path, cluster.AdminClient()
+	client.Timeout = devStartTimeout
+	resp, err := client.Head(url) //nolint:noctx // the client has a timeout
+	if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+		return ""
+	}
+	return url
 }
 
 // printNodesJSON prints the nodes' PIDs and addresses as one line of JSON.
@@ -160,6 +210,9 @@ func (a *app) printNodesJSON(cluster *devcluster.Cluster) {
 		nodes = append(nodes, node{n.Name, n.PID(), n.ClientURL, n.PeerAddr, n.AdminURL})
 	}
 	out := map[string]any{"nodes": nodes}
+	if url := consoleURL(cluster); url != "" {
+		out["consoleUrl"] = url
+	}
 	if c := cluster.Credentials; c != nil {
 		out["caFile"], out["caDir"], out["adminTokenFile"] = c.CAFile, c.CADir, c.AdminTokenFile
 	}
@@ -177,6 +230,12 @@ func (a *app) printDevBanner(cluster *devcluster.Cluster, config devcluster.Conf
 		t.row(n.Name, strconv.Itoa(n.PID()), n.ClientURL, n.PeerAddr, n.AdminURL)
 	}
 	_ = t.flush() // writing to a strings.Builder cannot fail
+	if url := consoleURL(cluster); url != "" {
+		fmt.Fprintf(&b, "\nWeb console: %s\n", url)
+		if c := cluster.Credentials; c != nil {
+			fmt.Fprintf(&b, "Have your browser trust %s, and sign in with the token in %s\n", c.CAFile, c.AdminTokenFile)
+		}
+	}
 	exports, curl := "", "curl -s"
 	if c := cluster.Credentials; c != nil {
 		exports = fmt.Sprintf("\n  export HOLDFAST_CACERT=%s\n  export HOLDFAST_AUTH_TOKEN_FILE=%s",
