@@ -43,6 +43,7 @@ type nodeClient struct {
 	cluster  holdfastv1connect.ClusterServiceClient
 	keys     holdfastv1connect.EncryptionServiceClient
 	admin    holdfastv1connect.AdminServiceClient
+	browse   holdfastv1connect.BrowseServiceClient
 	audit    holdfastv1connect.AuditServiceClient
 	auth     holdfastv1connect.AuthServiceClient
 }
@@ -111,6 +112,7 @@ func newNodeClient(client *http.Client, endpoint string) *nodeClient {
 		cluster:  holdfastv1connect.NewClusterServiceClient(client, endpoint),
 		keys:     holdfastv1connect.NewEncryptionServiceClient(client, endpoint),
 		admin:    holdfastv1connect.NewAdminServiceClient(client, endpoint),
+		browse:   holdfastv1connect.NewBrowseServiceClient(client, endpoint),
 		audit:    holdfastv1connect.NewAuditServiceClient(client, endpoint),
 		auth:     holdfastv1connect.NewAuthServiceClient(client, endpoint),
 	}

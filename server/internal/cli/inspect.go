@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -169,7 +170,7 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 			waiter := withPrincipal(ownerName(r.GetSessionId(), r.GetOwner()), r.GetPrincipal())
 			t.row(waiter, modeName(r.GetMode()), fmt.Sprint(r.GetPosition()),
 				fmt.Sprint(r.GetPriority()), fmt.Sprint(r.GetRequestId()), formatDuration(r.GetAge()),
-				formatDuration(r.GetWaitLeft()), formatClaims(r.GetClaims()), r.GetMetadata())
+				formatDuration(r.GetWaitLeft()), formatClaims(r.GetClaims()), cmp.Or(r.GetMetadata(), r.GetSessionMetadata()))
 		}
 		if err := t.flush(); err != nil {
 			return err
@@ -180,77 +181,4 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 			modeName(g.GetMode()), formatDuration(g.GetExpiresIn()), g.GetGrantId())
 	}
 	return nil
-}
-
-func newExplainCommand(a *app) *cobra.Command {
-	request := &holdfastv1.ExplainWaitRequest{}
-	cmd := &cobra.Command{
-		Use:   "explain NAME | explain --session S --request R",
-		Short: "Show what is blocking a waiting request",
-		Long: `Show the chain of holders and waiters that block a request, how long each has held or
-waited, and whether its session is still being renewed. With NAME, explain the last
-waiter in that lock's queue.`,
-		Example: `  holdfast explain orders/42
-  holdfast explain --session 7301948265530412877 --request 3`,
-		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			byRequest := request.GetSessionId() != 0 || request.GetRequestId() != 0
-			if byRequest == (len(args) == 1) {
-				return usageError("holdfast explain orders/42", "specify either NAME or both --session and --request")
-			}
-			if len(args) == 1 {
-				request.Name, request.Namespace = args[0], a.namespace
-			}
-			res, err := invoke(cmd.Context(), a, true,
-				func(ctx context.Context, n *nodeClient) (*holdfastv1.ExplainWaitResponse, error) {
-					return n.locks.ExplainWait(ctx, request)
-				})
-			if err != nil {
-				return err
-			}
-			if a.format == outputJSON {
-				return printJSON(a.stdout, res)
-			}
-			return a.printExplanation(res)
-		},
-	}
-	cmd.Flags().Uint64Var(&request.SessionId, "session", 0, "session ID of the waiting request")
-	cmd.Flags().Uint64Var(&request.RequestId, "request", 0, "ID of the waiting request")
-	addStaleFlag(cmd, &request.Stale)
-	cmd.MarkFlagsRequiredTogether("session", "request")
-	return cmd
-}
-
-// printExplanation prints the blockers, indented by their distance from the waiter.
-func (a *app) printExplanation(res *holdfastv1.ExplainWaitResponse) error {
-	if !res.GetWaiting() {
-		fmt.Fprintln(a.stdout, "no waiting request")
-		return nil
-	}
-	r := res.GetWaiter()
-	fmt.Fprintf(a.stdout, "%s has waited %s for %s, position %d\n",
-		ownerName(r.GetSessionId(), printable(r.GetOwner())), formatDuration(r.GetAge()),
-		formatClaims(r.GetClaims()), r.GetPosition())
-	for _, s := range res.GetSteps() {
-		line := strings.Repeat("  ", int(s.GetDistance())) + formatBlocker(s.GetBlocker())
-		if s.GetAge() != nil { // Tombstones and redacted blockers have no age.
-			line += ", for " + formatDuration(s.GetAge())
-		}
-		fmt.Fprintln(a.stdout, line+sessionHealth(s))
-	}
-	return nil
-}
-
-func sessionHealth(s *holdfastv1.WaitStep) string {
-	var parts []string
-	if m := s.GetSessionMetadata(); m != "" {
-		parts = append(parts, printable(m))
-	}
-	if s.GetSessionAtRisk() {
-		parts = append(parts, fmt.Sprintf("session not renewed, expires in %s", formatDuration(s.GetSessionExpiresIn())))
-	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return " [" + strings.Join(parts, "; ") + "]"
 }

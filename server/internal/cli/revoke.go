@@ -16,6 +16,7 @@ import (
 
 func newRevokeCommand(a *app) *cobra.Command {
 	var reason string
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "revoke",
 		Short: "Forcibly end a grant or a session",
@@ -34,6 +35,9 @@ have writes in flight, which only a fencing token check can reject.`,
 			grant, err := parseGrant(args[0])
 			if err != nil {
 				return err
+			}
+			if dryRun {
+				return a.previewRevoke(cmd.Context(), grant.SessionID, grant.GrantID)
 			}
 			res, err := invoke(cmd.Context(), a, true,
 				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeGrantResponse, error) {
@@ -54,6 +58,9 @@ have writes in flight, which only a fencing token check can reject.`,
 			if err != nil {
 				return err
 			}
+			if dryRun {
+				return a.previewRevoke(cmd.Context(), id, 0)
+			}
 			res, err := invoke(cmd.Context(), a, true,
 				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeSessionResponse, error) {
 					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: a.namespace, Reason: reason})
@@ -63,8 +70,46 @@ have writes in flight, which only a fencing token check can reject.`,
 			}
 			return a.printResult(res, "revoked session=%d", id)
 		},
-	}, newRevokePrincipalCommand(a, &reason))
+	})
+	for _, sub := range cmd.Commands() {
+		sub.Flags().BoolVar(&dryRun, "dry-run", false, "only show who would lose locks and who would be next")
+	}
+	cmd.AddCommand(newRevokePrincipalCommand(a, &reason))
 	return cmd
+}
+
+// previewRevoke prints the effect of revoking a grant, or the whole session if grant is 0 (HF-9.9).
+func (a *app) previewRevoke(ctx context.Context, session uint64, grant int64) error {
+	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.PreviewRevokeResponse, error) {
+		return n.browse.PreviewRevoke(ctx, &holdfastv1.PreviewRevokeRequest{SessionId: session, GrantId: grant, Namespace: a.namespace})
+	})
+	if err != nil {
+		return err
+	}
+	if a.format == outputJSON {
+		return printJSON(a.stdout, res)
+	}
+	t := newTable(a.stdout, "EFFECT", "AFTER", "LOCK", "OWNER")
+	for _, lost := range res.GetLost() {
+		h := lost.GetHolder()
+		t.row("loses", "0s", formatClaims(h.GetGrant().GetClaims()), ownerName(h.GetSessionId(), h.GetOwner())+formatWho(h))
+	}
+	for _, p := range slices.Concat(res.GetNext(), res.GetAborted()) {
+		w, effect := p.GetWaiter(), strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(p.GetOutcome().String(), "OUTCOME_"), "_", " "))
+		t.row(effect, formatDuration(p.GetDelay()), formatClaims(w.GetClaims()), ownerName(w.GetSessionId(), w.GetOwner())+formatWho(w))
+	}
+	if err := t.flush(); err != nil {
+		return err
+	}
+	next := "and grant " + pluralize(int(res.GetNextTotal()), "waiting request")
+	if res.GetIncomplete() {
+		next = "and involves too many others to predict who is next"
+	}
+	fmt.Fprintf(a.stdout, "\nNothing was changed. The revocation would end %s %s.\n", pluralize(int(res.GetLostTotal()), "grant"), next)
+	if !res.GetAllowed() {
+		fmt.Fprintln(a.stdout, "You are not allowed to perform it.")
+	}
+	return nil
 }
 
 func parseSession(s string) (uint64, error) {
