@@ -75,6 +75,7 @@ components:
     holdfast.v1.ExecuteResponse: {required: [results, cluster]}
     holdfast.v1.ExplainWaitResponse: {required: [stamp, cluster]}
     holdfast.v1.GetLockResponse: {required: [lock, stamp, cluster]}
+    holdfast.v1.GetStatsResponse: {required: [nodeId, startTime, endTime, total, cluster]}
     holdfast.v1.GetStatusResponse: {required: [nodeId]}
     holdfast.v1.Tombstone: {required: [grantId, mode]}
     holdfast.v1.Grant: {required: [id, token]}

@@ -1211,6 +1211,40 @@ components:
       description: |-
         DeadlockAction selects what the server does when a request is chosen as a deadlock victim
          (HF-8.4).
+    holdfast.v1.DurationStats:
+      type: object
+      properties:
+        count:
+          type: string
+          title: count
+          format: int64
+          description: Number of durations. If it is 0, the other fields are unset.
+          pattern: ^[0-9]{1,20}$
+        total:
+          title: total
+          description: Sum of the durations.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        p50:
+          title: p50
+          description: Median.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        p90:
+          title: p90
+          description: 90th percentile.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        p99:
+          title: p99
+          description: 99th percentile.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        max:
+          title: max
+          description: Longest duration.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: DurationStats
+      additionalProperties: false
+      description: |-
+        DurationStats summarizes durations, which are measured in whole milliseconds of cluster time.
+         Percentiles are always approximate, with a relative error of at most 2%.
     holdfast.v1.EncryptionStatus:
       type: object
       properties:
@@ -1611,6 +1645,133 @@ components:
       title: GetPolicyResponse
       additionalProperties: false
       description: GetPolicyResponse contains the current policy.
+    holdfast.v1.GetStatsRequest:
+      type: object
+      properties:
+        prefix:
+          type: string
+          title: prefix
+          description: 'Restricts the statistics to this name and its descendants (HF-1.3). Default: all locks.'
+        namespace:
+          type: string
+          title: namespace
+          description: |-
+            Namespace to read from. Default: `default`. `*` selects the whole cluster, which requires the
+             `read` action on all namespaces and an empty prefix.
+        window:
+          title: window
+          description: |-
+            How far to look back, from 10 seconds to 1 hour. Default: 5 minutes. The start of the period is
+             rounded down to 10 seconds for a window of up to 1 minute, to 1 minute for one of up to
+             15 minutes, and otherwise to 5 minutes.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        limit:
+          type: integer
+          title: limit
+          description: 'Maximum length of each top list, from 1 to 100. Default: 10.'
+        includeSeries:
+          type: boolean
+          title: include_series
+          description: If true, the response includes `series`.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds immediately from its local state, which may be out of date. This
+             works without a quorum (HF-15.9). By default the read is linearizable (HF-9.1).
+      title: GetStatsRequest
+      additionalProperties: false
+      description: GetStatsRequest selects locks and a period.
+    holdfast.v1.GetStatsResponse:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: ID of the node that answered.
+        startTime:
+          title: start_time
+          description: Start of the period. To compute a rate, divide by the period's length and not by the window.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        endTime:
+          title: end_time
+          description: End of the period, which is the time of the response.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        truncated:
+          type: boolean
+          title: truncated
+          description: |-
+            True if the period is shorter than the window because this node restarted from a snapshot or
+             installed one. Another node may cover more (HF-19.3).
+        restricted:
+          type: boolean
+          title: restricted
+          description: True if the caller may read only some names under the prefix. The others are left out.
+        total:
+          title: total
+          description: Statistics of all selected locks together.
+          $ref: '#/components/schemas/holdfast.v1.LockStats'
+        children:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.LockStats'
+          title: children
+          description: |-
+            The names one level below the prefix that had the most requests. For the namespace `*`, these
+             are namespaces. If `restricted` is set, they are the prefixes that the caller may read.
+        childrenExact:
+          type: boolean
+          title: children_exact
+          description: True if `children` is certain to have the right entries in the right order.
+        mostContended:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.LockStats'
+          title: most_contended
+          description: |-
+            The locks for which requests waited longest in total, including requests that still wait. Ties
+             are ordered by the number of contended requests.
+        mostContendedExact:
+          type: boolean
+          title: most_contended_exact
+          description: True if `most_contended` is certain to have the right entries in the right order.
+        longestHolders:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.HolderStats'
+          title: longest_holders
+          description: |-
+            The longest holds among the current grants and, for each lock, the longest hold that ended in
+             the period, if it lasted at least 1 ms.
+        longestHoldersExact:
+          type: boolean
+          title: longest_holders_exact
+          description: True if `longest_holders` is certain to have the right entries in the right order.
+        worstBlockers:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.HolderStats'
+          title: worst_blockers
+          description: |-
+            The sessions whose grants made others wait longest in total, by lock. It includes holders of
+             the prefix's ancestors. This list and its figures are always estimates (HF-19.5).
+        series:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.StatsInterval'
+          title: series
+          description: |-
+            Consecutive intervals that cover the period, oldest first. They last 10 seconds for a window of
+             up to 15 minutes, and otherwise 1 minute. A name with a small share of the activity may have
+             longer intervals. The first and the last interval can be shorter.
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: GetStatsResponse
+      additionalProperties: false
+      description: GetStatsResponse describes the period from `start_time` to `end_time`.
+      required: [nodeId, startTime, endTime, total, cluster]
     holdfast.v1.GetStatusRequest:
       type: object
       title: GetStatusRequest
@@ -1823,6 +1984,73 @@ components:
       additionalProperties: false
       description: Holder describes one grant on a lock name.
       required: [sessionId, mode, grant]
+    holdfast.v1.HolderStats:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: Namespace of the lock.
+        name:
+          type: string
+          title: name
+          description: Name of the lock.
+        principal:
+          type: string
+          title: principal
+          description: Principal that owns the session. Empty if authentication is disabled.
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: Session of the holder.
+          pattern: ^[0-9]{1,20}$
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the session, which the SDKs fill with the host, process ID and program.
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant.
+          pattern: ^[0-9]{1,20}$
+        metadata:
+          type: string
+          title: metadata
+          description: |-
+            Metadata from the acquire request. For a grant with several locks, it is empty unless the caller
+             may read a prefix that covers them all.
+        holding:
+          type: boolean
+          title: holding
+          description: True if the grant is still held.
+        held:
+          title: held
+          description: |-
+            How long the grant has been held, which may exceed the window. For a blocker that no longer
+             holds the lock, it ends when the grant last blocked a request.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        blockedRequests:
+          type: string
+          title: blocked_requests
+          format: int64
+          description: Number of times that a request waited for this holder. Set only for a blocker.
+          pattern: ^[0-9]{1,20}$
+        blockedTime:
+          title: blocked_time
+          description: Total time for which requests waited for this holder. Set only for a blocker.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: HolderStats
+      additionalProperties: false
+      description: |-
+        HolderStats is an entry in the list of longest holders or worst blockers. If a blocker held the
+         lock several times, the grant is the one that blocks a request now, or else its longest. Metadata
+         is cut off after 256 bytes.
     holdfast.v1.ListAuditRecordsRequest:
       type: object
       properties:
@@ -2109,6 +2337,86 @@ components:
       additionalProperties: false
       description: Lock describes the state of one lock name.
       required: [name]
+    holdfast.v1.LockActivity:
+      type: object
+      properties:
+        accuracy:
+          title: accuracy
+          description: Accuracy of the other fields.
+          $ref: '#/components/schemas/holdfast.v1.StatsAccuracy'
+        requests:
+          type: string
+          title: requests
+          format: int64
+          description: Acquires and conversions that arrived, except for those rejected with an error.
+          pattern: ^[0-9]{1,20}$
+        acquisitions:
+          type: string
+          title: acquisitions
+          format: int64
+          description: Acquires that were granted, immediately or after a wait, including re-entries.
+          pattern: ^[0-9]{1,20}$
+        contended:
+          type: string
+          title: contended
+          format: int64
+          description: Requests that were queued or refused on arrival. Divide by `requests` for the contention ratio.
+          pattern: ^[0-9]{1,20}$
+        refused:
+          type: string
+          title: refused
+          format: int64
+          description: Requests that did not wait and got the outcome HELD.
+          pattern: ^[0-9]{1,20}$
+        timeouts:
+          type: string
+          title: timeouts
+          format: int64
+          description: Waits that reached their wait limit.
+          pattern: ^[0-9]{1,20}$
+        cancellations:
+          type: string
+          title: cancellations
+          format: int64
+          description: Waits that were cancelled or revoked, or whose session ended.
+          pattern: ^[0-9]{1,20}$
+        expirations:
+          type: string
+          title: expirations
+          format: int64
+          description: Grants that ended because their session, lease or maximum hold time expired.
+          pattern: ^[0-9]{1,20}$
+        revocations:
+          type: string
+          title: revocations
+          format: int64
+          description: Grants that an operator revoked.
+          pattern: ^[0-9]{1,20}$
+        deadlocks:
+          type: string
+          title: deadlocks
+          format: int64
+          description: Deadlocks that were resolved, by aborting a request or by reordering a queue.
+          pattern: ^[0-9]{1,20}$
+        maxQueueLength:
+          type: string
+          title: max_queue_length
+          format: int64
+          description: Length of the longest queue that a request joined, including that request.
+          pattern: ^[0-9]{1,20}$
+        waitTime:
+          title: wait_time
+          description: Durations of the waits that ended, with any outcome. Requests that did not wait are left out.
+          $ref: '#/components/schemas/holdfast.v1.DurationStats'
+        holdTime:
+          title: hold_time
+          description: Durations of the grants that ended, for any reason.
+          $ref: '#/components/schemas/holdfast.v1.DurationStats'
+      title: LockActivity
+      additionalProperties: false
+      description: |-
+        LockActivity counts the events of a period (HF-19.1). A request or grant with several locks
+         counts once for each name or prefix that covers any of them. Retries are not counted again.
     holdfast.v1.LockEventKind:
       type: string
       title: LockEventKind
@@ -2124,6 +2432,36 @@ components:
         - LOCK_EVENT_KIND_CONVERTED
         - LOCK_EVENT_KIND_DEADLOCK
       description: LockEventKind is the type of a `WatchLocks` message (HF-9.3).
+    holdfast.v1.LockStats:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: Namespace of the name, or `*` for the whole cluster.
+        name:
+          type: string
+          title: name
+          description: Lock name or prefix. Empty for a whole namespace.
+        holders:
+          type: string
+          title: holders
+          format: int64
+          description: Number of grants held now, as GetLock counts them.
+          pattern: ^[0-9]{1,20}$
+        waiters:
+          type: string
+          title: waiters
+          format: int64
+          description: Number of requests waiting now, as GetLock counts them.
+          pattern: ^[0-9]{1,20}$
+        activity:
+          title: activity
+          description: What happened during the period.
+          $ref: '#/components/schemas/holdfast.v1.LockActivity'
+      title: LockStats
+      additionalProperties: false
+      description: LockStats describes a name together with its descendants.
     holdfast.v1.Member:
       type: object
       properties:
@@ -2908,6 +3246,35 @@ components:
       title: Stamp
       additionalProperties: false
       description: Stamp is the log position and cluster time at which a command was applied (HF-2.9).
+    holdfast.v1.StatsAccuracy:
+      type: string
+      title: StatsAccuracy
+      enum:
+        - STATS_ACCURACY_UNSPECIFIED
+        - STATS_ACCURACY_EXACT
+        - STATS_ACCURACY_LOWER_BOUND
+        - STATS_ACCURACY_UNTRACKED
+      description: |-
+        StatsAccuracy says how much of a name's activity the node has kept. A node tracks a bounded
+         number of names, and prefers contended and busy ones (HF-19.4).
+    holdfast.v1.StatsInterval:
+      type: object
+      properties:
+        startTime:
+          title: start_time
+          description: Start of the interval.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        endTime:
+          title: end_time
+          description: End of the interval.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        activity:
+          title: activity
+          description: What happened to the selected locks during the interval.
+          $ref: '#/components/schemas/holdfast.v1.LockActivity'
+      title: StatsInterval
+      additionalProperties: false
+      description: StatsInterval is one point of a time series.
     holdfast.v1.Tombstone:
       type: object
       properties:
@@ -4434,6 +4801,45 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.RenewSessionResponse'
+  /holdfast.v1.StatsService/GetStats:
+    post:
+      tags:
+        - StatsService
+      summary: GetStats
+      description: |-
+        GetStats returns the statistics of a lock, a prefix, a namespace or the cluster. It requires the
+         `read` action on some name under the prefix, and covers only the names that the caller may read.
+         It fails with INVALID_ARGUMENT if statistics are disabled on the node.
+      operationId: StatsService_GetStats
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetStatsRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetStatsResponse'
 tags:
   - name: AdminService
     description: AdminService lets operators revoke grants and sessions and inspect resolved deadlocks.
@@ -4468,3 +4874,7 @@ tags:
     description: |-
       SessionService manages sessions. A session represents a live client: the client must renew it
        within its TTL, and when it ends, so do all of its grants and queued requests (HF-2.3).
+  - name: StatsService
+    description: |-
+      StatsService reports how locks were used during the last hour (HF-19). Every node derives the
+       statistics from the Raft log, so any node can answer and a failover loses nothing.

@@ -40,6 +40,7 @@ type nodeClient struct {
 	term     atomic.Uint64 // Raft term in the last AwaitLeader response
 	locks    holdfastv1connect.LockServiceClient
 	sessions holdfastv1connect.SessionServiceClient
+	stats    holdfastv1connect.StatsServiceClient
 	cluster  holdfastv1connect.ClusterServiceClient
 	keys     holdfastv1connect.EncryptionServiceClient
 	admin    holdfastv1connect.AdminServiceClient
@@ -109,6 +110,7 @@ func newNodeClient(client *http.Client, endpoint string) *nodeClient {
 		url:      endpoint,
 		locks:    holdfastv1connect.NewLockServiceClient(client, endpoint),
 		sessions: holdfastv1connect.NewSessionServiceClient(client, endpoint),
+		stats:    holdfastv1connect.NewStatsServiceClient(client, endpoint),
 		cluster:  holdfastv1connect.NewClusterServiceClient(client, endpoint),
 		keys:     holdfastv1connect.NewEncryptionServiceClient(client, endpoint),
 		admin:    holdfastv1connect.NewAdminServiceClient(client, endpoint),

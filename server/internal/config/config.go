@@ -56,6 +56,7 @@ type Config struct {
 	TLS    TLS    `key:"tls" help:"TLS on all three ports"`
 	Auth   Auth   `key:"auth" help:"authentication of clients"`
 	Audit  Audit  `key:"audit" help:"the audit log"`
+	Stats  Stats  `key:"stats" help:"lock statistics"`
 
 	Encryption Encryption `key:"encryption" help:"encryption at rest"`
 }

@@ -227,6 +227,9 @@ func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	case wait == 0:
 		t.result.Outcome = Held
 		_, t.result.Blockers, t.result.BlockersTotal = r.blockers()
+		if r.converts != 0 {
+			t.result.Converting = r.named[0].Name
+		}
 	case !t.rejectIfQueueFull(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
 		t.startWait(r)
 		return

@@ -84,6 +84,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	t.grantIndex.Add(grantHash(g.id), g.slot)
 	t.grantCount++
 	s := g.session()
+	s.ns.grants++
 	s.tenant.charge(Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
 	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
@@ -191,6 +192,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	t.stopTimers(g)
 	t.grantIndex.Remove(grantHash(g.id), g.slot)
 	t.grantCount--
+	s.ns.grants--
 	s.tenant.charge(Usage{Grants: -1})
 	s.grants.Remove(&g.links, t.grantLinks(g.links.Prev), t.grantLinks(g.links.Next))
 	if g.LockDelay > 0 && reason.unclean() {

@@ -16,6 +16,7 @@ type namespace struct {
 	id            uint64 // hash salt; not replicated
 	t             *Table
 	sessions      int // includes retained ended sessions
+	grants        int // includes ending grants
 	names         nameIndex
 	noContention  *contention         // shared by the locks that are not inflated; read-only
 	order         list.List[*request] // the wait order (HF-4.4)

@@ -95,6 +95,7 @@ type Result struct {
 	Blockers      []Blocker // if Queued or Held, the first 16 blockers
 	BlockersTotal int
 	Cycle         []CycleStep // set for DeadlockVictim
+	Converting    string      // if a Convert is Held, the name of its claim, which the command may omit
 
 	Name  string // set for QueueFull, and for AccessDenied of an Acquire or Convert unless it is a replay
 	Limit uint32 // set for QueueFull and QuotaExceeded

@@ -35,6 +35,7 @@ var serviceNames = []string{
 	holdfastv1connect.EncryptionServiceName,
 	holdfastv1connect.LockServiceName,
 	holdfastv1connect.SessionServiceName,
+	holdfastv1connect.StatsServiceName,
 }
 
 // Handler returns the handler for the client port. It serves the Holdfast API, gRPC health checks
@@ -63,6 +64,7 @@ func (s *Services) Handler() http.Handler {
 	filter.register(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
 	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
 	filter.register(holdfastv1connect.NewBrowseServiceHandler(browseService{s}, options))
+	filter.register(holdfastv1connect.NewStatsServiceHandler(statsService{s}, options))
 	filter.register(holdfastv1connect.NewAuditServiceHandler(auditService{s}, options))
 	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
 	filter.register(holdfastv1connect.NewEncryptionServiceHandler(encryptionService{s}, options))
@@ -84,6 +86,7 @@ func (s *Services) Handler() http.Handler {
 		holdfastv1connect.SessionServiceListSessionsProcedure,
 		holdfastv1connect.AuthServiceGetPolicyProcedure,
 		holdfastv1connect.AuthServiceListTokensProcedure,
+		holdfastv1connect.StatsServiceGetStatsProcedure,
 		holdfastv1connect.AdminServiceListDeadlocksProcedure)
 	filter.limitReads(admission.NewLimiter(s.Budget, "audit requests"),
 		holdfastv1connect.AuditServiceListAuditRecordsProcedure,

@@ -50,6 +50,10 @@ var unredactedFields = map[string][]string{
 		"Wait.waiter Waiter.owner", "Wait.waiter Waiter.principal", "Wait.waiter Waiter.session_metadata",
 		"PredictedOutcome.waiter Waiter.owner", "PredictedOutcome.waiter Waiter.principal", "PredictedOutcome.waiter Waiter.session_metadata",
 	},
+	"package stats reports only visible locks, and clears the metadata of grants with hidden claims": {
+		"GetStatsResponse.node_id", "LockStats.namespace", "LockStats.name", "HolderStats.namespace", "HolderStats.name",
+		"HolderStats.principal", "HolderStats.session_metadata", "HolderStats.owner", "HolderStats.metadata",
+	},
 	"the handler returns only visible sessions": {
 		"GetSessionResponse.detail",
 		"SessionInfo.namespace", "SessionInfo.metadata", "SessionInfo.principal", "ListSessionsResponse.next_page_token",

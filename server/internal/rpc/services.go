@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
@@ -82,6 +83,8 @@ type Config struct {
 	Ready func() bool
 	// Encryption manages the keys for encryption at rest.
 	Encryption Encryption
+	// Stats is nil if statistics are disabled.
+	Stats *stats.Recorder
 }
 
 // Services implements the client and peer APIs of one node. It is safe for concurrent use.

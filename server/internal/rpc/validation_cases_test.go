@@ -331,6 +331,15 @@ var validationCases = map[string]methodCases{
 			{`{"sessionId":"1","grantId":"-1"}`, invalidArgument, "grant_id", "at least 1"},
 		}, badNamespaces(`{"sessionId":"1","namespace":"%s"}`)),
 	},
+	"StatsService/GetStats": {
+		valid: []string{`{}`, `{"namespace":"*","window":"3600s","limit":100}`},
+		bad: slices.Concat([]badRequest{
+			{`{"window":"9s"}`, invalidArgument, "window", "10s to 1h"},
+			{`{"window":"3601s"}`, invalidArgument, "window", "10s to 1h"},
+			{`{"limit":101}`, invalidArgument, "limit", "1 to 100"},
+			{`{"namespace":"*","prefix":"a"}`, invalidArgument, "prefix", "a prefix in one namespace"},
+		}, badNamespaces(`{"namespace":"%s"}`)),
+	},
 	"AdminService/ListDeadlocks": {
 		valid: []string{`{}`},
 		bad: slices.Concat([]badRequest{

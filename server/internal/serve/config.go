@@ -68,6 +68,8 @@ type Config struct {
 	Insecure bool
 	// Audit configures the audit log. It is nil if there is none.
 	Audit *config.Audit
+	// DisableStats turns off lock statistics, but not the lock-level metrics.
+	DisableStats bool
 	// Pprof serves profiles on the admin port.
 	Pprof bool
 	// PublicMetrics serves /metrics without a credential even if Authenticate is set.

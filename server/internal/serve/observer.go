@@ -20,6 +20,7 @@ type observers struct {
 	waiters            *waiters.Waiters
 	hub                *watch.Hub
 	metrics            *metrics.Metrics
+	stats              statsObserver
 	authState          *authState
 	epoch              atomic.Uint32
 	onLeadershipChange func(leads bool)
@@ -33,6 +34,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 	if a.Restored {
 		o.epoch.Store(a.Epoch)
 		o.waiters.Restored()
+		o.stats.restored()
 		o.hub.Restored(watch.Incarnation{ClusterID: a.ClusterID, Epoch: a.Epoch}, a.Effects.Index)
 		return
 	}
@@ -51,6 +53,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 		// is the release by the client that is still waiting for this outcome.
 		o.announce()
 	}
+	o.stats.applied(&a)
 	o.metrics.Applied(len(a.Commands))
 }
 

@@ -191,6 +191,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.registerGuardMetrics()
 	s.observers = &observers{
 		authState: &s.authState,
+		stats:     s.newStatsObserver(),
 		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
 	}
 	journal, err := s.openAudit(dir)
@@ -233,6 +234,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 
 		Encryption: encryptionKeys{s},
 		OIDCSignIn: s.config.oidcSignIn(),
+		Stats:      s.observers.stats.recorder,
 
 		Audit:         s.audit.Load(),
 		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log

@@ -43,6 +43,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 		SnapshotBytes:   settings.SnapshotBytes,
 		Trailing:        settings.Trailing,
 	}
+	c.DisableStats = !settings.Stats.Enabled
 	if settings.AuditEnabled() {
 		c.Audit = &settings.Audit
 	}

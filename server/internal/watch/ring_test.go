@@ -21,6 +21,8 @@ func fill(v reflect.Value, next *uint64) {
 		for i := range 3 {
 			fill(v.Index(i), next)
 		}
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
 	case reflect.String:
 		v.SetString(strings.Repeat(string(rune('a'+*next%26)), int(*next%200)))
 	case reflect.Int, reflect.Int32, reflect.Int64:
@@ -40,6 +42,8 @@ func fill(v reflect.Value, next *uint64) {
 func TestRingRoundTripsEveryEventField(t *testing.T) {
 	var full locktable.Event
 	fill(reflect.ValueOf(&full).Elem(), new(uint64))
+	// Streams do not carry the fields for statistics and history.
+	full.SessionMetadata, full.Metadata, full.Waited, full.Held, full.QueueLength, full.Blocking = "", "", 0, 0, 0, nil
 	events := []locktable.Event{{}, full}
 	for i := range reflect.TypeFor[locktable.Event]().NumField() {
 		var one, allButOne locktable.Event

@@ -29,6 +29,7 @@ var layers = [][]string{
 	{"internal/config", "console"},
 	{"internal/rpc"},
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
+	{"internal/stats"},
 	{"internal/audit"},
 	{"internal/activity"},
 	{"internal/auth"},

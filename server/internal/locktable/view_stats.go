@@ -1,0 +1,140 @@
+package locktable
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// The views in this file give the present state for statistics (HF-19.5). The empty prefix selects a
+// whole namespace, and the namespace policy.Wildcard selects the whole table.
+
+// maxScannedSessions bounds the search for the oldest grants of a whole namespace.
+const maxScannedSessions = 20_000
+
+// Occupancy returns the number of grants and waiters at or below prefix.
+func (t *Table) Occupancy(namespace, prefix string) (grants, waiters int) {
+	switch ns := t.namespaces[namespace]; {
+	case namespace == policy.Wildcard:
+		return t.grantCount, t.waiterCount
+	case ns == nil:
+	case prefix == "":
+		return ns.grants, ns.order.Len
+	default:
+		if l := ns.find(prefix); l != nil {
+			return l.holders(), l.queued
+		}
+	}
+	return 0, 0
+}
+
+// GrantAge returns for how long a grant has been held. held is false if it has ended.
+func (t *Table) GrantAge(id GrantID) (age Millis, held bool) {
+	if g := t.grant(id); g != nil {
+		return t.globals.time - g.grantedAt, true
+	}
+	return 0, false
+}
+
+// OldestGrants visits the limit oldest grants at or below prefix. It returns false if there were too
+// many sessions to examine all of them.
+func (t *Table) OldestGrants(namespace, prefix string, limit int, visit func(namespace string, h GrantHolder)) (complete bool) {
+	if grants, _ := t.Occupancy(namespace, prefix); grants == 0 {
+		return true
+	}
+	var oldest []*grant
+	if prefix == "" {
+		oldest, complete = t.oldestGrantsOfSessions(namespace, limit)
+	} else {
+		complete = true
+		for h := range t.namespaces[namespace].find(prefix).eachHold() {
+			if oldest = append(oldest, t.grantOf(h)); len(oldest) == limit {
+				break
+			}
+		}
+	}
+	for _, g := range oldest {
+		visit(g.session().namespace, g.holder(g.namedClaims(nil)))
+	}
+	return complete
+}
+
+func (t *Table) oldestGrantsOfSessions(namespace string, limit int) (oldest []*grant, complete bool) {
+	scanned := 0
+	for _, s := range t.sessions {
+		if scanned++; scanned > maxScannedSessions {
+			return oldest, false
+		}
+		if s.grants.Len == 0 || s.namespace != namespace && namespace != policy.Wildcard {
+			continue
+		}
+		for g := range s.eachGrant() { // oldest first
+			if len(oldest) == limit && g.id > oldest[limit-1].id {
+				break
+			}
+			at, _ := slices.BinarySearchFunc(oldest, g, func(a, b *grant) int { return cmp.Compare(a.id, b.id) })
+			oldest = slices.Insert(oldest[:min(len(oldest), limit-1)], at, g)
+		}
+	}
+	return oldest, true
+}
+
+// CurrentWait describes a queued request.
+type CurrentWait struct {
+	Namespace string
+	Claims    []Claim // named claims; shared with the table, so read-only
+	Waited    Millis
+	Blocking  *Blocking // as in EventQueued
+}
+
+// CurrentWaits returns the first waiters at or below prefix, and whether those are all. It stops once
+// it has examined about maxClaims claims.
+func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []CurrentWait, complete bool) {
+	_, total := t.Occupancy(namespace, prefix)
+	if total == 0 {
+		return nil, true
+	}
+	namespaces := maps.Values(t.namespaces)
+	if namespace != policy.Wildcard {
+		namespaces = only(t.namespaces[namespace])
+	}
+	for ns := range namespaces {
+		for r := range ns.eachWaiter(prefix) {
+			w := CurrentWait{Namespace: ns.name, Claims: r.named, Waited: t.globals.time - r.arrivedAt}
+			if g, l := r.firstBlockingGrant(); g != nil {
+				w.Blocking = &Blocking{Name: l.name, Holder: g.holder(g.namedClaims(nil)), Requests: 1, Time: r.timeBlockedBy(g)}
+				for range g.eachHold() {
+					maxClaims--
+				}
+			}
+			waits = append(waits, w)
+			if maxClaims -= len(r.entries); maxClaims <= 0 {
+				break
+			}
+		}
+		if maxClaims--; maxClaims <= 0 {
+			break
+		}
+	}
+	return waits, len(waits) == total
+}
+
+func only[T any](v T) iter.Seq[T] { return slices.Values([]T{v}) }
+
+// eachWaiter yields the waiters at or below prefix in the wait order. The prefix must be empty or in use.
+func (ns *namespace) eachWaiter(prefix string) iter.Seq[*request] {
+	return func(yield func(*request) bool) {
+		if prefix == "" {
+			for r := ns.order.First; r != nil && yield(r); {
+				r = r.order.Next
+			}
+			return
+		}
+		for qe := ns.find(prefix).first; qe != nil && yield(qe.request); {
+			qe = qe.next
+		}
+	}
+}

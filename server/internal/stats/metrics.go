@@ -1,0 +1,115 @@
+package stats
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// durationBuckets are in seconds. Cluster time has a resolution of one millisecond.
+var durationBuckets = []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3600}
+
+// Metrics exports lock activity to Prometheus, with a fixed set of series. It is safe for concurrent use.
+type Metrics struct {
+	requests, contended, timeouts prometheus.Counter
+	aborted, reordered            prometheus.Counter
+	outcomes                      [locktable.Revoked + 1]prometheus.Counter  // of acquires
+	ends                          [locktable.Restored + 1]prometheus.Counter // nil if not counted
+	wait, hold, queue             prometheus.Histogram
+}
+
+// NewMetrics creates and registers the metrics.
+func NewMetrics(registry prometheus.Registerer) *Metrics {
+	const prefix, note = "holdfast_lock_", " Counted on the leader only."
+	factory := promauto.With(registry)
+	counter := func(name, help string, labels ...string) func(...string) prometheus.Counter {
+		return factory.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help + note}, labels).WithLabelValues
+	}
+	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
+		return factory.NewHistogram(prometheus.HistogramOpts{Name: prefix + name, Help: help + note, Buckets: buckets})
+	}
+	outcome := counter("acquisitions_total", "Total number of finished acquires, by outcome.", "outcome")
+	expired := counter("expirations_total", "Total number of grants that expired, by reason.", "reason")
+	deadlock := counter("deadlocks_total", "Total number of deadlocks, by resolution.", "resolution")
+	return &Metrics{
+		requests:  counter("requests_total", "Total number of acquires and conversions, excluding retries and errors.")(),
+		contended: counter("contended_total", "Total number of requests that were queued or refused because a lock was held.")(),
+		timeouts:  counter("timeouts_total", "Total number of requests that reached their wait limit.")(),
+		aborted:   deadlock("aborted"),
+		reordered: deadlock("reordered"),
+		outcomes: [...]prometheus.Counter{
+			locktable.Granted:          outcome("granted"),
+			locktable.Held:             outcome("held"),
+			locktable.WaitLimitReached: outcome("timeout"),
+			locktable.DeadlockVictim:   outcome("deadlock"),
+			locktable.Cancelled:        outcome("cancelled"),
+			locktable.SessionEnded:     outcome("cancelled"),
+			locktable.Revoked:          outcome("cancelled"),
+		},
+		ends: [locktable.Restored + 1]prometheus.Counter{
+			locktable.SessionTTLExpired: expired("session"),
+			locktable.LeaseExpired:      expired("lease"),
+			locktable.MaxHoldExpired:    expired("max_hold"),
+			locktable.RevokedByOperator: counter("revocations_total", "Total number of grants that an operator revoked.")(),
+		},
+		wait:  histogram("wait_duration_seconds", "Time that queued requests waited, with any outcome.", durationBuckets),
+		hold:  histogram("hold_duration_seconds", "Time from a grant to its end.", durationBuckets),
+		queue: histogram("queue_length", "Length of the queue that a request joined.", prometheus.ExponentialBuckets(1, 2, 15)),
+	}
+}
+
+// Applied counts an entry. Only the process that proposed the entry may report it.
+func (m *Metrics) Applied(commands []locktable.Command, effects *locktable.Effects) {
+	for i := range effects.Events {
+		m.event(&effects.Events[i])
+	}
+	for i, c := range commands {
+		if refusedClaims(c, &effects.Results[i]) != nil {
+			m.requests.Inc()
+			m.contended.Inc()
+			if _, ok := c.(*locktable.Acquire); ok {
+				m.outcomes[locktable.Held].Inc()
+			}
+		}
+	}
+}
+
+func (m *Metrics) event(e *locktable.Event) {
+	//exhaustive:enforce
+	switch e.Kind {
+	case locktable.EventGranted:
+		m.requests.Inc()
+		m.outcomes[locktable.Granted].Inc()
+	case locktable.EventConverted:
+		m.requests.Inc()
+	case locktable.EventQueued:
+		m.requests.Inc()
+		m.contended.Inc()
+		m.queue.Observe(float64(e.QueueLength))
+	case locktable.EventOutcome:
+		m.wait.Observe(float64(e.Waited) / 1000)
+		if e.Converts == 0 {
+			increment(m.outcomes[:], int(e.Outcome))
+		}
+		if e.Outcome == locktable.WaitLimitReached {
+			m.timeouts.Inc()
+		}
+	case locktable.EventGrantEnded:
+		m.hold.Observe(float64(e.Held) / 1000)
+		increment(m.ends[:], int(e.Ended))
+	case locktable.EventDeadlock:
+		if e.Victim == (locktable.Index{}) {
+			m.reordered.Inc()
+		} else {
+			m.aborted.Inc()
+		}
+	case locktable.EventSessionEnded:
+	}
+}
+
+func increment(counters []prometheus.Counter, i int) {
+	if i < len(counters) && counters[i] != nil {
+		counters[i].Inc()
+	}
+}
