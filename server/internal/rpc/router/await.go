@@ -69,6 +69,9 @@ func (r *Router) awaitWithRetry(
 		start := time.Now()
 		var result *v1.OperationResult
 		if r.Proposer.IsLeader() {
+			if r.hasStaleGroups(id, command) {
+				command, _ = protoconv.OperationCommand(op, r.sender(id)) // await has validated op
+			}
 			result = r.awaitLocal(ctx, id, waiters.Call{Command: command})
 		} else {
 			result = r.awaitRemote(ctx, id, op)

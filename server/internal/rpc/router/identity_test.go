@@ -3,11 +3,14 @@ package router
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -64,6 +67,35 @@ func TestLeaderRechecksForwardedIdentity(t *testing.T) {
 			if err.GetReason() != apierror.Unauthenticated {
 				t.Errorf("%s as %v: got %v, want UNAUTHENTICATED", method, id, err)
 			}
+		}
+	}
+}
+
+// HF-15.9: a node receives a call while its policy is out of date, as after a restart, and is then elected.
+func TestNewLeaderSelectsGroupsByCurrentPolicy(t *testing.T) {
+	id := &peerv1.Identity{Principal: "oidc:corp:billing", Groups: []string{"group:corp:finance"}}
+	role := policy.Role{Name: "finance", Subjects: id.GetGroups(), Rules: []policy.Rule{{Actions: []string{"lock"}, Namespace: "*"}}}
+	for _, acquire := range []*v1.AcquireRequest{{Name: "a", SessionId: 1, RequestId: 1}, {Name: "a", Nonce: "0123456789abcdef"}} {
+		node, auth := &rpctest.Node{}, rpctest.NewAuth()
+		node.SetLeader("n2")
+		elect := func() error {
+			auth.Apply(&locktable.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}}})
+			node.Leading.Store(true)
+			return errors.New("connection reset")
+		}
+		node.OnForward = func(context.Context, *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) { return nil, elect() }
+		node.OnAwait = func(context.Context, *peerv1.AwaitRequest) error { return elect() }
+		var groups []string
+		node.OnSubmit = func(_ context.Context, b proposer.Batch) (proposer.Response, error) {
+			_, groups = b.Commands[0].Sender()
+			return proposer.Response{}, &proposer.RateLimitedError{} // ends the retries
+		}
+		router := newTestRouter(node)
+		router.Guard, router.Waiters = auth.Guard, waiters.New(node, waiters.Config{})
+
+		_, err := router.RouteOperation(t.Context(), id, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: acquire}})
+		if !slices.Equal(groups, id.GetGroups()) {
+			t.Errorf("%v was proposed with groups %q, want %q (error: %v)", acquire, groups, id.GetGroups(), err)
 		}
 	}
 }

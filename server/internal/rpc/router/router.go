@@ -115,6 +115,9 @@ func (r *Router) RouteOperation(ctx context.Context, id *peerv1.Identity, op *v1
 func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
 	switch {
 	case r.Proposer.IsLeader():
+		if r.hasStaleGroups(call.GetIdentity(), commands[0]) {
+			return r.validateAndExecuteLocal(ctx, call)
+		}
 		return r.executeLocal(ctx, call, commands)
 	case r.remoteLeaderAddr() == "":
 		return protoconv.ErrorReply(NoQuorumError())
