@@ -27,6 +27,10 @@ type clusterService struct{ *Services }
 
 // GetStatus returns this node's view of the cluster. It does not need a quorum.
 func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
+	// Each call polls every member and locks the table, so only monitors are unlimited (HF-16.6).
+	if err := s.admitRead(ctx, guard.Requirement{Action: policy.Monitor}); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
 	access, err := s.Guard.Authorize(ctx, guard.Requirement{})
 	if err != nil {
 		return nil, apierror.ToConnect(err)

@@ -20,9 +20,13 @@ func (s *Services) LimitMetrics() prometheus.Collector { return s.limits.Collect
 // policy may lag, so it only selects the bucket. Allowed cluster actions are not limited.
 func (s *Services) admitRead(ctx context.Context, need guard.Requirement) *v1.Error {
 	caller := guard.Caller(ctx)
-	allowed := need.MetBy(s.Guard.Policy().For(caller.Principal, caller.Groups))
+	access := s.Guard.Policy().For(caller.Principal, caller.Groups)
+	allowed := need.MetBy(access)
 	if allowed && need.Action != 0 && need.Action.IsCluster() {
 		return nil
+	}
+	if need.Action == 0 && !mayReadPartOf(need.Namespace, "").MetBy(access) {
+		need.Namespace = "" // A probe can name any namespace, and must not drain another tenant's bucket.
 	}
 	return s.limits.AdmitRead(caller.Principal, need.Namespace, allowed)
 }

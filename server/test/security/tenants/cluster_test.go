@@ -3,11 +3,8 @@ package tenants
 import (
 	"context"
 	"crypto/tls"
-	"flag"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,9 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
-var prebuilt = flag.String("binary", "", "holdfast executable to test (default: build one)")
+var executable string
+
+func TestMain(m *testing.M) { testbinary.Main(m, &executable) }
 
 // The two tenants. Each is a namespace and, in a secured cluster, an API token of the same name.
 const (
@@ -39,19 +39,6 @@ func check(tb testing.TB, err error) {
 	}
 }
 
-func build(tb testing.TB) string {
-	if *prebuilt != "" {
-		return *prebuilt
-	}
-	path := filepath.Join(tb.TempDir(), "holdfast")
-	out, err := exec.CommandContext(tb.Context(), "go", "build", "-o", path,
-		"github.com/holdfast-dev/holdfast/server/cmd/holdfast").CombinedOutput()
-	if err != nil {
-		tb.Fatalf("build: %v\n%s", err, out)
-	}
-	return path
-}
-
 type cluster struct {
 	*devcluster.Cluster
 	tb     testing.TB
@@ -60,7 +47,7 @@ type cluster struct {
 }
 
 func startCluster(tb testing.TB, config devcluster.Config) *cluster {
-	config.Dir, config.Env = tb.TempDir(), append(os.Environ(), config.Env...)
+	config.Binary, config.Dir, config.Env = executable, tb.TempDir(), append(os.Environ(), config.Env...)
 	nodes, err := devcluster.New(config)
 	check(tb, err)
 	tb.Cleanup(func() {

@@ -30,9 +30,9 @@ func (c *cluster) throttled(labels string) bool {
 
 // HF-16.3, HF-16.6, HF-16.7: quotas apply with and without authentication.
 func TestQuotasApplyToEveryKindOfCall(t *testing.T) {
-	binary, ctx := build(t), t.Context()
+	ctx := t.Context()
 	for _, secure := range []bool{false, true} {
-		c := startCluster(t, devcluster.Config{Binary: binary, Nodes: 1, Secure: secure})
+		c := startCluster(t, devcluster.Config{Nodes: 1, Secure: secure})
 		c.setQuotas(&v1.Quota{Namespace: "*", Rate: 1, Burst: 2, MaxWatches: 1})
 		client := c.noisyClient(c.target())
 		for i := range 2 {
@@ -64,7 +64,7 @@ func TestQuotasApplyToEveryKindOfCall(t *testing.T) {
 // HF-16.3, HF-16.4: an SDK completes far more concurrent acquires than the burst, and keeps its locks.
 func TestSDKWaitsForItsRate(t *testing.T) {
 	const callers = 1000
-	c := startCluster(t, devcluster.Config{Binary: build(t), Nodes: 1, Secure: true})
+	c := startCluster(t, devcluster.Config{Nodes: 1, Secure: true})
 	c.setQuotas(&v1.Quota{Principal: "token:" + quiet, Rate: 400, Burst: 40})
 	verifyLock, client := c.holdLock(), c.sdkClient(quiet, c.Endpoints()...)
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Minute, errors.New("no progress"))
@@ -85,7 +85,7 @@ func TestSDKWaitsForItsRate(t *testing.T) {
 
 // HF-16.9: failed authentications are delayed, and a valid caller on the same connection is served.
 func TestFailedAuthenticationsAreDelayed(t *testing.T) {
-	c := startCluster(t, devcluster.Config{Binary: build(t), Nodes: 1, Secure: true})
+	c := startCluster(t, devcluster.Config{Nodes: 1, Secure: true})
 	valid, request := c.httpClient(quiet), &v1.GetLockRequest{Namespace: quiet, Name: "a"}
 	forged := holdfastv1connect.NewLockServiceClient(bearer{valid.transport, "forged"}, c.target().ClientURL)
 	ctx, delayed := context.WithCancel(t.Context())
@@ -106,5 +106,38 @@ func TestFailedAuthenticationsAreDelayed(t *testing.T) {
 	})
 	if ctx.Err() == nil || !c.throttled(`limit="authentications"`) {
 		t.Error("no failure was delayed")
+	}
+}
+
+// HF-16.6: a probe needs no permission, so it must not use the read rate of another tenant's namespace.
+func TestProbesDoNotDrainAnotherNamespace(t *testing.T) {
+	c := startCluster(t, devcluster.Config{Nodes: 1, Secure: true})
+	c.setQuotas(&v1.Quota{Namespace: quiet, Rate: 1, Burst: 1})
+	outsider := c.noisyClient(c.target())
+	for _, name := range []string{"holdfast", "holdfast/cluster-id"} {
+		if _, err := outsider.GetLock(t.Context(), &v1.GetLockRequest{Namespace: quiet, Name: name, Stale: true}); err != nil {
+			t.Errorf("probe of %s: %v", name, err)
+		}
+	}
+	owner := holdfastv1connect.NewLockServiceClient(c.httpClient(quiet), c.target().ClientURL)
+	_, err := owner.GetLock(t.Context(), &v1.GetLockRequest{Namespace: quiet, Name: "a"})
+	check(t, err)
+}
+
+// HF-16.6
+func TestStatusIsLimitedWithoutMonitorAction(t *testing.T) {
+	c := startCluster(t, devcluster.Config{Nodes: 1, Secure: true})
+	client := holdfastv1connect.NewClusterServiceClient(c.httpClient(noisy), c.target().ClientURL)
+	ctx, limited := context.WithCancel(t.Context())
+	defer limited()
+	served := repeat(ctx, 20_000, 16, func() error {
+		_, err := client.GetStatus(t.Context(), &v1.GetStatusRequest{})
+		if apierror.Detail(err).GetReason() == apierror.RateLimited {
+			limited()
+		}
+		return err
+	})
+	if ctx.Err() == nil || served < 1000 {
+		t.Errorf("%d calls were served, want RATE_LIMITED after a burst of 1,000", served)
 	}
 }

@@ -27,7 +27,6 @@ func TestMemoryStaysBounded(t *testing.T) {
 		acquire, watch    = holdfastv1connect.LockServiceAcquireProcedure, holdfastv1connect.LockServiceWatchLocksProcedure
 	)
 	unknownToken := "Bearer " + authn.GenerateToken().Secret // makes the node wait for the leader
-	binary := build(t)
 	for _, tc := range []struct {
 		name   string
 		nodes  int
@@ -51,7 +50,7 @@ func TestMemoryStaysBounded(t *testing.T) {
 		for _, mode := range []string{"open", "secure"} {
 			t.Run(tc.name+"/"+mode, func(t *testing.T) {
 				survive(t, tc.attack, startCluster(t, devcluster.Config{
-					Binary: binary, Nodes: tc.nodes, Secure: mode == "secure",
+					Nodes: tc.nodes, Secure: mode == "secure",
 					Env: []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", goLimitMiB), "GOGC="},
 				}))
 			})

@@ -31,7 +31,7 @@ const (
 func noisyBurst() int { return max(*noisyRate/10, 1) }
 
 func startNeighbors(tb testing.TB) *cluster {
-	c := startCluster(tb, devcluster.Config{Binary: build(tb), Nodes: 3, Secure: true})
+	c := startCluster(tb, devcluster.Config{Nodes: 3, Secure: true})
 	c.setQuotas(
 		&v1.Quota{Namespace: noisy, Rate: uint32(*noisyRate), Burst: uint32(noisyBurst())},
 		&v1.Quota{Namespace: quiet, Rate: 10_000})
