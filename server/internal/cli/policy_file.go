@@ -124,7 +124,7 @@ func formatPolicy(p *holdfastv1.Policy) ([]byte, error) {
 	if err := yaml.Unmarshal(data, &document); err != nil {
 		return nil, err
 	}
-	useBlockStyle(&document)
+	usePlainStyle(&document)
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
@@ -132,10 +132,14 @@ func formatPolicy(p *holdfastv1.Policy) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-func useBlockStyle(node *yaml.Node) {
+// usePlainStyle removes the JSON syntax, including the quotes that protojson puts around 64-bit integers.
+func usePlainStyle(node *yaml.Node) {
 	node.Style = 0
-	for _, child := range node.Content {
-		useBlockStyle(child)
+	for i, child := range node.Content {
+		if node.Kind == yaml.MappingNode && i%2 == 1 && node.Content[i-1].Value == "max_bytes" {
+			child.Tag = "!!int"
+		}
+		usePlainStyle(child)
 	}
 }
 
