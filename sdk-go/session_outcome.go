@@ -193,7 +193,7 @@ func (o *op) outcomeError(out outcome) *Error {
 // describeBlockers adds the last known blockers of o to e, and names the first in the message.
 func (o *op) describeBlockers(e *Error) {
 	e.Position, e.Blockers, e.BlockersTotal = int(o.position), blockersFromProto(o.blockers), int(o.blockersTotal)
-	if len(e.Blockers) == 0 || e.Blockers[0].Name == "$redacted" { // HF-15.8
+	if len(e.Blockers) == 0 || e.Blockers[0].Name == RedactedName { // HF-15.8
 		e.Message = o.label + " is held"
 		return
 	}
@@ -214,8 +214,11 @@ func (o *op) describeBlockers(e *Error) {
 func formatCycle(cycle []CycleStep) string {
 	var steps []string
 	for _, s := range cycle {
-		steps = append(steps, fmt.Sprintf("session %d owner %q waits for %s (%s)",
-			s.SessionID, s.Owner, s.Claim.Name, s.Claim.Mode))
+		waiter := fmt.Sprintf("session %d owner %q", s.SessionID, s.Owner)
+		if s.Claim.Name == RedactedName {
+			waiter = "another owner"
+		}
+		steps = append(steps, fmt.Sprintf("%s waits for %s (%s)", waiter, s.Claim.Name, s.Claim.Mode))
 	}
 	return strings.Join(steps, ", ")
 }

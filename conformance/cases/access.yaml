@@ -119,3 +119,14 @@ cases:
       - wire A identify within=5s -> calls done=2
       - wire A read node=leader within=5s -> calls done=1
       - wire A any -> calls refused=0
+
+  - name: messages do not describe the owners of hidden locks
+    clauses: [HF-15.8]
+    secure: true
+    steps:
+      - allow A orders/1 left
+      - B@y: acquire orders -> granted
+      - A: acquire orders/1 wait=500ms -> WAIT_LIMIT_REACHED mentions=orders/1
+      - A@x: acquire left -> granted
+      - B@y: acquire left -> queued $w
+      - A@x: acquire orders/1 -> DEADLOCK_VICTIM mentions=another within=5s

@@ -10,7 +10,7 @@ import {
   modeFromProto,
   outcomeName,
 } from "../protoconv.js";
-import { covers, type CycleStep, type Mode } from "../types.js";
+import { covers, type CycleStep, type Mode, REDACTED_NAME } from "../types.js";
 import { convertOp } from "./requests.js";
 import type { Session } from "./session.js";
 import { Hold, type Op, releaseOp } from "./state.js";
@@ -237,7 +237,7 @@ export function attachBlockers(op: Op, e: HoldfastError): void {
 
 function formatBlockers(op: Op): string {
   const [b] = blockersFromProto(op.blockers);
-  if (b === undefined) return `${op.label} is held`;
+  if (b === undefined || b.name === REDACTED_NAME) return `${op.label} is held`;
   const first = {
     holder: `${b.name} is held by session ${b.sessionId} (${b.mode})`,
     tombstone: `${b.name} is blocked by a lock delay`,
@@ -247,7 +247,7 @@ function formatBlockers(op: Op): string {
 }
 
 function formatCycle(cycle: readonly CycleStep[]): string {
-  return cycle
-    .map((s) => `session ${s.sessionId} owner "${s.owner}" waits for ${s.claim.name} (${s.claim.mode})`)
-    .join(", ");
+  const waiter = (s: CycleStep): string =>
+    s.claim.name === REDACTED_NAME ? "another owner" : `session ${s.sessionId} owner "${s.owner}"`;
+  return cycle.map((s) => `${waiter(s)} waits for ${s.claim.name} (${s.claim.mode})`).join(", ");
 }

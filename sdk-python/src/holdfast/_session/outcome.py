@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1.types_pb import Grant, Outcome
 from .._protoconv import blockers_from_proto, cycle_from_proto, enum_name, lost_reason_from_proto
-from .._types import CycleStep, Mode
+from .._types import REDACTED_NAME, CycleStep, Mode
 from .downgrade import is_upgrade
 from .requests import RequestOptions, convert_op
 from .state import Hold, Op, OpKind, release_op
@@ -219,7 +219,7 @@ def add_blockers(op: Op, e: HoldfastError) -> None:
         blockers_from_proto(op.blockers),
         op.blockers_total,
     )
-    if not e.blockers:
+    if not e.blockers or e.blockers[0].name == REDACTED_NAME:
         e.message = f"{op.label} is held"
         return
     b = e.blockers[0]
@@ -237,7 +237,10 @@ def _detail(result: Any) -> str:
 
 
 def _format_cycle(cycle: tuple[CycleStep, ...]) -> str:
-    return ", ".join(
-        f'session {step.session_id} owner "{step.owner}" waits for {step.claim.name} ({step.claim.mode})'
-        for step in cycle
-    )
+    return ", ".join(f"{_waiter(s)} waits for {s.claim.name} ({s.claim.mode})" for s in cycle)
+
+
+def _waiter(step: CycleStep) -> str:
+    if step.claim.name == REDACTED_NAME:
+        return "another owner"
+    return f'session {step.session_id} owner "{step.owner}"'

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.session;
 
+import dev.holdfast.Claim;
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
@@ -317,7 +318,7 @@ public final class Outcomes {
   public static void describeBlockers(Op op, Details d, String suffix) {
     List<Blocker> blockers = ProtoConv.mapList(op.blockers, ProtoConv::toBlocker);
     d.blockers(op.position, blockers, op.blockersTotal);
-    if (blockers.isEmpty()) {
+    if (blockers.isEmpty() || blockers.get(0).name().equals(Claim.REDACTED_NAME)) {
       d.message(op.label + " is held" + suffix);
       return;
     }
@@ -331,9 +332,13 @@ public final class Outcomes {
     d.message(text + (others > 0 ? " and " + others + " more" : "") + suffix);
   }
 
+  private static String waiterText(CycleStep step) {
+    return step.claim().name().equals(Claim.REDACTED_NAME)
+        ? "another owner" : "session " + step.sessionId() + " owner \"" + step.owner() + "\"";
+  }
+
   private static String cycleText(List<CycleStep> cycle) {
-    return cycle.stream().map(c -> "session " + c.sessionId() + " owner \"" + c.owner()
-        + "\" waits for " + c.claim().name() + " (" + c.claim().mode() + ")")
+    return cycle.stream().map(c -> waiterText(c) + " waits for " + c.claim().name() + " (" + c.claim().mode() + ")")
         .collect(Collectors.joining(", "));
   }
 }
