@@ -248,3 +248,10 @@ cases:
       - await $w -> granted
       - wire A any -> calls refused=0
       - resume nodes
+
+  - name: http endpoint for a TLS port suggests https
+    clauses: [HF-13.4]
+    secure: true
+    steps:
+      - A: open direct scheme=http auth=none call-timeout=2s
+      - A: try orders/1 -> INTERNAL|UNAVAILABLE mentions=https

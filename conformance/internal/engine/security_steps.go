@@ -79,6 +79,9 @@ func (id *identity) configure(o *pb.Open, s *scenario.Step) error {
 		for _, n := range id.cluster.Nodes {
 			o.Endpoints = append(o.Endpoints, n.URL)
 		}
+		if s.Opt("scheme") == "http" {
+			o.Endpoints, o.CaFile = []string{"http" + strings.TrimPrefix(o.GetEndpoints()[0], "https")}, ""
+		}
 	}
 	switch kind := cmp.Or(s.Opt("auth"), "callback"); kind {
 	case "none":

@@ -135,6 +135,10 @@ func From(err error) *Error {
 		out.Reason = RateLimited
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeAborted:
 		out.Reason = Unavailable
+		// A TLS port answers plaintext in HTTP/1.1. net/http has no error type for that.
+		if strings.Contains(ce.Message(), "looked like an HTTP/1.1 header") {
+			out.Hint = "the endpoint does not accept HTTP/2 without TLS; if it requires TLS, use https://"
+		}
 	case connect.CodeUnimplemented, connect.CodeNotFound:
 		out.Reason, out.Permanent = Internal, true
 		out.Hint = "check that the endpoint runs a compatible version of Holdfast"

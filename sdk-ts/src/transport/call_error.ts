@@ -52,7 +52,9 @@ export function callError(e: unknown, baseUrl: string, stream = false): Holdfast
     return new HoldfastError("INVALID_ARGUMENT", `cannot encode request: ${e.rawMessage}`, { cause: e });
   }
   if (e.cause !== undefined || (stream && !RESPONSE_CODES.has(e.code))) {
-    return networkError(message, e.cause ?? e);
+    // A TLS port answers plaintext in HTTP/1.1, which Node reports as an HTTP/2 protocol error.
+    const mayNeedTls = baseUrl.startsWith("http:") && message.endsWith(": Protocol error");
+    return networkError(mayNeedTls ? `${message}; if the port requires TLS, use https://` : message, e.cause ?? e);
   }
   const error = new HoldfastError(REASON_BY_CODE[e.code] ?? "INTERNAL", message, { cause: e });
   if (e.code === Code.Unimplemented || e.code === Code.NotFound) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -185,7 +186,14 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		req = req.Clone(req.Context())
 		req.Header.Set("Authorization", "Bearer "+current.token)
 	}
-	return t.transport(current.tls).RoundTrip(req)
+	resp, err := t.transport(current.tls).RoundTrip(req)
+	// Connect ignores the body of this response if the call is a stream.
+	if err == nil && resp.StatusCode == http.StatusBadRequest && strings.HasPrefix(resp.Header.Get("Upgrade"), "TLS/") {
+		resp.Body.Close()
+		return nil, connect.NewError(connect.CodeUnimplemented,
+			usageError("use https://"+req.URL.Host+" as the endpoint", "%s requires TLS", req.URL.Host))
+	}
+	return resp, err
 }
 
 // transport reconnects if config has changed, because a connection keeps its first certificate.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"errors"
-	"io"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -128,13 +128,27 @@ func (c *conn) handshake(secure *tls.Conn) error {
 			c.tlsInput = 0 // net/http may read again.
 		}
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
-			_, _ = io.WriteString(plain.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
+			rejectPlaintext(plain.Conn)
 		}
 		return err
 	}
 	c.tlsState = new(secure.ConnectionState())
 	c.setBacklog(0)
 	return c.countTLSInput(0) // The buffers outlive the handshake.
+}
+
+// rejectPlaintext answers a client that does not use TLS with a Connect error. It then discards the
+// request, because closing a socket with unread data resets the connection and can lose the response.
+// The handshake's limits on time and size still apply.
+func rejectPlaintext(socket net.Conn) {
+	const body = `{"code":"unimplemented","message":"this port requires TLS; use https://"}` + "\n"
+	_, _ = fmt.Fprintf(socket, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nUpgrade: TLS/1.3\r\n"+
+		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	for range maxHandshakeBytes / 512 { // io.Discard would hold a buffer of 8 KiB
+		if _, err := socket.Read(make([]byte, 512)); err != nil {
+			return
+		}
+	}
 }
 
 // countTLSInput charges for a record or handshake message, which TLS buffers until it is complete.

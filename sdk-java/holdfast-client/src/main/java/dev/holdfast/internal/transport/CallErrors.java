@@ -65,7 +65,12 @@ public final class CallErrors {
 
   private static Failure byCode(Status status, Endpoint endpoint) {
     StatusException cause = status.asException();
-    Details details = new Details().message(endpoint + ": " + rootMessage(cause)).cause(cause);
+    String message = endpoint + ": " + rootMessage(cause);
+    // A TLS port answers plaintext in HTTP/1.1, which Netty reports as a malformed first frame.
+    if (message.startsWith("http:") && message.contains("frame was not SETTINGS")) {
+      message += "; if the port requires TLS, use https://";
+    }
+    Details details = new Details().message(message).cause(cause);
     return switch (status.getCode()) {
       case INVALID_ARGUMENT, OUT_OF_RANGE -> plain(Reason.INVALID_ARGUMENT, details);
       case PERMISSION_DENIED -> plain(Reason.PERMISSION_DENIED, details);
