@@ -1,7 +1,7 @@
 package dev.holdfast.internal.session;
 
-import dev.holdfast.Claim;
 import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
