@@ -51,7 +51,8 @@ func (c *cluster) startNode(n int) *serve.Server {
 	settings := serve.Config{
 		Dir: c.t.TempDir(), Name: name, Bootstrap: n == 1, Timing: timing,
 		ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", AdminAddr: "127.0.0.1:0",
-		TLS:           config.TLS{Dir: c.ca.Dir(c.ca.Node(name))},
+		// Closing the connection of an expired certificate (HF-13.8) would race with the errors under test.
+		TLS:           config.TLS{Dir: c.ca.Dir(c.ca.Node(name)), ReloadInterval: time.Hour},
 		Authenticate:  true,
 		Auth:          config.Auth{AdminToken: c.root.bearer, OIDC: []config.OIDCProvider{c.issuer.provider(c.t)}},
 		Audit:         &config.Audit{MaxSizeMiB: 64, MaxAge: time.Hour},
