@@ -48,6 +48,7 @@ components:
     holdfast.v1.GetSessionRequest: {required: [sessionId]}
     holdfast.v1.PreviewRevokeRequest: {required: [sessionId]}
     holdfast.v1.SearchLocksRequest: {required: [query]}
+    holdfast.v1.GetHistoryRequest: {required: [name]}
     holdfast.v1.GetLockRequest: {required: [name]}
     holdfast.v1.GrantRef: {required: [grantId]}
     holdfast.v1.PromoteMemberRequest: {required: [nodeId]}

@@ -152,6 +152,7 @@ def use_grants(api):
     api.call("RevokeGrant", nested)
     assert api.call("GetLock", {"name": "a/1"})["lock"]["tombstones"]
     api.call("GetLock", {"name": "free"})
+    assert api.call("GetHistory", {"name": "a/1"})["intervals"]
     api.call("Release", grant)
     assert acquire(claims, lease="600.5s", nonce="n") == grant  # the replay of an ended grant
     assert api.post("Release", grant)["code"] == "failed_precondition"

@@ -1584,6 +1584,95 @@ components:
       title: GetEncryptionStatusResponse
       additionalProperties: false
       description: GetEncryptionStatusResponse reports the keys in use.
+    holdfast.v1.GetHistoryRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace of the lock (default: `default`).'
+        name:
+          type: string
+          title: name
+          description: Lock name (required). Claims on its ancestors in mode S, SIX or X also match, because they cover it.
+        subtree:
+          type: boolean
+          title: subtree
+          description: Also match claims on the descendants of `name`.
+        startTime:
+          title: start_time
+          description: 'Start of the period, inclusive (default: the creation of the cluster).'
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        endTime:
+          title: end_time
+          description: 'End of the period, inclusive (default: now).'
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of intervals to return, at most 1,000 (default: 100).'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response from any node, or empty for the first page.
+        stale:
+          type: boolean
+          title: stale
+          description: Answer without first catching up with the leader (HF-9.1, HF-15.9).
+      title: GetHistoryRequest
+      additionalProperties: false
+      description: GetHistoryRequest selects a lock and a period. To ask about an instant, set both times to it.
+      required: [name]
+    holdfast.v1.GetHistoryResponse:
+      type: object
+      properties:
+        intervals:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.HistoryInterval'
+          title: intervals
+          description: |-
+            Intervals, starting with the latest grant or request. They are not clipped to the period. The
+             work per call is limited, so any page can be short or empty.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Value of `page_token` for the next page. Empty on the last page.
+        complete:
+          type: boolean
+          title: complete
+          description: |-
+            False if intervals may be missing, because of `gaps` or `open_truncated`. An empty result means
+             that nobody held the lock only if this is true on every page (HF-20.4).
+        gaps:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.HistoryGap'
+          title: gaps
+          description: |-
+            Gaps that overlap the period, oldest first and at most 100. If there are none, but the period lies
+             between two gaps, these two are listed: an interval that lasted from one to the other is missing.
+        openTruncated:
+          type: boolean
+          title: open_truncated
+          description: |-
+            True if the lock has too many current holders and waiters to examine, so that those that began in
+             a gap may be missing. Ask about a name further down in the tree.
+        nodeId:
+          type: string
+          title: node_id
+          description: ID of the node that answered.
+        oldestTime:
+          title: oldest_time
+          description: Time at which the node's history begins. Unset if it reaches back to the creation of the cluster.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        newestTime:
+          title: newest_time
+          description: Time of the last log entry in the node's history. Open intervals lasted at least until then.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+      title: GetHistoryResponse
+      additionalProperties: false
+      description: GetHistoryResponse is a page of intervals.
     holdfast.v1.GetLockRequest:
       type: object
       properties:
@@ -1931,6 +2020,133 @@ components:
       additionalProperties: false
       description: GrantRef identifies a grant and the session that holds it.
       required: [grantId]
+    holdfast.v1.HistoryGap:
+      type: object
+      properties:
+        reason:
+          title: reason
+          description: Why the records are missing.
+          $ref: '#/components/schemas/holdfast.v1.HistoryGapReason'
+        startTime:
+          title: start_time
+          description: Start of the gap. Unset if the node has no earlier records.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        endTime:
+          title: end_time
+          description: End of the gap. Unset if the node has no later records.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+      title: HistoryGap
+      additionalProperties: false
+      description: HistoryGap is a period of which the node has no records (HF-20.4). Another node may have them.
+    holdfast.v1.HistoryGapReason:
+      type: string
+      title: HistoryGapReason
+      enum:
+        - HISTORY_GAP_REASON_UNSPECIFIED
+        - HISTORY_GAP_REASON_RETENTION
+        - HISTORY_GAP_REASON_SNAPSHOT
+        - HISTORY_GAP_REASON_CORRUPTION
+        - HISTORY_GAP_REASON_DROPPED
+        - HISTORY_GAP_REASON_NOT_APPLIED
+      description: HistoryGapReason is the reason why a node has no records of a period.
+    holdfast.v1.HistoryInterval:
+      type: object
+      properties:
+        kind:
+          title: kind
+          description: Whether this is a hold or a wait.
+          $ref: '#/components/schemas/holdfast.v1.HistoryIntervalKind'
+        claims:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Claim'
+          title: claims
+          description: All claims of the grant or request, including those that do not match the query.
+        startTime:
+          title: start_time
+          description: When the interval began.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        startEstimated:
+          type: boolean
+          title: start_estimated
+          description: |-
+            True if the interval began in a gap. `start_time` is then estimated from the age of the grant or
+             request, and the modes may have been different until the last gap that the interval spans.
+        endTime:
+          title: end_time
+          description: |-
+            When the interval ended. Unset if it is still open. If `result` is `unknown`, it lasted at least
+             until this time.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        duration:
+          title: duration
+          description: Length of the interval in cluster time, up to `newest_time` if it is still open.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        result:
+          type: string
+          title: result
+          description: |-
+            How the interval ended, in the terms of the audit log. Empty if it is still open, and `unknown` if
+             the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
+             `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim` or `restored`.
+             A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
+             `session_ended` or `revoked`.
+        revokedBy:
+          type: string
+          title: revoked_by
+          description: Principal that revoked the grant or its session. Empty if authentication is disabled.
+        reason:
+          type: string
+          title: reason
+          description: The operator's reason for the revocation.
+        principal:
+          type: string
+          title: principal
+          description: Principal that owned the session. Empty if authentication is disabled.
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session.
+          pattern: ^[0-9]{1,20}$
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the session, which usually names the host, process and program.
+        owner:
+          type: string
+          title: owner
+          description: Owner key within the session (HF-2.4).
+        metadata:
+          type: string
+          title: metadata
+          description: Metadata from the acquire request.
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of the grant. For a wait, it is the grant that was received or was to be converted, if any.
+          pattern: ^[0-9]{1,20}$
+        fencingToken:
+          type: string
+          title: fencing_token
+          format: int64
+          description: Fencing token during a hold.
+          pattern: ^[0-9]{1,20}$
+      title: HistoryInterval
+      additionalProperties: false
+      description: |-
+        HistoryInterval is one hold or wait (HF-20.1). Times are those of the leader's wall clock. If it
+         matches only through an ancestor that the caller may not read, it has a single claim named
+         `$redacted`, and nothing that identifies its owner (HF-20.6).
+    holdfast.v1.HistoryIntervalKind:
+      type: string
+      title: HistoryIntervalKind
+      enum:
+        - HISTORY_INTERVAL_KIND_UNSPECIFIED
+        - HISTORY_INTERVAL_KIND_HOLD
+        - HISTORY_INTERVAL_KIND_WAIT
+      description: HistoryIntervalKind distinguishes holds from waits.
     holdfast.v1.Holder:
       type: object
       properties:
@@ -4299,6 +4515,44 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.RotateEncryptionKeysResponse'
+  /holdfast.v1.HistoryService/GetHistory:
+    post:
+      tags:
+        - HistoryService
+      summary: GetHistory
+      description: |-
+        GetHistory returns the holds and waits of a lock that overlap a period. It requires the `read`
+         action on the name, and fails with INVALID_ARGUMENT if history is disabled on the node.
+      operationId: HistoryService_GetHistory
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetHistoryRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetHistoryResponse'
   /holdfast.v1.LockService/Acquire:
     post:
       tags:
@@ -4860,6 +5114,8 @@ tags:
     description: |-
       EncryptionService manages encryption at rest. The responding node contacts every member, and
        reports a member's failure in `MemberEncryption.error`. Both methods require the `operate` action.
+  - name: HistoryService
+    description: HistoryService reads the lock history of the node that receives the call (HF-20).
   - name: LockService
     description: |-
       LockService acquires, converts, releases and inspects locks. Any node accepts any call and

@@ -21,6 +21,12 @@ func ResultName(r *locktable.Result) string {
 	return outcomeNames[r.Outcome]
 }
 
+// OutcomeName returns the name of the outcome of a wait.
+func OutcomeName(o locktable.Outcome) string { return outcomeNames[o] }
+
+// EndName returns the name of the reason why a grant or session ended.
+func EndName(r locktable.EndReason) string { return endNames[r] }
+
 var (
 	//exhaustive:enforce
 	outcomeNames = map[locktable.Outcome]string{

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/xhit/go-str2duration/v2"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -73,19 +71,6 @@ each record is printed in full on its own line.`,
 	flags.Func("until", "only records before this `time`, in the same form", setTime(&req.EndTime))
 	flags.Uint32Var(&limit, "limit", 100, "maximum number of records")
 	return cmd
-}
-
-func setTime(to **timestamppb.Timestamp) func(string) error {
-	return func(s string) error {
-		t, err := time.Parse(time.RFC3339, s)
-		if age, ageErr := str2duration.ParseDuration(s); ageErr == nil && age >= 0 {
-			t = time.Now().Add(-age)
-		} else if err != nil {
-			return errors.New("must be a time such as 2027-01-02T15:04:05Z or an age such as 2h")
-		}
-		*to = timestamppb.New(t)
-		return nil
-	}
 }
 
 func (a *app) listAuditRecords(ctx context.Context, req *holdfastv1.ListAuditRecordsRequest, limit uint32) error {

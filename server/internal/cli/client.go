@@ -45,6 +45,7 @@ type nodeClient struct {
 	keys     holdfastv1connect.EncryptionServiceClient
 	admin    holdfastv1connect.AdminServiceClient
 	browse   holdfastv1connect.BrowseServiceClient
+	history  holdfastv1connect.HistoryServiceClient
 	audit    holdfastv1connect.AuditServiceClient
 	auth     holdfastv1connect.AuthServiceClient
 }
@@ -115,6 +116,7 @@ func newNodeClient(client *http.Client, endpoint string) *nodeClient {
 		keys:     holdfastv1connect.NewEncryptionServiceClient(client, endpoint),
 		admin:    holdfastv1connect.NewAdminServiceClient(client, endpoint),
 		browse:   holdfastv1connect.NewBrowseServiceClient(client, endpoint),
+		history:  holdfastv1connect.NewHistoryServiceClient(client, endpoint),
 		audit:    holdfastv1connect.NewAuditServiceClient(client, endpoint),
 		auth:     holdfastv1connect.NewAuthServiceClient(client, endpoint),
 	}

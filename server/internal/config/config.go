@@ -58,6 +58,7 @@ type Config struct {
 	Audit  Audit  `key:"audit" help:"the audit log"`
 	Stats  Stats  `key:"stats" help:"lock statistics"`
 
+	History    History    `key:"history" help:"the history of holds and waits"`
 	Encryption Encryption `key:"encryption" help:"encryption at rest"`
 }
 

@@ -142,8 +142,10 @@ func (t *Table) upgrade(g *grant, to Claim) {
 	g.mutableExtras().newToken = t.nextToken()
 }
 
-// setClaim changes one named claim and updates the holds on its ancestors.
+// setClaim changes one named claim and updates the holds on its ancestors. The next event must be
+// the one that reports the conversion.
 func (t *Table) setClaim(g *grant, to Claim) {
+	t.converted = new(g.tenure())
 	t.store.touch(g.header())
 	path := g.pathAfterConvert(to)
 	for end := &g.holds; len(path) > 0; {

@@ -179,6 +179,9 @@ type Event struct {
 	// Granted. In EventGrantEnded, it describes the requests that were waiting for the grant. It is nil
 	// if there is none, for example if only a tombstone or another waiter blocks the request.
 	Blocking *Blocking
+
+	// Before describes the grant as it was before a conversion that took effect. Otherwise it is nil.
+	Before *Tenure
 }
 
 // Effects is the output of one batch. The Results and Events slices are overwritten by the next

@@ -78,6 +78,7 @@ type Table struct {
 	events            []Event
 	result            *Result      // result of the current command
 	currentRequest    *request     // if this request finishes, its outcome becomes the result
+	converted         *Tenure      // Event.Before of the next event; set by setClaim
 	suspectNamespaces []*namespace // see resolveRemainingDeadlocks
 
 	// Caches and scratch space.
@@ -235,6 +236,7 @@ func (t *Table) nextToken() Token {
 
 func (t *Table) emit(e Event) {
 	e.At = t.at
+	e.Before, t.converted = t.converted, nil
 	t.events = append(t.events, e)
 }
 

@@ -27,6 +27,8 @@ type Journal interface {
 type journal struct {
 	to   Journal // nil if there is none
 	node *Node
+
+	beforeSnapshot func() // may be nil
 }
 
 func (j journal) applied(a Applied) {
@@ -67,6 +69,9 @@ func (j journal) configured(index uint64, c raft.Configuration) error {
 }
 
 func (j journal) sync() error {
+	if j.beforeSnapshot != nil {
+		j.beforeSnapshot()
+	}
 	if j.to == nil {
 		return nil
 	}

@@ -14,6 +14,10 @@ var ErrKeysInUse = errors.New("old data keys are still in use")
 // Keyring returns the node's data keys, or nil if its data directory is not encrypted.
 func (n *Node) Keyring() *encryption.Keyring { return n.dir.Keyring() }
 
+// Reencrypter rewrites data that another package encrypts with the Keyring, so that it needs no key older
+// than primary.
+type Reencrypter func(ctx context.Context, primary encryption.KeyID) error
+
 // RetireKeys discards the log entries and snapshots that use old data keys, and then deletes those
 // keys (HF-18.6). barrier must commit a new entry and wait until this node has applied it. The node
 // must be encrypted. RetireKeys keeps no state, so it can be repeated after any error or crash.
@@ -21,7 +25,7 @@ func (n *Node) Keyring() *encryption.Keyring { return n.dir.Keyring() }
 // For example, the key is rotated at index 1000 on an idle cluster. Compaction keeps 256 entries,
 // so RetireKeys commits barriers up to index 1256. It then takes a snapshot, which uses the new key,
 // and deletes the entries up to 1000 and all earlier snapshots.
-func (n *Node) RetireKeys(ctx context.Context, barrier func(context.Context) error) error {
+func (n *Node) RetireKeys(ctx context.Context, barrier func(context.Context) error, others ...Reencrypter) error {
 	status := n.Keyring().Status()
 	if len(status.Old) == 0 {
 		return nil
@@ -44,6 +48,11 @@ func (n *Node) RetireKeys(ctx context.Context, barrier func(context.Context) err
 	}
 	if err := n.runWithSnapshotLock(ctx, func() error { return n.discardOldData(status.Primary, lastOld) }); err != nil {
 		return err
+	}
+	for _, reencrypt := range others {
+		if err := reencrypt(ctx, status.Primary); err != nil {
+			return err
+		}
 	}
 	return n.Keyring().Retire(ctx, status.Primary)
 }

@@ -60,6 +60,8 @@ type Config struct {
 	Observer Observer
 	// Journal is optional.
 	Journal Journal
+	// BeforeSnapshot is called before a snapshot is saved, concurrently with the Observer. It is optional.
+	BeforeSnapshot func()
 	// OnFatal is called once after an unrecoverable error. The default exits the process.
 	OnFatal func(error)
 	// OpenStore replaces the database and the WAL. Tests use it to inject disk faults.
@@ -181,7 +183,7 @@ func newNode(cfg Config) *Node {
 	n.fsm = &fsm{
 		failStop: n.failStop, stopped: n.stopped, observer: n.observer, table: locktable.New(),
 		checkpoint: n.hashes.add, onApplied: n.trigger.addEntry, onConfiguration: n.onConfiguration,
-		beforeInstall: n.truncateForInstall, journal: journal{cfg.Journal, n},
+		beforeInstall: n.truncateForInstall, journal: journal{cfg.Journal, n, cfg.BeforeSnapshot},
 	}
 	return n
 }

@@ -33,6 +33,7 @@ var serviceNames = []string{
 	holdfastv1connect.BrowseServiceName,
 	holdfastv1connect.ClusterServiceName,
 	holdfastv1connect.EncryptionServiceName,
+	holdfastv1connect.HistoryServiceName,
 	holdfastv1connect.LockServiceName,
 	holdfastv1connect.SessionServiceName,
 	holdfastv1connect.StatsServiceName,
@@ -66,6 +67,7 @@ func (s *Services) Handler() http.Handler {
 	filter.register(holdfastv1connect.NewBrowseServiceHandler(browseService{s}, options))
 	filter.register(holdfastv1connect.NewStatsServiceHandler(statsService{s}, options))
 	filter.register(holdfastv1connect.NewAuditServiceHandler(auditService{s}, options))
+	filter.register(holdfastv1connect.NewHistoryServiceHandler(historyService{s}, options))
 	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
 	filter.register(holdfastv1connect.NewEncryptionServiceHandler(encryptionService{s}, options))
 	filter.register(holdfastv1connect.NewAuthServiceHandler(authService{s}, options))
@@ -88,6 +90,7 @@ func (s *Services) Handler() http.Handler {
 		holdfastv1connect.AuthServiceListTokensProcedure,
 		holdfastv1connect.StatsServiceGetStatsProcedure,
 		holdfastv1connect.AdminServiceListDeadlocksProcedure)
+	filter.limitReads(admission.NewLimiter(s.Budget, "history requests"), holdfastv1connect.HistoryServiceGetHistoryProcedure)
 	filter.limitReads(admission.NewLimiter(s.Budget, "audit requests"),
 		holdfastv1connect.AuditServiceListAuditRecordsProcedure,
 		holdfastv1connect.AuditServiceGetAuditCheckpointsProcedure)

@@ -76,6 +76,8 @@ var permissions = map[string]permission{
 	api.EncryptionServiceGetEncryptionStatusProcedure:  {action: policy.Operate},
 	api.EncryptionServiceRotateEncryptionKeysProcedure: {action: policy.Operate},
 
+	api.HistoryServiceGetHistoryProcedure: checkedByHandler,
+
 	api.AuditServiceListAuditRecordsProcedure:    {action: policy.Audit},
 	api.AuditServiceGetAuditCheckpointsProcedure: {action: policy.Audit},
 

@@ -25,6 +25,9 @@ var unredactedFields = map[string][]string{
 		"Member.node_id", "Member.client_url", "EventsResponse.cursor", "WatchLocksResponse.cursor",
 		"Member.name", "OidcSignIn.provider", "OidcSignIn.issuer", "OidcSignIn.client_id", "OidcSignIn.scopes",
 	},
+	"it identifies no lock or owner": {
+		"GetHistoryResponse.node_id", "GetHistoryResponse.next_page_token", "HistoryInterval.result",
+	},
 	"it describes the caller": {
 		"WhoAmIResponse.principal", "WhoAmIResponse.groups", "WhoAmIResponse.method", "CheckAccessResponse.role",
 		"WhoAmIResponse.roles Role.name", "Role.rules Rule.actions", "Role.rules Rule.namespace", "Role.rules Rule.prefix",
@@ -103,6 +106,8 @@ func redactAll(response proto.Message) proto.Message {
 	switch r := response.(type) {
 	case *v1.GetStatusResponse:
 		return redact.Status(r)
+	case *v1.GetHistoryResponse:
+		redact.Filter{Access: &policy.Access{}}.HistoryInterval(r.GetIntervals()[0], func(int) bool { return true })
 	case *v1.ExecuteResponse:
 		response = &peerv1.Reply{Reply: &peerv1.Reply_Execute{Execute: r}}
 	case *v1.AcquireResponse:

@@ -10,6 +10,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -75,6 +76,8 @@ type Config struct {
 	Interceptors []connect.Interceptor
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
+	// History is nil if the lock history is disabled.
+	History *history.Log
 	// Audit is nil if the audit log is disabled.
 	Audit *audit.Log
 	// RecordActions commits a record of each administrative action that is not a command (HF-17.1).

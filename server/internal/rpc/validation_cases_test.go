@@ -349,6 +349,15 @@ var validationCases = map[string]methodCases{
 	"EncryptionService/GetEncryptionStatus":  {valid: []string{`{}`}},
 	"EncryptionService/RotateEncryptionKeys": {valid: []string{`{}`}},
 
+	"HistoryService/GetHistory": {
+		valid: []string{`{"name":"a"}`},
+		bad: slices.Concat([]badRequest{
+			{`{"name":"a","pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
+			{`{"name":"a","pageToken":"aDph"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
+			{`{"name":"a","startTime":"2027-01-02T00:00:00Z","endTime":"2027-01-01T00:00:00Z"}`, invalidArgument, "end_time", "start_time or later"},
+		}, badNames(`{"name":"%s"}`, "name"), badNamespaces(`{"name":"a","namespace":"%s"}`)),
+	},
+
 	"AuditService/GetAuditCheckpoints": {valid: []string{`{}`}},
 	"AuditService/ListAuditRecords": {
 		valid: []string{`{}`}, bad: []badRequest{{`{"category":"all"}`, invalidArgument, "category", "admin, denials or locks"}},

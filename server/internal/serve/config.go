@@ -66,6 +66,8 @@ type Config struct {
 	Auth config.Auth
 	// Insecure allows non-loopback listeners without TLS and authentication (HF-13.2).
 	Insecure bool
+	// History configures the lock history (default: disabled).
+	History config.History
 	// Audit configures the audit log. It is nil if there is none.
 	Audit *config.Audit
 	// DisableStats turns off lock statistics, but not the lock-level metrics.

@@ -21,6 +21,7 @@ type observers struct {
 	hub                *watch.Hub
 	metrics            *metrics.Metrics
 	stats              statsObserver
+	history            lockHistory
 	authState          *authState
 	epoch              atomic.Uint32
 	onLeadershipChange func(leads bool)
@@ -31,6 +32,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 	if a.Effects.Auth != nil { // before any response or event, so that the change applies to whatever follows it
 		o.authState.publish(a.Effects.Auth)
 	}
+	defer o.history.applied(&a) // last, so that it does not delay responses
 	if a.Restored {
 		o.epoch.Store(a.Epoch)
 		o.waiters.Restored()

@@ -50,6 +50,7 @@ type Server struct {
 	metrics                       *metrics.Metrics
 	observers                     *observers
 	authState                     authState
+	history                       lockHistory
 	peers                         *peers
 	budget                        *admission.Budget
 	services                      *rpc.Services
@@ -198,6 +199,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	if err != nil {
 		return errors.Join(err, dir.Close())
 	}
+	s.openHistory(dir)
 	node, err := raftnode.Open(raftnode.Config{
 		Dir:           dir,
 		Streams:       s.port.Raft(),
@@ -209,6 +211,8 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Observer:      s.observers,
 		Journal:       journal,
 		OnFatal:       s.fail,
+
+		BeforeSnapshot: s.history.sync,
 	})
 	if err != nil {
 		return err // Open has closed the directory
@@ -236,6 +240,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		OIDCSignIn: s.config.oidcSignIn(),
 		Stats:      s.observers.stats.recorder,
 
+		History:       s.history.log,
 		Audit:         s.audit.Load(),
 		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log
 	})

@@ -36,6 +36,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 		TLS:             settings.TLS,
 		Authenticate:    settings.AuthEnabled(),
 		Auth:            settings.Auth,
+		History:         settings.History,
 		Insecure:        settings.Insecure,
 		Pprof:           settings.Admin.Pprof,
 		PublicMetrics:   settings.Admin.PublicMetrics,

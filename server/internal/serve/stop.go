@@ -115,6 +115,7 @@ func (s *Server) close(err error) {
 	if s.peers != nil {
 		s.peers.close()
 	}
+	s.history.close()
 	s.stopErr = cmp.Or(err, s.closeAudit())
 	close(s.stopped)
 }

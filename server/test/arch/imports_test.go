@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"internal/rpc"},
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
 	{"internal/stats"},
-	{"internal/audit"},
+	{"internal/audit", "internal/history"},
 	{"internal/activity"},
 	{"internal/auth"},
 	{"internal/raftnode"},

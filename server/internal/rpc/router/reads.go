@@ -21,7 +21,7 @@ func (r *Router) WaitLinearizable(ctx context.Context) *v1.Error {
 	if err != nil {
 		return err
 	}
-	if err := r.waitApplied(ctx, index); err != nil {
+	if err := r.WaitApplied(ctx, index); err != nil {
 		return err
 	}
 	r.syncedAt.Store(&start)
@@ -43,7 +43,7 @@ func (r *Router) ConfirmLeadership(ctx context.Context) *v1.Error {
 	if err != nil {
 		return err
 	}
-	return r.waitApplied(ctx, index)
+	return r.WaitApplied(ctx, index)
 }
 
 // ServeReadIndex commits a read barrier for a follower and returns its index.
@@ -58,7 +58,8 @@ func (r *Router) ServeReadIndex(ctx context.Context) (uint64, *v1.Error) {
 	return index, err
 }
 
-func (r *Router) waitApplied(ctx context.Context, index uint64) *v1.Error {
+// WaitApplied blocks until this node has applied an entry and reported it to its observers.
+func (r *Router) WaitApplied(ctx context.Context, index uint64) *v1.Error {
 	if err := r.Node.WaitApplied(ctx, index); err != nil {
 		return r.applyTimeoutError(index)
 	}

@@ -89,6 +89,7 @@ func TestResponsesRevealNoHiddenNames(t *testing.T) {
 	test.blockedByAncestor()
 	test.deadlock()
 	test.multiLock()
+	test.history()
 	wire.seen.WriteString(test.listings())
 	test.foreignSessions(cursor)
 	root.enqueue(t, root.open(ctx, ""), &v1.AcquireRequest{Name: "shared/billing/end"})
@@ -175,6 +176,16 @@ func (t canaryTest) multiLock() {
 		t.Errorf("RevokeGrant: got %v, want PERMISSION_DENIED", err)
 	}
 	must(t.root.RevokeGrant(t.Context(), revoke))
+}
+
+// history reads what blockedByAncestor and multiLock left behind (HF-20.6).
+func (t canaryTest) history() {
+	for _, name := range []string{"shared/billing", "web"} {
+		t.redacted(must(t.tenant.GetHistory(t.Context(), &v1.GetHistoryRequest{Name: name, Subtree: true})))
+	}
+	if _, err := t.tenant.GetHistory(t.Context(), &v1.GetHistoryRequest{Name: "shared", Subtree: true}); reasonOf(err) != apierror.PermissionDenied {
+		t.Errorf("GetHistory: got %v, want PERMISSION_DENIED", err)
+	}
 }
 
 // listings returns the decoded page tokens.

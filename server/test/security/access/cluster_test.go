@@ -55,6 +55,7 @@ func (c *cluster) startNode(n int) *serve.Server {
 		TLS:           config.TLS{Dir: c.ca.Dir(c.ca.Node(name)), ReloadInterval: time.Hour},
 		Authenticate:  true,
 		Auth:          config.Auth{AdminToken: c.root.bearer, OIDC: []config.OIDCProvider{c.issuer.provider(c.t)}},
+		History:       config.History{Enabled: true, MaxSizeMiB: 64, MaxAge: time.Hour},
 		Audit:         &config.Audit{MaxSizeMiB: 64, MaxAge: time.Hour},
 		Pprof:         true,
 		PublicMetrics: n == 3,

@@ -54,6 +54,7 @@ func (c *credential) tokenID() string {
 
 // client calls one node with one credential.
 type client struct {
+	api.HistoryServiceClient
 	api.LockServiceClient
 	api.SessionServiceClient
 	api.AdminServiceClient
@@ -64,6 +65,7 @@ type client struct {
 func (c *credential) at(node *serve.Server) client {
 	url := node.ClientURL()
 	return client{
+		api.NewHistoryServiceClient(c, url),
 		api.NewLockServiceClient(c, url), api.NewSessionServiceClient(c, url), api.NewAdminServiceClient(c, url),
 		api.NewClusterServiceClient(c, url), api.NewAuthServiceClient(c, url),
 	}

@@ -54,6 +54,23 @@ func TestRotateFileKeys(t *testing.T) {
 	c.refusesToStart(0, "wrong encryption key")
 }
 
+// HF-20.7: retirement discards the log, so only the history files still know the lock.
+func TestHistorySurvivesKeyRetirement(t *testing.T) {
+	c := newCluster(t, 1)
+	c.generateKey(0)
+	noError(t, c.Start(c.context()))
+	c.succeeds("", "lock", lockName, "--", "true")
+	c.acquire()
+	for range 2 {
+		c.succeeds("up to date", "encryption", "rotate")
+		c.wantMetric(0, "holdfast_encryption_data_keys 1")
+	}
+	c.crashAndScan(false)
+	if out := c.succeeds(`"complete":true`, "history", lockName, "-o", "json"); strings.Count(out, "KIND_HOLD") != 2 {
+		t.Errorf("got %s, want two holds", out)
+	}
+}
+
 // HF-18.3, HF-18.5
 func TestRotateToKMSAndSurviveOutage(t *testing.T) {
 	kms, c := startKMS(t), newCluster(t, 1)

@@ -1,0 +1,97 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Cause is the reason for a gap. The values are stored in files.
+type Cause uint8
+
+// The causes are documented on holdfast.v1.HistoryGapReason.
+const (
+	Retention Cause = iota + 1
+	Snapshot
+	Corruption
+	Dropped
+	NotApplied
+)
+
+const maxReportedGaps = 100
+
+// Gap is a period of which the node has no records (HF-20.4). A zero time leaves that side unbounded.
+type Gap struct {
+	Cause      Cause
+	Start, End time.Time
+}
+
+// gap lacks the records after from, up to and including to.
+type gap struct {
+	cause    Cause
+	from, to mark
+}
+
+// view is the history at one moment.
+type view struct {
+	blocks []*block // in log order; never empty
+	gaps   []gap    // in log order
+}
+
+// view finds the gaps by comparing adjacent blocks, so that no loss depends on a marker having been
+// written.
+func (l *Log) view() view {
+	var unwritten []*block
+	l.mu.Lock()
+	stored := l.blocks
+	for _, b := range append(slices.Clip(l.queue), l.open) {
+		b.shared = true
+		unwritten = append(unwritten, &block{header: b.header, records: b.records})
+	}
+	l.mu.Unlock()
+
+	all := slices.Concat(stored, unwritten)
+	v := view{blocks: all[:0]}
+	var last mark
+	unexplained := Retention
+	for _, b := range all {
+		if !b.corrupt.Load() {
+			if b.From.Pos > last.Pos {
+				v.gaps = append(v.gaps, gap{cmp.Or(b.Cause, unexplained), last, b.From})
+			}
+			v.blocks, last = append(v.blocks, b), b.To
+		}
+		unexplained = Corruption
+	}
+	return v
+}
+
+func (v view) newest() mark { return v.blocks[len(v.blocks)-1].To }
+
+// gapsAffecting returns the gaps that can hide an interval that overlaps a period. One record is enough
+// to find an interval, so these are the gaps in the period or, failing that, a pair that encloses it.
+func (v view) gapsAffecting(since, until int64) []Gap {
+	var before, within, after []Gap
+	for _, g := range v.gaps {
+		start, end := min(g.from.Wall, g.to.Wall), max(g.from.Wall, g.to.Wall)
+		switch reported := (Gap{g.cause, toTime(start), toTime(end)}); {
+		case end < since:
+			before = append(before, reported)
+		case start > until:
+			after = append(after, reported)
+		default:
+			within = append(within, reported)
+		}
+	}
+	if len(within) == 0 && len(before) > 0 && len(after) > 0 {
+		return []Gap{before[len(before)-1], after[0]}
+	}
+	return within
+}
+
+func toTime(wall int64) time.Time {
+	if wall == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(wall)
+}

@@ -1,0 +1,190 @@
+package history
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// position identifies a record on all nodes. It is a Raft index followed by the record's one-based
+// ordinal within the entry.
+type position uint64
+
+const ordinalBits = 20
+
+func startOfEntry(index uint64) position { return position(index << ordinalBits) }
+func endOfEntry(index uint64) position   { return startOfEntry(index+1) - 1 }
+
+// mark is a point in the log. Its fields are exported for encoding/binary.
+type mark struct {
+	Pos     position
+	Wall    int64 // the entry's append time in Unix microseconds
+	Cluster locktable.Millis
+}
+
+// record is the start or the end of an interval. Each describes the interval in full, so that it is
+// still useful if the other is lost.
+type record struct {
+	locktable.Tenure
+	at        mark
+	namespace string
+	result    string // empty in a start record
+	revokedBy string
+	reason    string
+}
+
+// clone returns a copy that does not keep a decoded block in memory.
+func (r *record) clone() *record {
+	c := *r
+	c.Claims = make([]locktable.Claim, len(r.Claims))
+	for i, claim := range r.Claims {
+		c.Claims[i] = locktable.Claim{Name: strings.Clone(claim.Name), Mode: claim.Mode}
+	}
+	for _, s := range c.texts() {
+		*s = strings.Clone(*s)
+	}
+	return &c
+}
+
+func (r *record) texts() [8]*string {
+	return [...]*string{&r.Principal, &r.SessionMetadata, &r.Owner, &r.Metadata, &r.namespace, &r.result, &r.revokedBy, &r.reason}
+}
+
+// size estimates the bytes that r takes in memory. It is an upper bound on its size in a response.
+func (r *record) size() int {
+	n := 256
+	for _, s := range r.texts() {
+		n += len(*s)
+	}
+	for _, c := range r.Claims {
+		n += 24 + len(c.Name)
+	}
+	return n
+}
+
+// encoder writes the records of one block. Numbers are varints relative to the previous record, and a
+// session is described only on its first use. Fields that rarely change are adjacent, which helps the
+// compressor.
+type encoder struct {
+	at       mark
+	grant    locktable.GrantID
+	sessions map[locktable.SessionID]int
+}
+
+func (e *encoder) reset() {
+	clear(e.sessions)
+	e.at, e.grant = mark{}, 0
+}
+
+func (e *encoder) append(b []byte, r *record) []byte {
+	b = appendString(appendString(appendString(b, r.result), r.revokedBy), r.reason)
+	b = binary.AppendVarint(b, int64(r.at.Pos-e.at.Pos))
+	b = binary.AppendVarint(b, r.at.Wall-e.at.Wall)
+	b = binary.AppendVarint(b, r.at.Cluster-e.at.Cluster)
+	b = binary.AppendVarint(b, int64(r.Arrival.Entry))
+	b = binary.AppendVarint(b, int64(r.Arrival.Offset))
+	b = binary.AppendVarint(b, int64(r.Token)-int64(r.Grant))
+	b = binary.AppendVarint(b, int64(r.Grant-e.grant))
+	b = binary.AppendVarint(b, r.at.Cluster-r.Since)
+	e.at, e.grant = r.at, r.Grant
+
+	n := e.sessions[r.Session]
+	b = binary.AppendVarint(b, int64(n))
+	if n == 0 {
+		e.sessions[r.Session] = len(e.sessions) + 1
+		b = binary.AppendVarint(b, int64(r.Session))
+		b = appendString(appendString(appendString(b, r.namespace), r.Principal), r.SessionMetadata)
+	}
+	b = appendString(appendString(b, r.Metadata), r.Owner)
+	b = binary.AppendVarint(b, int64(len(r.Claims)))
+	for _, c := range r.Claims {
+		b = appendString(binary.AppendVarint(b, int64(c.Mode)), c.Name)
+	}
+	return b
+}
+
+func appendString(b []byte, s string) []byte {
+	return append(binary.AppendVarint(b, int64(len(s))), s...)
+}
+
+// decodeRecords calls visit for each record of a block, in log order. The record is reused, but its
+// strings and claims remain valid.
+func decodeRecords(data []byte, visit func(*record)) error {
+	type session struct {
+		id                             locktable.SessionID
+		namespace, principal, metadata string
+	}
+	var (
+		d        = decoder{data: data, text: string(data)}
+		r        record
+		sessions []session
+		claims   []locktable.Claim
+	)
+	for d.offset < len(data) {
+		r.result, r.revokedBy, r.reason = d.string(), d.string(), d.string()
+		r.at.Pos += position(d.int())
+		r.at.Wall += d.int()
+		r.at.Cluster += d.int()
+		r.Arrival = locktable.Index{Entry: uint64(d.int()), Offset: uint32(d.int())}
+		tokenDelta := d.int()
+		r.Grant += locktable.GrantID(d.int())
+		r.Token, r.Since = locktable.Token(int64(r.Grant)+tokenDelta), r.at.Cluster-d.int()
+
+		n := d.atMost(len(sessions))
+		if n == 0 {
+			sessions = append(sessions, session{locktable.SessionID(d.int()), d.string(), d.string(), d.string()})
+			n = len(sessions)
+		}
+		s := &sessions[n-1]
+		r.Session, r.namespace, r.Principal, r.SessionMetadata = s.id, s.namespace, s.principal, s.metadata
+		r.Metadata, r.Owner = d.string(), d.string()
+		if claims = claims[len(claims):]; cap(claims) == 0 {
+			claims = make([]locktable.Claim, 0, 256)
+		}
+		for range d.atMost(len(data)) {
+			claims = append(claims, locktable.Claim{Mode: locktable.Mode(d.atMost(int(locktable.X))), Name: d.string()})
+		}
+		if r.Claims = claims; d.failed {
+			return errCorrupt
+		}
+		visit(&r)
+	}
+	return nil
+}
+
+// decoder reads values. For invalid input it sets failed and returns zero.
+type decoder struct {
+	data   []byte
+	text   string // a copy of data, which the decoded strings share
+	offset int
+	failed bool
+}
+
+func (d *decoder) int() int64 {
+	v, n := binary.Varint(d.data[d.offset:])
+	if n <= 0 {
+		d.failed = true
+		return 0
+	}
+	d.offset += n
+	return v
+}
+
+func (d *decoder) atMost(limit int) int {
+	if v := d.int(); v >= 0 && v <= int64(limit) {
+		return int(v)
+	}
+	d.failed = true
+	return 0
+}
+
+func (d *decoder) string() string {
+	n := d.atMost(len(d.text))
+	if d.offset+n > len(d.text) {
+		d.failed = true
+		return ""
+	}
+	d.offset += n
+	return d.text[d.offset-n : d.offset]
+}

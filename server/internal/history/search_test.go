@@ -1,0 +1,244 @@
+package history
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+var admins = []string{policy.AdminGroup}
+
+// HF-20.1, HF-20.2
+func TestHoldsWaitsAndEnds(t *testing.T) {
+	n := newNode(t)
+	a, b := n.session("a"), n.session("b")
+	tree := n.acquire(a, lt.S, "db") // entry 4
+	multi := n.acquire(b, lt.S, "db/t", "log")
+	n.apply(&lt.Convert{Caller: b, Grant: multi, Name: "db/t", Mode: lt.X, WaitLimit: day})
+	n.apply(&lt.RevokeGrant{Principal: "operator", Groups: admins, Grant: tree, Reason: "stuck"})
+	n.cycle(b, "db/t", 1) // a re-entry
+	n.apply(&lt.Convert{Caller: b, Grant: multi, Name: "db/t", Mode: lt.None})
+	n.acquire(a, lt.IX, "db")
+	n.acquire(a, lt.X, "log")
+
+	n.want(Query{Name: "db/t", Limit: 1},
+		"4-7 a holds [db:S] revoked operator stuck",
+		"5-7 b holds [db/t:S log:S] converted",
+		"7-10 b holds [db/t:X log:S] converted",
+		"6-7 b waits [db/t:X] granted")
+	n.want(n.instant("db/t/row", 8), "7-10 b holds [db/t:X log:S] converted")
+	n.want(n.instant("db/t", 11))
+	n.want(n.instant("log", 12), "10- b holds [log:S]", "12- a waits [log:X]")
+	n.want(Query{Name: "db/t", Namespace: "other"})
+	n.want(Query{Name: "d", Subtree: true})
+	n.want(n.instant("db/t", 13), "12- not applied")
+	n.want(Query{Name: "unused", Stale: true}, "12- not applied")
+}
+
+// HF-20.1: the backlog ends these grants over several entries.
+func TestRevokerOfLargeSession(t *testing.T) {
+	n := newNode(t, func(c *Config) { c.blockBytes = 0 })
+	a := n.session("a")
+	n.acquireMany(a, 1500, "")
+	n.apply(&lt.RevokeSession{Principal: "operator", Groups: admins, Session: a.Session, Reason: "runaway"})
+	n.apply()
+	n.want(Query{Name: "many/1499"}, "3-5 a holds [many/1499:X] revoked operator runaway")
+}
+
+func (n *node) acquireMany(caller lt.Caller, count int, metadata string) {
+	var commands []lt.Command
+	for i := range count {
+		c := acquire(caller, lt.X, fmt.Sprint("many/", i))
+		c.Metadata = metadata
+		commands = append(commands, c)
+	}
+	n.apply(commands...)
+}
+
+// HF-20.4
+func TestIntervalsAcrossGaps(t *testing.T) {
+	n := newNode(t)
+	a := n.session("a")
+	ends, converts := n.acquire(a, lt.X, "ends"), n.acquire(a, lt.S, "converts")
+	n.acquire(a, lt.X, "stays")
+	n.flush()
+	n.apply() // entry 6
+	var starts, hidden lt.GrantID
+	n.miss(func() {
+		n.release(a, ends)
+		n.apply(&lt.Convert{Caller: a, Grant: converts, Mode: lt.X})
+		starts, hidden = n.acquire(a, lt.X, "starts"), n.acquire(a, lt.X, "hidden")
+	})
+	n.apply()
+	n.release(a, starts)
+	n.want(n.instant("ends", 5.5), "3-6 a holds [ends:X] unknown")
+	n.want(n.instant("ends", 8), "3-6 a holds [ends:X] unknown", "6-10 snapshot")
+	n.want(n.instant("ends", 11))
+	n.want(n.instant("stays", 8), "5- a holds [stays:X]", "6-10 snapshot")
+	n.want(n.instant("starts", 11), "~9-12 a holds [starts:X] released")
+	n.want(n.instant("hidden", 11), "~10- a holds [hidden:X]")
+	n.want(Query{Name: "converts"}, "4-6 a holds [converts:S] unknown", "~10- a holds [converts:X]", "6-10 snapshot")
+
+	n.miss(func() { n.release(a, hidden) })
+	n.apply()
+	n.want(n.instant("hidden", 11), "6-10 snapshot", "12-13 snapshot")
+}
+
+// After a restart without a quorum, the table is older than the history.
+func TestHistoryAheadOfTable(t *testing.T) {
+	n := newNode(t)
+	a := n.session("a")
+	n.cycle(a, "x", 1)
+	n.flush()
+	n.acquire(a, lt.S, "x")
+	n.flush()
+	n.apply()
+	n.entries = n.entries[:3]
+	n.restart(3)
+	n.want(n.instant("x", 6), "5- a holds [x:S]")
+}
+
+// HF-20.2
+func TestPagesAreBoundedAndLoseNothing(t *testing.T) {
+	const holds = 6000 // more than Table.Tenures returns
+	n := newNode(t, func(c *Config) { c.blockBytes = 256 << 10 })
+	a := n.session("a")
+	n.acquireMany(a, holds, strings.Repeat("m", 900))
+	q := Query{Name: "many", Subtree: true}
+	first := n.page(q)
+	if len(first.Intervals) == 0 || len(first.Intervals) >= 1000 || first.OpenTruncated {
+		t.Fatalf("got %d intervals, truncated: %v; want 1 MiB of them", len(first.Intervals), first.OpenTruncated)
+	}
+	n.miss(func() { n.apply() })
+	if !n.page(q).OpenTruncated {
+		t.Error("a gap with too many open intervals is not reported")
+	}
+	n.apply(&lt.CloseSession{Session: a.Session})
+	for range holds / lt.DefaultTuning.BatchWork {
+		n.apply()
+	}
+	q.After = first.Next
+	all := append(first.Intervals, n.all(q).Intervals...)
+	for i, in := range all {
+		if in.Grant != lt.GrantID(holds-i) || len(all) != holds {
+			t.Fatalf("interval %d of %d has grant %d, want %d of %d", i, len(all), in.Grant, holds-i, holds)
+		}
+	}
+}
+
+// A query does not notice the damage to records that its filters let it skip.
+func TestSearchSkipsUnrelatedBlocks(t *testing.T) {
+	n := newNode(t)
+	a := n.session("a")
+	grant := n.acquire(a, lt.X, "jobs/quiet")
+	n.cycle(a, "jobs/busy", 900)
+	n.release(a, grant)
+	n.flush()
+	if first, all := n.page(Query{Name: "jobs/busy"}), n.all(Query{Name: "jobs/busy"}); len(first.Intervals) == 900 || len(all.Intervals) != 900 {
+		t.Errorf("got %d intervals on the first page and %d in all, want 900 on several pages", len(first.Intervals), len(all.Intervals))
+	}
+	for _, b := range n.blocks[1 : len(n.blocks)-1] {
+		n.flipBit(b.segment.path, b.offset+b.size()-1)
+	}
+	n.want(Query{Name: "jobs/quiet"}, "3-1804 a holds [jobs/quiet:X] released")
+	n.want(n.instant("jobs/busy", 4.5), "4-5 a holds [jobs/busy:X] released")
+}
+
+var names = []string{"a", "a/b", "a/b/c", "a/d", "e"}
+
+// state returns the table's grants and requests, using a view that the history does not depend on.
+func (n *node) state() map[string]lt.Tenure {
+	state := map[string]lt.Tenure{}
+	for _, name := range names {
+		lock := n.table.Lock(namespace, name)
+		for _, h := range lock.Holders {
+			t := lt.Tenure{Session: h.Session, Owner: h.Owner, Metadata: h.Metadata, Grant: h.Grant.ID, Token: h.Grant.Token, Claims: h.Grant.Claims}
+			state[identify(&t)] = t
+		}
+		for _, w := range lock.Waiters {
+			t := lt.Tenure{Session: w.Session, Owner: w.Owner, Metadata: w.Metadata, Arrival: w.Arrival, Claims: w.Claims}
+			state[identify(&t)] = t
+		}
+	}
+	return state
+}
+
+func identify(t *lt.Tenure) string {
+	return fmt.Sprintln(t.Session, t.Owner, t.Metadata, t.Token, t.Arrival, t.Claims)
+}
+
+func (n *node) randomCommand(rng *rand.Rand, callers []lt.Caller) lt.Command {
+	mode, i := lt.Mode(1+rng.IntN(5)), rng.IntN(len(names))
+	if holders := n.table.Lock(namespace, names[i]).Holders; len(holders) > 0 && rng.IntN(2) == 0 {
+		h := holders[rng.IntN(len(holders))]
+		if rng.IntN(2) == 0 {
+			return &lt.Release{Caller: lt.Caller{Session: h.Session}, Grant: h.Grant.ID}
+		}
+		return &lt.Convert{Caller: lt.Caller{Session: h.Session}, Grant: h.Grant.ID, Name: names[i], Mode: lt.Mode(rng.IntN(6)), WaitLimit: 9000}
+	}
+	c := acquire(callers[rng.IntN(len(callers))], mode, names[i:min(len(names), i+1+rng.IntN(2))]...)
+	c.Owner, c.Metadata, c.WaitLimit, c.MaxHold = fmt.Sprint(rng.IntN(2)), fmt.Sprint(rng.IntN(99)), rng.Int64N(9000), rng.Int64N(60_000)
+	return c
+}
+
+// HF-20.2, HF-20.4: an answer without gaps is exactly what the lock table contained at that time.
+func TestCompleteAnswersMatchTable(t *testing.T) {
+	compared := 0
+	for seed := range uint64(24) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		n := newNode(t, func(c *Config) { c.MaxBytes, c.blockBytes = []int64{1 << 30, 1 << 30, 12 << 10}[seed%3], 600 })
+		callers := []lt.Caller{n.session("a"), n.session("b"), n.session("c")}
+		states := make([]map[string]lt.Tenure, len(n.entries)+1)
+		run := func(entries int) {
+			for range entries {
+				n.apply(n.randomCommand(rng, callers), n.randomCommand(rng, callers))
+				states = append(states, n.state())
+			}
+		}
+		run(80)
+		n.restart(rng.IntN(80))
+		run(40)
+		if seed%4 == 1 {
+			n.miss(func() { run(1 + rng.IntN(10)) })
+		}
+		run(60)
+		if b := n.blocks[rng.IntN(len(n.blocks))]; seed%4 == 2 {
+			n.flipBit(b.segment.path, b.offset+frameBytes)
+		}
+		for second, state := range states {
+			q := n.instant(names[rng.IntN(len(names))], float64(second)+0.5)
+			q.Subtree, q.Limit = rng.IntN(2) == 0, 1+rng.IntN(10)
+			if n.matchesState(q, state, fmt.Sprintf("seed %d, entry %d", seed, second)) {
+				compared++
+			}
+		}
+	}
+	if compared < 3000 {
+		t.Errorf("only %d answers were complete, want at least 3000", compared)
+	}
+}
+
+// matchesState checks an answer, unless it is incomplete.
+func (n *node) matchesState(q Query, state map[string]lt.Tenure, where string) (complete bool) {
+	page := n.all(q)
+	var got, want []string
+	for _, in := range page.Intervals {
+		got = append(got, identify(&in.Tenure))
+	}
+	for id, tenure := range state {
+		if slices.ContainsFunc(tenure.Claims, q.Matches) {
+			want = append(want, id)
+		}
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if len(page.Gaps) == 0 && !slices.Equal(got, want) {
+		n.t.Fatalf("%s, %+v:\ngot  %q\nwant %q\n%q", where, q, got, want, n.describe(page))
+	}
+	return len(page.Gaps) == 0
+}

@@ -1,0 +1,2 @@
+// Package history tests the lock history and its CLI against real server processes.
+package history
