@@ -106,6 +106,9 @@ func FromProto(e *v1.Error) *Error {
 	}
 }
 
+// ErrNoH2C marks a call that failed because a plaintext endpoint responded in HTTP/1.
+var ErrNoH2C = errors.New("the endpoint does not accept HTTP/2 without TLS")
+
 // From converts the non-nil error of an RPC. It uses the server's error detail if there is one, and
 // the Connect code otherwise (HF-11.10). If err already wraps an *Error, From returns that.
 func From(err error) *Error {
@@ -135,9 +138,8 @@ func From(err error) *Error {
 		out.Reason = RateLimited
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeAborted:
 		out.Reason = Unavailable
-		// A TLS port answers plaintext in HTTP/1.1. net/http has no error type for that.
-		if strings.Contains(ce.Message(), "looked like an HTTP/1.1 header") {
-			out.Hint = "the endpoint does not accept HTTP/2 without TLS; if it requires TLS, use https://"
+		if errors.Is(err, ErrNoH2C) {
+			out.Hint = "if the port requires TLS, use https://"
 		}
 	case connect.CodeUnimplemented, connect.CodeNotFound:
 		out.Reason, out.Permanent = Internal, true

@@ -60,6 +60,9 @@ func (t *Transport) newRoundTripper(baseURL string, kind PoolKind) http.RoundTri
 	rt.Protocols.SetUnencryptedHTTP2(!usesTLS(baseURL))
 	rt.IdleConnTimeout = idleConnTimeout
 	rt.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingInterval, PingTimeout: pingTimeout}
+	if !usesTLS(baseURL) {
+		return newH2CTransport(rt)
+	}
 	return rt
 }
 
