@@ -1,0 +1,127 @@
+package locktable
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+const maxTestDelay = 4
+
+// newTangle returns a random table with conversions, multi-lock and nested requests, and lock delays.
+func newTangle(rng *rand.Rand) (f *fixture, held []GrantRef) {
+	f = newFixture(5)
+	names := []string{"a", "a/1", "a/1/x", "a/2", "a/3", "b", "b/1", "b/2", "c", "d", "e"}
+	mode := func() Mode { return []Mode{IS, IX, S, S, SIX, X, X}[rng.IntN(7)] }
+	for range 5 + rng.IntN(30) {
+		order := rng.Perm(len(names))
+		c := f.acquireIn(mode(), SessionID(1+rng.IntN(5)), fmt.Sprint(rng.IntN(3)), names[order[0]])
+		c.Priority, c.LockDelay = rng.Int32N(2), max(0, maxTestDelay-rng.Int64N(12))
+		var command Command = c
+		switch n := rng.IntN(20); {
+		case n == 0: // a tombstone that outlasts the test
+			c.WaitLimit, c.LockDelay, c.Owner = 0, 60_000, "crashed"
+			command = &RevokeGrant{Grant: f.apply([]Command{c}).Results[0].Grant.ID}
+		case n < 4 || held == nil:
+			c.Claims = append(c.Claims, Claim{names[order[1]], mode()})
+		case n < 7:
+			c.Parents = []GrantRef{held[rng.IntN(len(held))]}
+		case n < 10:
+			g := held[rng.IntN(len(held))]
+			command = &Convert{Caller: f.caller(g.Session, 1000), Grant: g.Grant, Mode: mode(), WaitLimit: day}
+		}
+		if r := f.apply([]Command{command}).Results[0]; r.Outcome == Granted {
+			held = append(held, GrantRef{Session: r.Session, Grant: r.Grant.ID})
+		}
+	}
+	return f, held
+}
+
+func predict(t testing.TB, p *RevokePreview) (lines []string) {
+	outcomes, err := p.Simulate()
+	if err != nil || p.Incomplete {
+		t.Fatalf("error %v, incomplete %t", err, p.Incomplete)
+	}
+	for _, o := range outcomes {
+		lines = append(lines, fmt.Sprintln(o.Waiter.Session, o.Waiter.Request, o.Outcome, o.Delay))
+	}
+	return lines
+}
+
+// observe applies a revocation and waits out its lock delays. It formats the outcomes like predict.
+func (f *fixture) observe(commands ...Command) (lines []string, lost int) {
+	for delay := range maxTestDelay + 1 {
+		for _, e := range f.apply(commands).Events {
+			if e.Kind == EventOutcome {
+				lines = append(lines, fmt.Sprintln(e.Session, e.Request, e.Outcome, delay))
+			} else if e.Kind == EventGrantEnded {
+				lost++
+			}
+		}
+		commands = nil
+	}
+	return lines, lost
+}
+
+// HF-9.9
+func TestPreviewMatchesRevocation(t *testing.T) {
+	outcomes := 0
+	for seed := range uint64(500) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		f, held := newTangle(rng)
+		for _, i := range rng.Perm(len(held)) {
+			g := held[i]
+			var command Command = &RevokeGrant{Session: g.Session, Grant: g.Grant}
+			if rng.IntN(4) == 0 {
+				g.Grant, command = 0, &RevokeSession{Session: g.Session}
+			}
+			p := f.PreviewRevoke(g.Session, g.Grant, 100)
+			if p == nil {
+				f.mustApply(t, command, Rejected)
+				continue
+			}
+			want, lost := f.observe(command)
+			if got := predict(t, p); !slices.Equal(got, want) || len(p.Lost) != lost {
+				t.Fatalf("seed %d, %+v: predicted %q and %d lost, want %q and %d", seed, g, got, len(p.Lost), want, lost)
+			}
+			outcomes += len(want)
+		}
+		if err := f.CheckInvariants(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+	if outcomes < 1000 {
+		t.Errorf("only %d outcomes were compared", outcomes)
+	}
+}
+
+// HF-9.9: wait limits run during a lock delay, but sessions are assumed to be renewed.
+func TestPreviewDuringLockDelay(t *testing.T) {
+	f := newFixture(2)
+	holder, impatient := f.acquireX(1, "", "a"), f.acquireX(2, "", "a")
+	holder.LockDelay, impatient.WaitLimit = 60_000, 500
+	grant := f.mustApply(t, holder, Granted).Grant.ID
+	f.apply([]Command{
+		impatient, &OpenSession{Namespace: DefaultNamespace, TTL: 1000},
+		&Acquire{Caller: Caller{Session: 3, Request: 1}, Claims: holder.Claims, WaitLimit: day},
+	})
+	want := []string{fmt.Sprintln(2, 1, WaitLimitReached, 500), fmt.Sprintln(3, 1, Granted, 60_000)}
+	if got := predict(t, f.PreviewRevoke(1, grant, 1)); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// HF-9.9
+func TestPreviewIsBounded(t *testing.T) {
+	f := newFixtureWithLocks(10, maxExcerptWork)
+	grant := f.mustApply(t, f.acquireX(1, "holder", "tenants/new"), Granted).Grant.ID
+	f.mustApply(t, f.acquireX(2, "waiter", "tenants/new"), Queued)
+	if p := f.PreviewRevoke(1, grant, 1); len(predict(t, p)) != 1 || len(p.snapshot) > 1000 {
+		t.Errorf("predicted %q from %d bytes, want one outcome from a few records", predict(t, p), len(p.snapshot))
+	}
+	f.mustApply(t, f.acquireX(3, "waiter", "tenants"), Queued)
+	if p := f.PreviewRevoke(1, grant, 1); !p.Incomplete || len(p.Lost) != 1 {
+		t.Errorf("incomplete %t with %d lost grants, want true and 1", p.Incomplete, len(p.Lost))
+	}
+}
