@@ -4,6 +4,8 @@ paths:
   # Omit the streaming methods.
   /holdfast.v1.LockService/WatchLocks: null
   /holdfast.v1.SessionService/Events: null
+  /holdfast.v1.AuthService/GetSignInOptions:
+    post: {security: []}
   # These messages need a session only outside Execute, so the requirement belongs to the call.
   /holdfast.v1.LockService/Cancel:
     post: {requestBody: {content: {application/json: {schema: {required: [sessionId]}}}}}

@@ -146,14 +146,14 @@ func appendLower(to []byte, text string) []byte {
 func (ns *namespace) scan(names span, limit int, match func(string) bool, skip func(string) string) (locks []LockSummary, next string) {
 	x, work := &ns.names, 0
 	var found []keyed[lockRef]
+	var candidates []candidate
 	collect := func(refs []lockRef, within span) {
-		for _, n := range refs {
-			if n == 0 {
-				continue
-			}
-			name := x.locks.At(n).name
-			if work += 1 + len(name)/32; within.contains(name) && match(name) {
-				found = append(found, keyed[lockRef]{value: n})
+		for chunk := range slices.Chunk(refs, maxBucketSize) {
+			candidates = x.load(candidates[:0], chunk)
+			for _, c := range candidates {
+				if work += 1 + len(c.name)/32; within.contains(c.name) && match(c.name) {
+					found = append(found, keyed[lockRef]{value: c.ref})
+				}
 			}
 		}
 	}
@@ -175,6 +175,26 @@ func (ns *namespace) scan(names span, limit int, match func(string) bool, skip f
 		next = ""
 	}
 	return locks, next
+}
+
+type candidate struct {
+	name     string
+	ref      lockRef
+	prefetch byte // never read; setting it brings the name into the cache
+}
+
+// load fetches names into an empty buffer. Cache misses dominate a scan, and the CPU can overlap them
+// only in loops as short as these.
+func (x *nameIndex) load(buf []candidate, refs []lockRef) []candidate {
+	for _, n := range refs {
+		if n != 0 {
+			buf = append(buf, candidate{name: x.locks.At(n).name, ref: n})
+		}
+	}
+	for i, c := range buf {
+		buf[i].prefetch = c.name[0] ^ c.name[len(c.name)-1]
+	}
+	return buf
 }
 
 // bucketAt returns the bucket whose range contains name, and the end of that range.

@@ -35,14 +35,14 @@ func browse(t *testing.T, method, url, host, contentType string) int {
 // HF-21.1, HF-21.4
 func TestOpenNodeRejectsOtherSites(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, Config{Bootstrap: true, Console: config.Console{Enabled: true}})
+	s := startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true, Console: config.Console{Enabled: true}})
 	open := s.ClientURL() + "/holdfast.v1.SessionService/OpenSession"
 	for _, c := range []struct {
 		method, url, host, contentType string
 		want                           int
 	}{
 		{"GET", s.ClientURL(), "", "", 200},
-		{"GET", startNode(t, Config{Bootstrap: true}).ClientURL() + "/ui/", "", "", 404},
+		{"GET", startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true}).ClientURL() + "/ui/", "", "", 404},
 		{"GET", s.ClientURL() + "/ui/", "evil.example", "", 403},
 		{"POST", open, "evil.example", "application/json", 403},
 		{"OPTIONS", open, "", "", 405},
@@ -65,8 +65,8 @@ func TestOpenNodeRejectsOtherSites(t *testing.T) {
 // HF-21.1
 func TestConsoleIsServedWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	first := startNode(t, Config{Bootstrap: true, Console: config.Console{Enabled: true}})
-	second := startNode(t, Config{Join: []string{first.PeerAddr()}})
+	first := startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true, Console: config.Console{Enabled: true}})
+	second := startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Join: []string{first.PeerAddr()}})
 	waitFor(t, "a second voter", func() bool { return first.IsVoter(second.NodeID()) })
 	second.Kill()
 	waitFor(t, "the loss of the quorum", func() bool { return !first.IsLeader() })
