@@ -23,7 +23,7 @@ func browse(t *testing.T, method, url, host, contentType string) int {
 	r.Header.Set("Access-Control-Request-Method", "POST")
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
-		return 0
+		t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	if got := resp.Header.Get("Access-Control-Allow-Origin"); got != "" {
@@ -54,7 +54,7 @@ func TestOpenNodeRejectsOtherSites(t *testing.T) {
 		{"POST", open, "", "application/x-www-form-urlencoded", 415},
 		{"POST", open, "", "multipart/form-data", 415},
 		// The peer port has no Host check, but does not accept plain HTTP.
-		{"POST", "http://" + s.PeerAddr() + "/holdfast.peer.v1.PeerService/Describe", "evil.example", "application/json", 0},
+		{"POST", "http://" + s.PeerAddr() + "/holdfast.peer.v1.PeerService/Describe", "evil.example", "application/json", 400},
 	} {
 		if got := browse(t, c.method, c.url, c.host, c.contentType); got != c.want {
 			t.Errorf("%+v: got status %d", c, got)

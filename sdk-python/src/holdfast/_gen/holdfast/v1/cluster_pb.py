@@ -272,7 +272,7 @@ class AwaitLeaderResponse(Message[_AwaitLeaderResponseFields]):
 
         cluster: ClusterRef | None
 
-_MemberFields: TypeAlias = Literal["node_id", "peer_address", "client_url", "role", "reachable", "applied_index"]
+_MemberFields: TypeAlias = Literal["node_id", "peer_address", "client_url", "role", "reachable", "applied_index", "name", "lag"]
 
 class Member(Message[_MemberFields]):
     """
@@ -320,9 +320,23 @@ class Member(Message[_MemberFields]):
             ```proto
             uint64 applied_index = 6;
             ```
+        name:
+            Name of the node, which is the prefix of its ID. Names need not be unique.
+
+            ```proto
+            string name = 7;
+            ```
+        lag:
+            Number of log entries by which `applied_index` trails the most advanced reachable member; 0 if
+            the member could not be reached. Members are sampled at slightly different times, so a small
+            lag is normal under load.
+
+            ```proto
+            uint64 lag = 8;
+            ```
     """
 
-    __slots__ = ("node_id", "peer_address", "client_url", "role", "reachable", "applied_index")
+    __slots__ = ("node_id", "peer_address", "client_url", "role", "reachable", "applied_index", "name", "lag")
 
     if TYPE_CHECKING:
 
@@ -335,6 +349,8 @@ class Member(Message[_MemberFields]):
             role: MemberRole | None = None,
             reachable: bool = False,
             applied_index: int = 0,
+            name: str = "",
+            lag: int = 0,
         ) -> None:
             pass
 
@@ -344,6 +360,8 @@ class Member(Message[_MemberFields]):
         role: MemberRole
         reachable: bool
         applied_index: int
+        name: str
+        lag: int
 
 _AddMemberRequestFields: TypeAlias = Literal["node_id", "peer_address"]
 
@@ -627,7 +645,7 @@ class MemberRole(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xd0\x04\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xd3\x01\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x032\x8e\x04\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xd0\x04\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xf9\x01\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x032\x8e\x04\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         types_pb.desc(),
