@@ -30,7 +30,7 @@ run: build ## Start a single node on 127.0.0.1:7480, with data in ./holdfast-dat
 	@bin/holdfast dev --dir holdfast-data --client-port 7480
 
 .PHONY: generate
-generate: go-generate python-generate ts-generate docs-generate ## Regenerate code and reference documents.
+generate: go-generate python-generate ts-generate docs-generate dashboards-generate ## Regenerate code, dashboards and reference documents.
 
 .PHONY: clean
 clean: ## Remove binaries, tools and test output. Keeps ./holdfast-data.
@@ -52,7 +52,7 @@ lint: ## Run all linters, and check documents, generated files and API compatibi
 	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint proto-lint docs-check clauses mutants-check tools-test generate-check)
 
 .PHONY: e2e
-e2e: ## Run the browser, packaging, OpenAPI, crash and short chaos tests. Requires Chromium.
+e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests. Requires the programs in .ci/run.
 	@+$(call run-steps,2,chaos-quick server-e2e python-e2e java-e2e ts-e2e openapi-test)
 
 ## Longer runs

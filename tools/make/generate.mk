@@ -11,7 +11,13 @@ docs-generate: $(BUF) plugins
 	$(BUF) build --as-file-descriptor-set -o -#format=json | $(PROJECT_TOOL) ./errorsdoc > docs/reference/errors.md
 	go test -vet=off ./server/internal/cli ./server/internal/config -run TestReferenceIsUpToDate -update
 
-GENERATED := proto/gen docs/reference/openapi docs/reference/errors.md docs/reference/cli.md docs/reference/configuration.md \
+DASHBOARDS := server/deploy/monitoring/dashboards
+
+.PHONY: dashboards-generate
+dashboards-generate: .bin/dashboards
+	.bin/dashboards $(DASHBOARDS)
+
+GENERATED := $(DASHBOARDS) proto/gen docs/reference/openapi docs/reference/errors.md docs/reference/cli.md docs/reference/configuration.md \
 	sdk-python/src/holdfast/_gen sdk-ts/src/gen conformance/drivers/python/gen conformance/drivers/ts/gen
 
 # Regenerate, and fail if a generated file changed or is untracked.

@@ -4,7 +4,7 @@ MODULES       := proto server server/test sdk-go sdk-go/integration conformance 
 GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml
 # go-lint runs vet.
 GO_TEST       := go test -vet=off
-E2E_PACKAGES  := server/test/(chaos|crash|history|cmd|security)
+E2E_PACKAGES  := server/test/(chaos|crash|history|cmd|monitoring|security)
 
 .PHONY: server-test
 server-test:
@@ -25,6 +25,7 @@ go-test:
 go-lint: .bin/golangci-lint
 	GOWORK=$(ROOT)/go.work $(GOLANGCI_LINT) $(MODULES:%=./%/...)
 	cd tools/project && GOWORK=off $(GOLANGCI_LINT)
+	cd tools/dashboards && GOWORK=off $(GOLANGCI_LINT)
 	GOOS=darwin go build ./server/... ./sdk-go/... ./conformance/...
 	@for module in $(MODULES); do GOWORK=off go -C $$module mod tidy -diff; done
 
