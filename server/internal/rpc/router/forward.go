@@ -21,8 +21,9 @@ const (
 	// maxForwardsInFlight is the number of concurrent batched Forward RPCs. It matches the
 	// proposer's pipeline depth, which keeps that pipeline full.
 	maxForwardsInFlight = 2
-	// maxCallsPerForward bounds the size of one batch.
-	maxCallsPerForward = 1024
+	// maxCallsPerForward bounds the size of one batch. The response to each call can be about 64 KiB,
+	// and both nodes hold several copies of the combined response (HF-16.10).
+	maxCallsPerForward = 256
 	// largeCallBytes is the size from which a call gets its own RPC. The leader may spread a large
 	// call over several log entries, and other calls should not wait for that.
 	largeCallBytes = 4 << 10
