@@ -1,0 +1,64 @@
+import { expect } from "@playwright/test";
+import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
+import { createChain, createDeadlock, openClient } from "./support/workload";
+
+test("an operator transfers leadership", async ({ page, cluster, signIn }) => {
+  await signIn("operator", "cluster");
+  await button(page, "Transfer leadership…").click();
+  await expect(button(page, "Transfer")).toBeEnabled();
+  await expectAccessible(page);
+  const [nodeId] = await page.getByLabel("New leader").selectOption({ index: 1 });
+  await button(page, "Transfer").click();
+  await expect(page.getByRole("row", { name: nodeId })).toContainText("Leader");
+  expect((await cluster.call("ClusterService/GetStatus", {})).leaderId).toBe(nodeId);
+});
+
+test("a follower's page keeps updating after the leader is killed", async ({ page, cluster, signIn }) => {
+  const grant = await createChain(cluster, "failover");
+  const { leader, follower } = await cluster.roles();
+  await signIn("operator", "?ns=failover", follower);
+  await expect(panel(page, "Blocking now")).toContainText("exporter");
+
+  await cluster.kill(leader.name);
+  await expect(page.getByRole("banner")).toContainText("Degraded");
+  await cluster.call("LockService/Release", grant, "worker");
+  await expect(panel(page, "Blocking now")).toContainText("invoicer");
+  await navigate(page, "Cluster");
+  await expect(page.getByRole("row", { name: "Unreachable" })).toContainText(leader.name);
+});
+
+test("the killed leader's page offers the other nodes, and recovers when it restarts", async ({ page, cluster, signIn }) => {
+  const { leader, follower } = await cluster.roles();
+  await signIn("operator", "cluster", leader);
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+
+  await cluster.kill(leader.name);
+  await expect(page.getByRole("alert")).toContainText("Cannot reach this node");
+  await expect(page.getByRole("link", { name: `Open this page on ${follower.name}` })).toHaveAttribute("href", `${follower.url}/ui/cluster`);
+
+  await cluster.startStoppedNodes();
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+  await expect(page.getByRole("alert")).toHaveCount(0);
+});
+
+test("without a quorum, the console says so and shows what it still can", async ({ page, cluster, signIn }) => {
+  await createChain(cluster, "quorum");
+  await signIn("operator", "?ns=quorum");
+  const blockers = panel(page, "Blocking now");
+  await expect(blockers).toContainText("exporter");
+
+  await cluster.kill("n2");
+  await cluster.kill("n3");
+  await expect(page.getByRole("alert")).toContainText(/No quorum.*Restart or reconnect n2, n3/);
+  await expect(blockers).toContainText(/Showing data from.*exporter/);
+  await expectAccessible(page);
+
+  // Unlike an API token, the admin token may read the node's local state (HF-15.9).
+  await button(page, "Sign out").click();
+  await submitToken(page, cluster.tokens.admin);
+  await expect(blockers).toContainText("exporter");
+
+  await cluster.startStoppedNodes();
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+  await expect(page.getByRole("alert")).toHaveCount(0);
+});

@@ -1,0 +1,101 @@
+import { expect } from "@playwright/test";
+import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
+import { createChain, createDeadlock, openClient } from "./support/workload";
+
+test("every page shows its data, passes axe in both themes and fits a phone", async ({ page, cluster, signIn }) => {
+  test.slow();
+  const { sessionId } = await createChain(cluster, "tour");
+  await createDeadlock(cluster, "tour", "transfer");
+  const pages = {
+    "?": /Blocking now.*exporter.*Held now4Waiting now3.*Deadlocks1.*Most contended locks.*billing\/ledger/,
+    "locks?": /billing.*transfer-a/,
+    "locks/detail?name=billing/invoices&": /Holders.*invoicer.*Queue.*mailer.*Blocker chain.*invoicer.*exporter.*Still holding/,
+    "sessions?": /mailer/,
+    [`sessions/${sessionId}?`]: /exporter.*billing\/ledger/,
+    "waits?": /Holding for \S+( \S+)?exporter/,
+    "deadlocks?": /Victim: its request was abortedtransfer \d/,
+    "cluster?": /3 of 3/,
+    "roles?": /read-only.*token:viewer/,
+    "quotas?": /tour5 of 20/,
+    "audit?": /policy\.set/,
+    "missing?": /Page not found/,
+  };
+  await signIn("operator", "");
+  for (const [route, content] of Object.entries(pages)) {
+    await page.setViewportSize({ width: 1440, height: 900 });
+    await page.goto(`${route}ns=tour`);
+    await expect(page.getByRole("main")).toContainText(content);
+    await expectAccessible(page);
+    await page.setViewportSize({ width: 390, height: 800 });
+    await expect.poll(() => page.evaluate(() => document.documentElement.scrollWidth), route).toBe(390);
+  }
+  await button(page, "Open navigation").click();
+  await page.getByRole("dialog").getByRole("link", { name: "Cluster" }).click();
+  await expect(panel(page, "Members")).toBeVisible();
+});
+
+test("an unused namespace has empty states", async ({ page, signIn }) => {
+  await signIn("viewer", "?ns=unused");
+  const pages = { Overview: "Nothing is blocked", Locks: "No locks here", Sessions: "No sessions", "Wait-for graph": "No request is waiting", Deadlocks: "No deadlocks" };
+  for (const [name, text] of Object.entries(pages)) {
+    await navigate(page, name);
+    await expect(page.getByText(text)).toBeVisible();
+  }
+});
+
+test("the tree shows one page of a level at a time", async ({ page, cluster, signIn }) => {
+  const client = await openClient(cluster, "tree", "checkout");
+  for (let id = 100; id < 130; id++) await client.acquire(`orders/${id}`);
+  await signIn("viewer", "locks?ns=tree");
+  await button(page, "Locks below orders").click();
+  const children = page.getByRole("link", { name: /^1\d\d$/ });
+  await expect(children).toHaveCount(25);
+  await button(page, "Next").click();
+  await expect(children).toHaveText(["125", "126", "127", "128", "129"]);
+  await button(page, "Previous").click();
+  await expect(children).toHaveCount(25);
+});
+
+test("hostile names and metadata render as text", async ({ page, cluster, signIn }) => {
+  const markup = `"><img src=x onerror=alert(1)>`;
+  const { sessionId } = await createDeadlock(cluster, "hostile", `${markup}\u202e`);
+  const expectText = async () => {
+    await expect(page.getByRole("main")).toContainText(`${markup}\\u{202e}`);
+    await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
+    await expect(page.locator("img[src=x]")).toHaveCount(0);
+    await expect(page.locator("body")).not.toContainText("\u202e");
+  };
+  await signIn("operator", `sessions/${sessionId}?ns=hostile`);
+  await expectText();
+  for (const name of ["Locks", "Sessions", "Wait-for graph", "Deadlocks", "Overview"]) {
+    await navigate(page, name);
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
+    await expectText();
+  }
+  await panel(page, "Blocking now").getByRole("link", { name: /\}-[ab]$/ }).click();
+  await panel(page, "Holders").getByRole("button", { name: "Revoke" }).click();
+  await page.getByLabel("Reason").fill(`${markup}\u202e`);
+  await button(page, "Revoke grant").click();
+  await expect(panel(page, "Timeline")).toContainText(`token:operator: ${markup}`);
+  await expectText();
+  await navigate(page, "Audit log");
+  await expect(panel(page, "Records")).toBeVisible();
+  await expectText();
+});
+
+test("deep links survive odd names", async ({ page, cluster, signIn }) => {
+  const names = ["odd/%2e%2e/..x/...", "odd/100%/a?ns=b&c#d", "odd/a+b c\\..\\注文.js"];
+  const client = await openClient(cluster, "odd", "collector");
+  for (const name of names) await client.acquire(name);
+  await signIn("viewer", "locks?ns=odd&q=odd");
+  for (const name of names) {
+    await page.getByRole("link", { name, exact: true }).click();
+    await expect(page).toHaveURL(/detail/);
+    await page.reload();
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
+    await expect(panel(page, "Holders")).toContainText("collector");
+    await page.goBack();
+  }
+  await page.goto("locks/detail?ns=odd&name=odd/..");
+  await expect(page.getByRole("main")).toContainText("Invalid lock name");
+});

@@ -1,0 +1,38 @@
+import { Code, ConnectError } from "@connectrpc/connect";
+import { ErrorReason, ErrorSchema } from "@gen/errors_pb";
+
+const detailOf = (error: unknown) => ConnectError.from(error).findDetails(ErrorSchema)[0];
+
+/** Returns the server's reason, or undefined if the error did not come from a node. */
+export const reasonOf = (error: unknown) => detailOf(error)?.reason;
+
+const PERMANENT = [
+  Code.PermissionDenied,
+  Code.Unauthenticated,
+  Code.InvalidArgument,
+  Code.NotFound,
+  Code.FailedPrecondition,
+];
+
+/** Reports whether repeating the call would give the same error. */
+export const isPermanent = (error: unknown) => error instanceof ConnectError && PERMANENT.includes(error.code);
+
+const TITLES: Partial<Record<ErrorReason, string>> = {
+  [ErrorReason.PERMISSION_DENIED]: "You do not have access",
+  [ErrorReason.NO_QUORUM]: "Unavailable without a quorum",
+  [ErrorReason.NOT_LEADER]: "The leader is unreachable",
+  [ErrorReason.OUTCOME_UNKNOWN]: "The outcome is unknown",
+  [ErrorReason.RATE_LIMITED]: "Too many requests",
+  [ErrorReason.INVALID_NAME]: "Invalid lock name",
+  [ErrorReason.NOT_HOLDER]: "This grant has already ended",
+  [ErrorReason.SESSION_EXPIRED]: "This session has already ended",
+  [ErrorReason.SESSION_NOT_FOUND]: "Session not found",
+};
+
+export function describeError(error: unknown): { title: string; message: string } {
+  const detail = detailOf(error);
+  return {
+    title: detail ? (TITLES[detail.reason] ?? "The request failed") : "No response",
+    message: [ConnectError.from(error).rawMessage, detail?.hint].filter(Boolean).join("; "),
+  };
+}

@@ -1,0 +1,127 @@
+import type { DescMessage, DescMethodUnary, Message, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { createConnectQueryKey } from "@connectrpc/connect-query";
+import { AuthService } from "@gen/auth_pb";
+import { BrowseService } from "@gen/browse_pb";
+import { ClusterService } from "@gen/cluster_pb";
+import { hashKey, QueryClient, type QueryKey, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { createStore } from "@/lib/store";
+import { credentials } from "./credentials";
+import { isPermanent } from "./errors";
+import { call } from "./transport";
+
+/** Polling intervals in milliseconds. */
+export const Refresh = { fast: 2000, medium: 5000, slow: 30_000, never: false } as const;
+type Refresh = (typeof Refresh)[keyof typeof Refresh];
+
+export const paused = createStore(false);
+
+export const queryClient = new QueryClient({
+  defaultOptions: {
+    // Polling takes the place of retries. A node can be reachable while the browser reports being offline.
+    queries: { retry: false, networkMode: "always", gcTime: 0, refetchOnWindowFocus: false },
+    mutations: { networkMode: "always", gcTime: 0 },
+  },
+});
+
+// One user's data must not be shown to the next.
+credentials.subscribe(() => {
+  if (!credentials.get().token) queryClient.clear();
+});
+
+function usePolling<T>(queryKey: QueryKey, read: (signal: AbortSignal) => Promise<T>, refresh: Refresh) {
+  const isPaused = paused.useValue();
+  const query = useQuery({
+    queryKey,
+    queryFn: ({ signal }) => read(signal),
+    refetchInterval: ({ state }) => {
+      // Every denied call is audited, so polling would flood the audit log.
+      if (isPaused || isPermanent(state.error)) return false;
+      return state.error ? Refresh.fast : refresh;
+    },
+  });
+
+  // TanStack Query clears the error of a query without data while it refetches, which would make
+  // the error message flicker.
+  const [lastError, setLastError] = useState(query.error);
+  if (query.error && query.error !== lastError) setLastError(query.error);
+  const error = query.isPending && query.errorUpdateCount > 0 ? lastError : query.error;
+
+  return {
+    data: isPermanent(error) ? undefined : query.data,
+    error,
+    readAt: query.dataUpdatedAt,
+    refetch: query.refetch,
+  };
+}
+
+/** The state of a read. After a transient error, `data` is the last successful response. */
+export type Read<T> = ReturnType<typeof usePolling<T>>;
+
+/** Calls a read method, and repeats the call while the page is visible. */
+export function useRead<I extends DescMessage, O extends DescMessage>(
+  method: DescMethodUnary<I, O>,
+  input: MessageInitShape<I>,
+  refresh: Refresh = Refresh.fast,
+): Read<MessageShape<O>> {
+  const key = createConnectQueryKey({ schema: method, input, cardinality: "finite" });
+  return usePolling(key, (signal) => call(method, input, { signal }), refresh);
+}
+
+export interface Paging {
+  page: number;
+  previous?: () => void;
+  next?: () => void;
+}
+
+const MAX_CALLS_PER_PAGE = 25;
+
+interface PageOptions<I extends DescMessage, R, Row> {
+  rows: (response: R) => Row[];
+  size?: number;
+  refresh?: Refresh;
+  /** Request fields that depend on the current time. `key` stands for them in the query key. */
+  relative?: { key: number; input: () => MessageInitShape<I> };
+}
+
+/**
+ * Reads one page of a list. The server bounds its work per call and can return short or empty
+ * responses, so a page may take several calls. A change of `input` returns to the first page.
+ */
+export function usePage<I extends DescMessage, R extends Message & { nextPageToken: string }, Row>(
+  method: DescMethodUnary<I, GenMessage<R>>,
+  input: MessageInitShape<I>,
+  { rows: rowsOf, size = 50, refresh = Refresh.fast, relative }: PageOptions<I, R, Row>,
+) {
+  const list = hashKey([createConnectQueryKey({ schema: method, input, cardinality: "finite" }), relative?.key, size]);
+  const [position, setPosition] = useState({ list, tokens: [] as string[] });
+  const tokens = position.list === list ? position.tokens : [];
+
+  const readPage = async (signal: AbortSignal) => {
+    const request = { ...input, ...relative?.input() };
+    const rows: Row[] = [];
+    const responses: R[] = [];
+    let pageToken = tokens.at(-1) ?? "";
+    do {
+      const response = await call(method, { ...request, pageToken, pageSize: size - rows.length }, { signal });
+      responses.push(response);
+      rows.push(...rowsOf(response));
+      pageToken = response.nextPageToken;
+    } while (pageToken && rows.length < size && responses.length < MAX_CALLS_PER_PAGE);
+    return { rows, responses, nextPageToken: pageToken };
+  };
+  const read = usePolling([list, tokens.at(-1)], readPage, refresh);
+
+  const nextToken = read.data?.nextPageToken;
+  const paging: Paging = {
+    page: tokens.length + 1,
+    previous: tokens.length > 0 ? () => setPosition({ list, tokens: tokens.slice(0, -1) }) : undefined,
+    next: nextToken ? () => setPosition({ list, tokens: [...tokens, nextToken] }) : undefined,
+  };
+  return [read, paging] as const;
+}
+
+export const useStatus = () => useRead(ClusterService.method.getStatus, {});
+export const useIdentity = () => useRead(AuthService.method.whoAmI, {}, Refresh.slow);
+export const useNamespaces = () => useRead(BrowseService.method.listNamespaces, { pageSize: 1000 }, Refresh.medium);

@@ -1,0 +1,50 @@
+import type { DescMessage, DescMethodUnary, MessageInitShape } from "@bufbuild/protobuf";
+import type { Interceptor } from "@connectrpc/connect";
+import { callUnaryMethod } from "@connectrpc/connect-query";
+import { createConnectTransport } from "@connectrpc/connect-web";
+import { ErrorReason } from "@gen/errors_pb";
+import { credentials, refresh, signOut } from "./credentials";
+import { describeError, reasonOf } from "./errors";
+
+/** Adds the bearer token. A rejected call had no effect (HF-15.5), so it is safe to send it again. */
+const authenticate: Interceptor = (next) => (request) => {
+  const send = async (mayRefresh: boolean): ReturnType<typeof next> => {
+    const { token } = credentials.get();
+    if (token) request.header.set("Authorization", `Bearer ${token}`);
+    try {
+      return await next(request);
+    } catch (error) {
+      if (!token || reasonOf(error) !== ErrorReason.UNAUTHENTICATED) throw error;
+      if (mayRefresh && (await refresh(token)) && credentials.get().token) return send(false);
+      if (credentials.get().token === token) signOut(describeError(error).message);
+      throw error;
+    }
+  };
+  return send(true);
+};
+
+/** Repeats a read against the node's local state if there is no quorum. The shell shows a warning then. */
+const fallBackToStaleRead: Interceptor = (next) => async (request) => {
+  try {
+    return await next(request);
+  } catch (error) {
+    if (request.stream || !("stale" in request.message) || reasonOf(error) !== ErrorReason.NO_QUORUM) throw error;
+    request.message.stale = true;
+    return next(request);
+  }
+};
+
+const transport = createConnectTransport({
+  baseUrl: location.origin,
+  defaultTimeoutMs: 15_000,
+  interceptors: [authenticate, fallBackToStaleRead],
+});
+
+/** Calls a method on the node that served the console. */
+export function call<I extends DescMessage, O extends DescMessage>(
+  method: DescMethodUnary<I, O>,
+  input: MessageInitShape<I>,
+  options?: { signal?: AbortSignal; headers?: HeadersInit },
+) {
+  return callUnaryMethod(transport, method, input, options);
+}

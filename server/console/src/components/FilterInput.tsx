@@ -1,0 +1,23 @@
+import { TextInput, type TextInputProps } from "@mantine/core";
+import { useEffect, useState } from "react";
+import { useParam } from "@/lib/location";
+
+/** Edits a URL parameter. It applies on Enter or blur, because the server rejects half-typed names. */
+export function FilterInput({ param, ...props }: { param: string } & TextInputProps) {
+  const [value, setValue] = useParam(param);
+  const [draft, setDraft] = useState(value);
+  useEffect(() => setDraft(value), [value]);
+  const apply = () => {
+    if (draft.trim() !== value) setValue(draft.trim());
+  };
+  return (
+    <TextInput
+      size="xs"
+      {...props}
+      value={draft}
+      onChange={(event) => setDraft(event.target.value)}
+      onBlur={apply}
+      onKeyDown={(event) => event.key === "Enter" && apply()}
+    />
+  );
+}

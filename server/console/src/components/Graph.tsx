@@ -1,0 +1,93 @@
+import "./Graph.css";
+import { graphlib, layout } from "@dagrejs/dagre";
+import { type ReactNode, useId } from "react";
+import { LockLink } from "./cells";
+import { Scroll, type Tone } from "./layout";
+
+export interface GraphNode {
+  id: string;
+  tone: Tone;
+  status: string;
+  content: ReactNode;
+}
+
+/** States that `from` waits for `to` on a lock. */
+export interface GraphEdge {
+  from: string;
+  to: string;
+  lock: string;
+}
+
+interface Point {
+  x: number;
+  y: number;
+}
+
+const NODE_SIZE = { width: 240, height: 70 };
+const LABEL_SIZE = { width: 150, height: 24 };
+
+/** Joins points with curves that start and end horizontally. */
+function curve(points: Point[]): string {
+  return points
+    .map(({ x, y }, index) => {
+      const previous = points[index - 1];
+      if (!previous) return `M${x},${y}`;
+      const middle = (previous.x + x) / 2;
+      return `C${middle},${previous.y} ${middle},${y} ${x},${y}`;
+    })
+    .join("");
+}
+
+/** Returns where an edge that continues to `toward` meets the left or right side of a node. */
+function port(node: Point, toward: Point, inset: number): Point {
+  const offset = Math.max(-26, Math.min(26, (toward.y - node.y) / 3));
+  return { x: node.x + Math.sign(toward.x - node.x) * (NODE_SIZE.width / 2 + inset), y: node.y + offset };
+}
+
+/** Draws owners from left to right. Nodes and labels are HTML, so they are ordinary text and links. */
+export function Graph({ label, nodes, edges }: { label: string; nodes: GraphNode[]; edges: GraphEdge[] }) {
+  const arrow = useId();
+  const graph = new graphlib.Graph({ multigraph: true });
+  graph.setGraph({ rankdir: "LR", nodesep: 14, ranksep: 50, marginx: 16, marginy: 20 });
+  for (const node of nodes) graph.setNode(node.id, { ...NODE_SIZE });
+  for (const edge of edges) graph.setEdge(edge.from, edge.to, { ...LABEL_SIZE, labelpos: "c" }, edge.lock);
+  layout(graph);
+
+  const { width, height } = graph.graph();
+  const routes = graph.edges().map((edge) => {
+    const { x, y, points } = graph.edge(edge);
+    const bends = points.slice(1, -1);
+    const path = curve([port(graph.node(edge.v), bends[0], 0), ...bends, port(graph.node(edge.w), bends.at(-1), 7)]);
+    return { key: JSON.stringify(edge), lock: edge.name ?? "", x, y, path };
+  });
+  return (
+    <Scroll maxHeight="70vh">
+      <figure className="graph" aria-label={label} style={{ width }}>
+        <svg width={width} height={height} aria-hidden="true">
+          <marker id={arrow} markerWidth={7} markerHeight={8} refY={4} orient="auto" markerUnits="userSpaceOnUse">
+            <path d="M0,0 L7,4 L0,8z" fill="currentColor" />
+          </marker>
+          {routes.map(({ key, path }) => (
+            <path key={key} d={path} fill="none" stroke="currentColor" markerEnd={`url(#${arrow})`} />
+          ))}
+        </svg>
+        {nodes.map(({ id, tone, status, content }) => (
+          <div
+            key={id}
+            className="graph-node"
+            data-tone={tone}
+            style={{ ...NODE_SIZE, left: graph.node(id).x, top: graph.node(id).y }}
+          >
+            <div className="graph-status">{status}</div>
+            {content}
+          </div>
+        ))}
+        {routes.map(({ key, lock, x, y }) => (
+          <div key={key} className="graph-label" style={{ left: x, top: y, maxWidth: LABEL_SIZE.width }}>
+            <LockLink name={lock} />
+          </div>
+        ))}
+      </figure>
+    </Scroll>
+  );
+}

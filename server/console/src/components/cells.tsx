@@ -1,0 +1,137 @@
+import type { Duration } from "@bufbuild/protobuf/wkt";
+import type { WaitStep } from "@gen/lock_pb";
+import { type Claim, Mode } from "@gen/types_pb";
+import { Group } from "@mantine/core";
+import { use } from "react";
+import { Link } from "react-router";
+import { formatDuration, formatTime, humanize, millis, printable, REDACTED } from "@/lib/format";
+import { useLinks } from "@/lib/location";
+import { isQueued, isTombstone } from "@/lib/waits";
+import { Tag } from "./layout";
+import { ReadTimeContext } from "./states";
+
+/** Shows text that a client chose on one line, and all of it on hover. */
+export function Clipped({ text, secondary, to }: { text: string; secondary?: boolean; to?: string }) {
+  if (!text) return null;
+  const safe = printable(text);
+  return (
+    <div className={secondary ? "clip secondary" : "clip"} title={safe}>
+      {to ? <Link to={to}>{safe}</Link> : safe}
+    </div>
+  );
+}
+
+export function LockLink({ name, label = name }: { name: string; label?: string }) {
+  const links = useLinks();
+  if (name === REDACTED) return <Tag title="You may not read this lock">Hidden lock</Tag>;
+  return <Clipped text={label} to={links.lock(name)} />;
+}
+
+const MODES: Record<Mode, string> = {
+  [Mode.UNSPECIFIED]: "",
+  [Mode.INTENTION_SHARED]: "IS",
+  [Mode.INTENTION_EXCLUSIVE]: "IX",
+  [Mode.SHARED]: "Shared",
+  [Mode.SHARED_INTENTION_EXCLUSIVE]: "SIX",
+  [Mode.EXCLUSIVE]: "Exclusive",
+};
+
+export function ModeTag({ mode }: { mode: Mode }) {
+  return MODES[mode] && <Tag title={humanize(Mode[mode])}>{MODES[mode]}</Tag>;
+}
+
+const MAX_CLAIMS = 3;
+
+/** The locks of a grant or request, followed by its metadata. */
+export function Claims({
+  claims = [],
+  metadata = "",
+  all,
+}: {
+  claims?: Pick<Claim, "name" | "mode">[];
+  metadata?: string;
+  all?: boolean;
+}) {
+  const shown = all ? claims : claims.slice(0, MAX_CLAIMS);
+  return (
+    <>
+      {shown.map(({ name, mode }, index) => (
+        <Group key={name === REDACTED ? `$${index}` : name} gap={6} wrap="nowrap">
+          <LockLink name={name} />
+          <ModeTag mode={mode} />
+        </Group>
+      ))}
+      {claims.length > shown.length && <div className="secondary">and {claims.length - shown.length} more</div>}
+      <Clipped text={metadata} secondary />
+    </>
+  );
+}
+
+/** The fields with which the API's messages describe a client. */
+export interface Client {
+  sessionId: bigint;
+  sessionMetadata?: string;
+  principal?: string;
+  owner?: string;
+}
+
+export const clientName = (client: Client) => client.sessionMetadata?.trim() || `Session ${client.sessionId}`;
+
+/** Describes a client, and links to its session. */
+export function Who({ client }: { client?: Client }) {
+  const links = useLinks();
+  if (!client?.sessionId) return <Tag title="You may not read this client's lock">Hidden client</Tag>;
+  return (
+    <>
+      <Clipped text={clientName(client)} to={links.session(client.sessionId)} />
+      <Clipped
+        text={[client.principal, client.owner && `owner ${client.owner}`].filter(Boolean).join(" · ")}
+        secondary
+      />
+    </>
+  );
+}
+
+/** How long something has lasted, and the minute in which it began. */
+export function Since({ age }: { age?: Duration }) {
+  const start = use(ReadTimeContext) - millis(age);
+  return (
+    <>
+      <div>{formatDuration(age)}</div>
+      {age && <div className="secondary">since {formatTime(start).slice(0, -3)}</div>}
+    </>
+  );
+}
+
+export function BlockerWho({ step }: { step: WaitStep }) {
+  if (isTombstone(step)) return <div>A grant that ended uncleanly</div>;
+  return <Who client={step.blocker && { ...step, ...step.blocker }} />;
+}
+
+export function BlockerClaims({ step }: { step: WaitStep }) {
+  return (
+    <Claims claims={step.claims.length > 0 ? step.claims : step.blocker && [step.blocker]} metadata={step.metadata} />
+  );
+}
+
+function diagnose(step: WaitStep) {
+  if (step.blocker?.name === REDACTED) return ["neutral", "Unknown", "Ask someone who may read the lock"] as const;
+  if (isTombstone(step))
+    return ["neutral", "Lock delay", `Clears itself in ${formatDuration(step.lockDelay)}`] as const;
+  if (step.sessionAtRisk)
+    return ["danger", "Not renewing", `Wait ${formatDuration(step.sessionExpiresIn)} for it to expire`] as const;
+  if (isQueued(step)) return ["neutral", "Ahead in queue", "Will be served first"] as const;
+  if (step.waiting) return ["warning", "Also waiting", "Resolve its own wait first"] as const;
+  return ["info", "Session active", "Check the client, or revoke"] as const;
+}
+
+/** The state of a blocker, and what an operator can do about it. */
+export function Advice({ step }: { step: WaitStep }) {
+  const [tone, state, advice] = diagnose(step);
+  return (
+    <>
+      <Tag tone={tone}>{state}</Tag>
+      <div className="secondary">{advice}</div>
+    </>
+  );
+}

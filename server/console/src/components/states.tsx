@@ -1,0 +1,83 @@
+import { Button, Center, Loader, Stack, Text } from "@mantine/core";
+import { createContext, type ReactNode } from "react";
+import { describeError } from "@/api/errors";
+import type { Read } from "@/api/queries";
+import { formatTime, printable } from "@/lib/format";
+import type { Tone } from "./layout";
+
+/** When the surrounding data was read. Ages in a response are relative to this time. */
+export const ReadTimeContext = createContext(0);
+
+export function Loading() {
+  return (
+    <Center p="xl">
+      <Loader size="sm" role="status" aria-label="Loading" />
+    </Center>
+  );
+}
+
+export function Empty({ title, action, children }: { title: string; action?: ReactNode; children?: ReactNode }) {
+  return (
+    <Stack align="center" ta="center" gap={6} p="lg" className="wrap">
+      <Text fw={500}>{title}</Text>
+      {children && (
+        <Text c="dimmed" maw={560}>
+          {children}
+        </Text>
+      )}
+      {action}
+    </Stack>
+  );
+}
+
+export function Notice({ tone, title, children }: { tone: Tone; title: string; children?: ReactNode }) {
+  return (
+    <div className="notice" data-tone={tone} role={tone === "danger" ? "alert" : "status"}>
+      <strong>{title}.</strong> {children}
+    </div>
+  );
+}
+
+export function ErrorNotice({ error }: { error: Error | null }) {
+  if (!error) return null;
+  const { title, message } = describeError(error);
+  return (
+    <Notice tone="danger" title={title}>
+      {printable(message)}
+    </Notice>
+  );
+}
+
+/** Shows that a read is loading, has failed or is out of date. It renders nothing otherwise. */
+export function ReadState<T>({ read }: { read: Read<T> }) {
+  if (!read.error) return read.data ? null : <Loading />;
+  const { title, message } = describeError(read.error);
+  if (read.data)
+    return (
+      <Notice tone="warning" title={title}>
+        Showing data from {formatTime(read.readAt)}.
+      </Notice>
+    );
+  return (
+    <Empty
+      title={title}
+      action={
+        <Button variant="default" onClick={() => read.refetch()}>
+          Try again
+        </Button>
+      }
+    >
+      {printable(message)}
+    </Empty>
+  );
+}
+
+/** Renders the data of a read together with its state. */
+export function Loaded<T>({ read, children }: { read: Read<T>; children: (data: T) => ReactNode }) {
+  return (
+    <ReadTimeContext value={read.readAt}>
+      <ReadState read={read} />
+      {read.data && children(read.data)}
+    </ReadTimeContext>
+  );
+}

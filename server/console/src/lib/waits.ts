@@ -1,0 +1,61 @@
+import type { Wait } from "@gen/browse_pb";
+import type { Waiter, WaitStep } from "@gen/lock_pb";
+import { BlockerKind } from "@gen/types_pb";
+import { millis } from "./format";
+
+/** Identifies an owner, which is a node of the wait-for graph (HF-2.4). */
+export const ownerKey = (who?: { sessionId: bigint; owner: string }) => `${who?.sessionId}/${who?.owner}`;
+
+export const isQueued = (step: WaitStep) => step.blocker?.kind === BlockerKind.WAITER;
+export const isTombstone = (step: WaitStep) => step.blocker?.kind === BlockerKind.TOMBSTONE;
+
+/** A grant or tombstone at the end of a chain of waits. */
+export interface RootBlocker {
+  step: WaitStep;
+  /** The requests that it blocks, directly or through others, longest wait first. */
+  blocked: Set<Waiter>;
+  longestWaitMs: number;
+}
+
+/**
+ * Follows each wait to the holders that are not waiting themselves. If A waits for B and B waits for
+ * C, the result is C with two blocked requests. A chain that leaves the list ends at its last known
+ * holder. The result is ordered by the longest wait, as `waits` is.
+ */
+export function findRootBlockers(waits: Wait[]): RootBlocker[] {
+  const waitsByOwner = new Map<string, Wait[]>();
+  for (const wait of waits) {
+    const key = ownerKey(wait.waiter);
+    waitsByOwner.set(key, [...(waitsByOwner.get(key) ?? []), wait]);
+  }
+
+  const roots = new Map<bigint | undefined, RootBlocker>();
+  for (const start of waits) {
+    if (!start.waiter) continue;
+    // Iterating a set also visits the elements that are added along the way.
+    const reached = new Set([start]);
+    for (const wait of reached) {
+      for (const step of wait.blockers) {
+        const next = waitsByOwner.get(ownerKey(step.blocker)) ?? [];
+        for (const other of next) {
+          if (!isQueued(step) || other.waiter?.requestId === step.blocker?.requestId) reached.add(other);
+        }
+        if (next.length > 0 || isQueued(step)) continue;
+        const root = roots.get(step.blocker?.grantId) ?? {
+          step,
+          blocked: new Set(),
+          longestWaitMs: millis(start.waiter.age),
+        };
+        root.blocked.add(start.waiter);
+        roots.set(step.blocker?.grantId, root);
+      }
+    }
+  }
+  return [...roots.values()];
+}
+
+/** Returns the holders and tombstones that block a wait or, if there are none, a request ahead of it. */
+export function mainBlockers(wait: Wait): WaitStep[] {
+  const holders = wait.blockers.filter((step) => !isQueued(step));
+  return holders.length > 0 ? holders : wait.blockers.slice(-1);
+}

@@ -1,0 +1,87 @@
+import { type GetStatusResponse, MemberRole } from "@gen/cluster_pb";
+import { useStatus } from "@/api/queries";
+import { DataTable } from "@/components/DataTable";
+import { Figures, Footnote, Page, Panel, Properties, Tag } from "@/components/layout";
+import { Loaded } from "@/components/states";
+import { formatCount, formatDuration, humanize, NONE } from "@/lib/format";
+import { clusterHealth } from "@/shell/Health";
+import { TransferLeadership } from "./TransferLeadership";
+
+export function ClusterPage() {
+  const status = useStatus();
+  return (
+    <Page
+      title="Cluster"
+      description="As seen by the node that serves this console."
+      actions={status.data && <TransferLeadership status={status.data} />}
+    >
+      <Loaded read={status}>{(data) => <Status status={data} />}</Loaded>
+    </Page>
+  );
+}
+
+function Status({ status }: { status: GetStatusResponse }) {
+  const voters = status.members.filter((member) => member.role !== MemberRole.LEARNER);
+  const reachable = voters.filter((member) => member.reachable).length;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const count = (value: bigint, known = true) => (known && !status.redacted ? formatCount(value) : NONE);
+  return (
+    <>
+      <Figures
+        items={[
+          { label: "Health", ...clusterHealth(status) },
+          { label: "Voters reachable", value: `${reachable} of ${voters.length}` },
+          { label: "Failures tolerated", value: String(Math.max(0, reachable - quorum)) },
+          { label: "Raft term", value: formatCount(status.term) },
+          { label: "Sessions", value: count(status.sessions) },
+          { label: "Grants", value: count(status.grants) },
+          { label: "Waiting", value: count(status.waiting) },
+        ]}
+      />
+      <Panel title="Members">
+        <DataTable
+          rows={status.members}
+          columns={[
+            {
+              title: "Node",
+              cell: ({ name, nodeId }) => (
+                <>
+                  {name} {nodeId === status.nodeId && <Tag>This node</Tag>}
+                  <div className="secondary">{nodeId}</div>
+                </>
+              ),
+            },
+            {
+              title: "Role",
+              cell: ({ role }) => (
+                <Tag tone={role === MemberRole.LEADER ? "info" : "neutral"}>{humanize(MemberRole[role])}</Tag>
+              ),
+            },
+            {
+              title: "Health",
+              cell: (member) =>
+                member.reachable ? <Tag tone="good">Reachable</Tag> : <Tag tone="danger">Unreachable</Tag>,
+            },
+            { title: "Client URL", cell: (member) => member.clientUrl || NONE },
+            { title: "Peer address", cell: (member) => member.peerAddress || NONE },
+            { title: "Applied index", right: true, cell: (member) => count(member.appliedIndex, member.reachable) },
+            { title: "Lag (entries)", right: true, cell: (member) => count(member.lag, member.reachable) },
+          ]}
+        />
+        {status.redacted && <Footnote>Counts, lag and peer addresses require the monitor action.</Footnote>}
+      </Panel>
+      <Panel title="This node">
+        <Properties
+          items={{
+            "Cluster ID": <span className="mono">{status.cluster?.clusterId}</span>,
+            Epoch: String(status.cluster?.epoch ?? NONE),
+            Version: status.serverVersion,
+            "Semantics version": status.semanticsVersion,
+            Uptime: status.uptime && formatDuration(status.uptime),
+            "State hash": status.stateHash && <span className="mono">{status.stateHash}</span>,
+          }}
+        />
+      </Panel>
+    </>
+  );
+}

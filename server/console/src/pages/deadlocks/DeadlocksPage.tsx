@@ -1,0 +1,102 @@
+import { AdminService, type Deadlock } from "@gen/admin_pb";
+import { BrowseService } from "@gen/browse_pb";
+import type { CycleStep } from "@gen/types_pb";
+import { Link } from "react-router";
+import { Refresh, useRead } from "@/api/queries";
+import { Clipped, Who } from "@/components/cells";
+import { DataTable } from "@/components/DataTable";
+import { Graph, type GraphNode } from "@/components/Graph";
+import { Footnote, Page, Panel, Tag } from "@/components/layout";
+import { Empty, Loaded, Notice } from "@/components/states";
+import { formatDuration } from "@/lib/format";
+import { useLinks, useNamespace, useParam } from "@/lib/location";
+import { ownerKey } from "@/lib/waits";
+
+// One command can resolve several deadlocks, so its stamp alone is not unique.
+const deadlockId = ({ stamp, victim }: Deadlock) =>
+  [stamp?.index, stamp?.offset, victim?.sessionId ?? 0, victim?.requestId ?? 0].join("-");
+
+export function DeadlocksPage() {
+  const links = useLinks();
+  const [id] = useParam("id");
+  const read = useRead(AdminService.method.listDeadlocks, { namespace: useNamespace(), pageSize: 200 }, Refresh.medium);
+  return (
+    <Page title="Deadlocks" description="The cluster breaks each cycle of waits itself. These are already resolved.">
+      <Loaded read={read}>
+        {({ deadlocks }) => {
+          const selected = id ? deadlocks.find((deadlock) => deadlockId(deadlock) === id) : deadlocks[0];
+          return (
+            <>
+              {selected && <Cycle deadlock={selected} />}
+              {id && !selected && <Notice tone="warning" title="That deadlock is no longer among the most recent" />}
+              <Panel title="Recent deadlocks" description="Up to 200, newest first">
+                <DataTable
+                  rows={deadlocks}
+                  maxHeight="30rem"
+                  empty={<Empty title="No deadlocks">None was recorded in this namespace.</Empty>}
+                  columns={[
+                    {
+                      title: "Resolved",
+                      cell: (deadlock) => (
+                        <Link
+                          to={links.page("/deadlocks", { id: deadlockId(deadlock) })}
+                          aria-current={deadlock === selected}
+                        >
+                          {formatDuration(deadlock.age)} ago
+                        </Link>
+                      ),
+                    },
+                    {
+                      title: "Locks",
+                      cell: ({ cycle }) => <Clipped text={cycle?.steps.map(({ name }) => name).join(", ") ?? ""} />,
+                    },
+                    {
+                      title: "Resolution",
+                      cell: ({ victim }) => <Tag>{victim ? "Request aborted" : "Queue reordered"}</Tag>,
+                    },
+                    { title: "Victim wanted", cell: ({ victim }) => victim && <Clipped text={victim.name} /> },
+                    { title: "Owners", right: true, cell: ({ cycle }) => cycle?.steps.length },
+                  ]}
+                />
+              </Panel>
+            </>
+          );
+        }}
+      </Loaded>
+    </Page>
+  );
+}
+
+function Cycle({ deadlock: { cycle, victim, age } }: { deadlock: Deadlock }) {
+  const steps = cycle?.steps ?? [];
+  const nodes = steps.map((step, index): GraphNode => {
+    const aborted = step.sessionId > 0 && ownerKey(step) === ownerKey(victim);
+    return {
+      id: String(index),
+      tone: aborted ? "danger" : "neutral",
+      status: aborted ? "Victim: its request was aborted" : "Waited",
+      content: step.sessionId ? <Participant step={step} /> : <Who />,
+    };
+  });
+  const edges = steps.map((step, index) => ({
+    from: String(index),
+    to: String((index + 1) % steps.length),
+    lock: step.name,
+  }));
+  return (
+    <Panel
+      title="Cycle"
+      description={`Resolved ${formatDuration(age)} ago. Each arrow leads to the client that was in the way.`}
+    >
+      <Graph label="Deadlock cycle" nodes={nodes} edges={edges} />
+      <Footnote>To prevent it, acquire these locks in one request, or always in the same order.</Footnote>
+    </Panel>
+  );
+}
+
+/** A cycle records only session IDs, so this adds the client's description while its session is known. */
+function Participant({ step }: { step: CycleStep }) {
+  const session = useRead(BrowseService.method.getSession, { sessionId: step.sessionId, pageSize: 1 }, Refresh.never)
+    .data?.session;
+  return <Who client={{ ...step, sessionMetadata: session?.metadata, principal: session?.principal }} />;
+}

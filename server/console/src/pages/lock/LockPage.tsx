@@ -1,0 +1,131 @@
+import { type Lock, LockService } from "@gen/lock_pb";
+import { Button } from "@mantine/core";
+import { Link } from "react-router";
+import { isPermanent } from "@/api/errors";
+import { useRead } from "@/api/queries";
+import { Claims, Since, Who } from "@/components/cells";
+import { DataTable } from "@/components/DataTable";
+import { LockPath } from "@/components/LockPath";
+import { Page, Panel } from "@/components/layout";
+import { RevokeButton } from "@/components/Revoke";
+import { StatsCharts, StatsCoverage, StatsFigures, useStats, useWindow, WindowControl } from "@/components/Statistics";
+import { Empty, Loaded, Notice } from "@/components/states";
+import { formatDuration, millis, plural, printable } from "@/lib/format";
+import { useLinks, useNamespace, useParam } from "@/lib/location";
+import { BlockerChain } from "./BlockerChain";
+import { History } from "./History";
+
+const MAX_ROWS = 100;
+
+export function LockPage() {
+  const [name] = useParam("name");
+  const links = useLinks();
+  const period = useWindow();
+  const read = useRead(LockService.method.getLock, { namespace: useNamespace(), name });
+  const hasChildren = read.data?.lock?.holders.some((holder) => holder.implied);
+  return (
+    <Page
+      title={printable(name) || "Lock"}
+      description={<LockPath name={name} />}
+      actions={
+        <>
+          {hasChildren && (
+            <Button variant="default" component={Link} to={links.page("/locks", { prefix: name })}>
+              Browse locks below
+            </Button>
+          )}
+          <WindowControl />
+        </>
+      }
+    >
+      <Loaded read={read}>
+        {({ lock }) =>
+          lock && (
+            <>
+              <Holders lock={lock} />
+              <Queue lock={lock} />
+              {lock.waitersTotal > 0 && <BlockerChain key={name} lock={lock} />}
+            </>
+          )
+        }
+      </Loaded>
+      {!isPermanent(read.error) && (
+        <>
+          <History name={name} windowMs={period.seconds * 1000} />
+          <LockStatistics name={name} />
+        </>
+      )}
+    </Page>
+  );
+}
+
+function Holders({ lock }: { lock: Lock }) {
+  const delay = Math.max(0, ...lock.tombstones.map((tombstone) => millis(tombstone.expiresIn)));
+  return (
+    <Panel title="Holders" description={plural(lock.holdersTotal, "grant")}>
+      {delay > 0 && (
+        <Notice tone="warning" title="Lock delay">
+          A grant ended uncleanly, so conflicting requests stay blocked for another {formatDuration(delay)}.
+        </Notice>
+      )}
+      <DataTable
+        rows={lock.holders.slice(0, MAX_ROWS)}
+        total={lock.holdersTotal}
+        rowKey={({ grant }) => grant?.id}
+        maxHeight="22rem"
+        empty={
+          <Empty title="Nobody holds this name">
+            {lock.name.includes("/") && "A lock on one of its ancestors can still cover it."}
+          </Empty>
+        }
+        columns={[
+          { title: "Holder", cell: (holder) => <Who client={holder} /> },
+          { title: "Holds", cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} /> },
+          { title: "Held for", cell: ({ age }) => <Since age={age} /> },
+          { title: "Expires in", cell: ({ grant }) => formatDuration(grant?.expiresIn) },
+          { title: "Fencing token", right: true, cell: ({ grant }) => grant?.token },
+          {
+            title: "Action",
+            right: true,
+            cell: ({ sessionId, grant }) => <RevokeButton sessionId={sessionId} grantId={grant?.id} />,
+          },
+        ]}
+      />
+    </Panel>
+  );
+}
+
+function Queue({ lock }: { lock: Lock }) {
+  return (
+    <Panel title="Queue" description={plural(lock.waitersTotal, "request")}>
+      <DataTable
+        rows={lock.waiters.slice(0, MAX_ROWS)}
+        total={lock.waitersTotal}
+        maxHeight="22rem"
+        empty={<Empty title="No request is waiting" />}
+        columns={[
+          { title: "#", cell: ({ position }) => position },
+          { title: "Waiter", cell: (waiter) => <Who client={waiter} /> },
+          { title: "Wants", cell: ({ claims, metadata }) => <Claims claims={claims} metadata={metadata} /> },
+          { title: "Waiting for", cell: ({ age }) => <Since age={age} /> },
+          { title: "Times out in", cell: ({ waitLeft }) => formatDuration(waitLeft) },
+          { title: "Priority", right: true, cell: ({ priority }) => priority },
+        ]}
+      />
+    </Panel>
+  );
+}
+
+function LockStatistics({ name }: { name: string }) {
+  return (
+    <Loaded read={useStats(name)}>
+      {(stats) => (
+        <>
+          <StatsFigures stats={stats} />
+          <StatsCharts stats={stats} />
+          <StatsCoverage stats={stats} />
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,108 @@
+import { BrowseService, type ListWaitsResponse } from "@gen/browse_pb";
+import { Box, Group } from "@mantine/core";
+import { Link } from "react-router";
+import { useNamespaces, useRead } from "@/api/queries";
+import { Advice, BlockerClaims, BlockerWho, Since } from "@/components/cells";
+import { type Column, DataTable } from "@/components/DataTable";
+import { Footnote, Panel, Tag } from "@/components/layout";
+import { RevokeBlockerButton } from "@/components/Revoke";
+import { Empty, Loaded } from "@/components/states";
+import { formatCount, formatDuration, plural } from "@/lib/format";
+import { useLinks, useNamespace } from "@/lib/location";
+import { findRootBlockers, type RootBlocker } from "@/lib/waits";
+
+const MAX_WAITS = 200;
+const MAX_ROWS = 20;
+const LONG_WAIT_MS = 10_000;
+// The height is fixed so that the rest of the page does not move as blockers come and go.
+const HEIGHT = "13.5rem";
+
+const columns: Column<RootBlocker>[] = [
+  { title: "Blocker", cell: ({ step }) => <BlockerWho step={step} /> },
+  { title: "Holds", cell: ({ step }) => <BlockerClaims step={step} /> },
+  { title: "Held for", cell: ({ step }) => <Since age={step.age} /> },
+  {
+    title: "Blocks",
+    cell: ({ blocked, longestWaitMs }) => (
+      <>
+        <Tag tone={longestWaitMs >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blocked.size, "request")}</Tag>
+        <div className="secondary">for up to {formatDuration(longestWaitMs)}</div>
+      </>
+    ),
+  },
+  { title: "What to do", cell: ({ step }) => <Advice step={step} /> },
+  { title: "Action", right: true, cell: ({ step }) => <RevokeBlockerButton step={step} /> },
+];
+
+export function BlockingNow() {
+  const links = useLinks();
+  const waits = useRead(BrowseService.method.listWaits, { namespace: useNamespace(), pageSize: MAX_WAITS });
+  return (
+    <Panel
+      title="Blocking now"
+      description="The holder at the end of each chain of waits, longest wait first"
+      actions={
+        <>
+          <OtherNamespaces />
+          <Link to={links.page("/waits")}>All waits</Link>
+        </>
+      }
+    >
+      <Box mih={HEIGHT}>
+        <Loaded read={waits}>{(data) => <Blockers response={data} />}</Loaded>
+      </Box>
+    </Panel>
+  );
+}
+
+function Blockers({ response: { waits, waitsTotal, incomplete } }: { response: ListWaitsResponse }) {
+  const roots = findRootBlockers(waits);
+  const empty =
+    waitsTotal > 0 || incomplete ? (
+      <Empty title="No blocking holder was found">The requests wait behind others that are not listed here.</Empty>
+    ) : (
+      <Empty title="Nothing is blocked">
+        When a request waits for a lock, the holder that causes the wait appears here.
+      </Empty>
+    );
+  return (
+    <>
+      <DataTable
+        columns={columns}
+        rows={roots.slice(0, MAX_ROWS)}
+        total={roots.length}
+        rowKey={({ step }) => step.blocker?.grantId}
+        maxHeight={HEIGHT}
+        empty={<Box pt={56}>{empty}</Box>}
+      />
+      {(waitsTotal > waits.length || incomplete) && (
+        <Footnote>
+          Based on {waits.length} of {incomplete && "at least"} {formatCount(waitsTotal)} waits.
+        </Footnote>
+      )}
+    </>
+  );
+}
+
+/** Points to waits that someone who looks only at the selected namespace would miss. */
+function OtherNamespaces() {
+  const links = useLinks();
+  const selected = useNamespace();
+  const others = (useNamespaces().data?.namespaces ?? []).filter(
+    ({ name, waiters }) => name !== selected && waiters > 0,
+  );
+  return (
+    <Group gap={6}>
+      {others
+        .sort((a, b) => Number(b.waiters - a.waiters))
+        .slice(0, 3)
+        .map(({ name, waiters }) => (
+          <Link key={name} to={links.page("/", { ns: name })}>
+            <Tag tone="warning">
+              {formatCount(waiters)} waiting in {name}
+            </Tag>
+          </Link>
+        ))}
+    </Group>
+  );
+}

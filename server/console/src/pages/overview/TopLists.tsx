@@ -1,0 +1,63 @@
+import type { GetStatsResponse, HolderStats, LockStats } from "@gen/stats_pb";
+import { SimpleGrid } from "@mantine/core";
+import { Clipped, clientName, LockLink } from "@/components/cells";
+import { type Column, DataTable } from "@/components/DataTable";
+import { Panel, Tag } from "@/components/layout";
+import { qualified } from "@/components/Statistics";
+import { Empty } from "@/components/states";
+import { formatCount, formatDuration } from "@/lib/format";
+
+const lockColumns: Column<LockStats>[] = [
+  { title: "Name", cell: ({ name }) => <LockLink name={name} /> },
+  { title: "Requests", right: true, cell: ({ activity }) => qualified(activity, (a) => formatCount(a.requests)) },
+  { title: "Contended", right: true, cell: ({ activity }) => qualified(activity, (a) => formatCount(a.contended)) },
+  { title: "Wait p99", right: true, cell: ({ activity }) => formatDuration(activity?.waitTime?.p99) },
+  { title: "Waiting", right: true, cell: ({ waiters }) => formatCount(waiters) },
+];
+
+const holderColumn: Column<HolderStats> = {
+  title: "Lock and holder",
+  cell: (holder) => (
+    <>
+      <LockLink name={holder.name} />
+      <Clipped text={[clientName(holder), holder.principal].filter(Boolean).join(" · ")} secondary />
+    </>
+  ),
+};
+
+export function TopLists({ stats }: { stats: GetStatsResponse }) {
+  const noWaits = <Empty title="No request waited in this period" />;
+  const noLocks = <Empty title="No lock was used in this period" />;
+  return (
+    <SimpleGrid cols={{ base: 1, lg: 2 }}>
+      <Panel title="Most contended locks" description={!stats.mostContendedExact && "Approximate"}>
+        <DataTable rows={stats.mostContended} columns={lockColumns} empty={noWaits} />
+      </Panel>
+      <Panel title="Busiest prefixes" description={!stats.childrenExact && "Approximate"}>
+        <DataTable rows={stats.children} columns={lockColumns} empty={noLocks} />
+      </Panel>
+      <Panel title="Worst blockers" description="Approximate">
+        <DataTable
+          rows={stats.worstBlockers}
+          empty={noWaits}
+          columns={[
+            holderColumn,
+            { title: "Blocked", right: true, cell: (holder) => formatCount(holder.blockedRequests) },
+            { title: "Wait caused", right: true, cell: (holder) => formatDuration(holder.blockedTime) },
+          ]}
+        />
+      </Panel>
+      <Panel title="Longest holders" description={!stats.longestHoldersExact && "Approximate"}>
+        <DataTable
+          rows={stats.longestHolders}
+          empty={noLocks}
+          columns={[
+            holderColumn,
+            { title: "State", cell: (holder) => (holder.holding ? <Tag tone="info">Holding</Tag> : <Tag>Ended</Tag>) },
+            { title: "Held for", right: true, cell: (holder) => formatDuration(holder.held) },
+          ]}
+        />
+      </Panel>
+    </SimpleGrid>
+  );
+}

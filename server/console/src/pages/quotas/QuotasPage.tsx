@@ -1,0 +1,101 @@
+import { AuthService, type Quota } from "@gen/auth_pb";
+import { BrowseService, type QuotaUsage } from "@gen/browse_pb";
+import { Box, Group, Progress } from "@mantine/core";
+import { Refresh, usePage, useRead } from "@/api/queries";
+import { Clipped } from "@/components/cells";
+import { type Column, DataTable, Pager } from "@/components/DataTable";
+import { Page, Panel, Tag } from "@/components/layout";
+import { Empty, Loaded } from "@/components/states";
+import { formatBytes, formatCount, NONE } from "@/lib/format";
+
+const subjectColumn: Column<Quota | QuotaUsage> = {
+  title: "Applies to",
+  cell: ({ namespace, principal }) => (
+    <Group gap={6} wrap="nowrap">
+      <Tag>{namespace ? "Namespace" : "Principal"}</Tag>
+      <Clipped text={namespace || principal || "(anonymous)"} />
+    </Group>
+  ),
+};
+
+const usageColumns: Column<QuotaUsage>[] = [
+  subjectColumn,
+  { title: "Sessions", cell: ({ sessions, quota }) => <Meter used={sessions} limit={quota?.maxSessions} /> },
+  { title: "Grants", cell: ({ grants, quota }) => <Meter used={grants} limit={quota?.maxGrants} /> },
+  { title: "Waiters", cell: ({ waiters, quota }) => <Meter used={waiters} limit={quota?.maxWaiters} /> },
+  {
+    title: "State size",
+    cell: ({ bytes, quota }) => <Meter used={bytes} limit={quota?.maxBytes} format={formatBytes} />,
+  },
+];
+
+const limitColumn = (title: string, limit: (quota: Quota) => number | bigint, format = formatCount): Column<Quota> => ({
+  title,
+  right: true,
+  cell: (quota) => (limit(quota) ? format(limit(quota)) : NONE),
+});
+
+const limitColumns = [
+  subjectColumn,
+  limitColumn("Sessions", (quota) => quota.maxSessions),
+  limitColumn("Grants", (quota) => quota.maxGrants),
+  limitColumn("Waiters", (quota) => quota.maxWaiters),
+  limitColumn("Watches", (quota) => quota.maxWatches),
+  limitColumn("State size", (quota) => quota.maxBytes, formatBytes),
+  limitColumn("Operations/s", (quota) => quota.rate),
+  limitColumn("Burst", (quota) => quota.burst || quota.rate),
+];
+
+export function QuotasPage() {
+  const [usage, paging] = usePage(
+    BrowseService.method.listQuotaUsage,
+    {},
+    { rows: (response) => response.usage, refresh: Refresh.medium },
+  );
+  const policy = useRead(AuthService.method.getPolicy, {}, Refresh.slow);
+  return (
+    <Page title="Quotas" description="A request must fit the quotas of both its namespace and its principal.">
+      <Panel title="Usage">
+        <Loaded read={usage}>
+          {({ rows }) => <DataTable rows={rows} columns={usageColumns} empty={<Empty title="Nothing is in use" />} />}
+        </Loaded>
+        <Pager paging={paging} />
+      </Panel>
+      <Panel title="Limits" description="A dash means unlimited, and * is the default">
+        <Loaded read={policy}>
+          {(data) => (
+            <DataTable
+              rows={data.policy?.quotas ?? []}
+              columns={limitColumns}
+              empty={<Empty title="The policy has no quotas" />}
+            />
+          )}
+        </Loaded>
+      </Panel>
+    </Page>
+  );
+}
+
+function Meter({
+  used,
+  limit,
+  format = formatCount,
+}: {
+  used: bigint;
+  limit?: number | bigint;
+  format?: typeof formatCount;
+}) {
+  if (!limit) return format(used);
+  const percent = Math.min(100, (100 * Number(used)) / Number(limit));
+  return (
+    <Box w={140}>
+      {format(used)} <span className="secondary">of {format(limit)}</span>
+      <Progress
+        size={4}
+        value={percent}
+        color={percent >= 90 ? "var(--danger)" : "var(--info)"}
+        aria-label="Share of the quota in use"
+      />
+    </Box>
+  );
+}

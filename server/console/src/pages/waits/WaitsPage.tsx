@@ -1,0 +1,92 @@
+import { BrowseService, type Wait } from "@gen/browse_pb";
+import type { WaitStep } from "@gen/lock_pb";
+import { useRead } from "@/api/queries";
+import { BlockerWho, Who } from "@/components/cells";
+import { FilterInput } from "@/components/FilterInput";
+import { Graph, type GraphEdge, type GraphNode } from "@/components/Graph";
+import { Footnote, Page, Panel } from "@/components/layout";
+import { Empty, Loaded, Notice } from "@/components/states";
+import { WaitsTable } from "@/components/WaitsTable";
+import { formatCount, formatDuration } from "@/lib/format";
+import { useNamespace, useParam } from "@/lib/location";
+import { isQueued, isTombstone, mainBlockers, ownerKey } from "@/lib/waits";
+
+const MAX_DRAWN_WAITS = 30;
+
+export function WaitsPage() {
+  const [prefix] = useParam("prefix");
+  const read = useRead(BrowseService.method.listWaits, { namespace: useNamespace(), prefix });
+  return (
+    <Page
+      title="Wait-for graph"
+      description="Each arrow leads from a waiter to the client that blocks it."
+      actions={
+        <FilterInput
+          param="prefix"
+          w={260}
+          aria-label="Filter by prefix"
+          placeholder="Filter by prefix, such as orders"
+        />
+      }
+    >
+      <Loaded read={read}>
+        {({ waits, waitsTotal, incomplete }) => (
+          <>
+            {incomplete && (
+              <Notice tone="warning" title="Some waits are missing">
+                The namespace has too many to examine.
+              </Notice>
+            )}
+            <div className="card">
+              {waits.length === 0 ? (
+                <Empty title="No request is waiting">The graph appears as soon as one client waits for another.</Empty>
+              ) : (
+                <Graph label="Wait-for graph" {...buildGraph(waits.slice(0, MAX_DRAWN_WAITS))} />
+              )}
+              {waitsTotal > MAX_DRAWN_WAITS && (
+                <Footnote>
+                  The graph shows the {MAX_DRAWN_WAITS} longest of {formatCount(waitsTotal)} waits. Filter by prefix to
+                  see others.
+                </Footnote>
+              )}
+            </div>
+            {waits.length > 0 && (
+              <Panel title="Waiting requests" description="Longest first">
+                <WaitsTable waits={waits} total={waitsTotal} />
+              </Panel>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function blockerState(step: WaitStep): Pick<GraphNode, "tone" | "status"> {
+  if (isTombstone(step)) return { tone: "neutral", status: `Lock delay, ${formatDuration(step.lockDelay)} left` };
+  if (isQueued(step) || step.waiting) return { tone: "warning", status: "Also waiting" };
+  if (step.sessionAtRisk) return { tone: "danger", status: "Holding, but not renewing" };
+  return { tone: "info", status: step.age ? `Holding for ${formatDuration(step.age)}` : "Holding" };
+}
+
+function buildGraph(waits: Wait[]) {
+  const nodes = new Map<string, GraphNode>();
+  const add = (node: GraphNode) => nodes.has(node.id) || nodes.set(node.id, node);
+  for (const { waiter } of waits) {
+    add({
+      id: ownerKey(waiter),
+      tone: "warning",
+      status: `Waiting for ${formatDuration(waiter?.age)}`,
+      content: <Who client={waiter} />,
+    });
+  }
+  const edges: GraphEdge[] = [];
+  for (const wait of waits) {
+    for (const step of mainBlockers(wait)) {
+      const id = isTombstone(step) ? `tombstone ${step.blocker?.grantId}` : ownerKey(step.blocker);
+      add({ id, ...blockerState(step), content: <BlockerWho step={step} /> });
+      edges.push({ from: ownerKey(wait.waiter), to: id, lock: step.blocker?.name ?? "" });
+    }
+  }
+  return { nodes: [...nodes.values()], edges };
+}

@@ -1,0 +1,52 @@
+import { createBrowserRouter } from "react-router";
+import { Loading } from "./components/states";
+import { AuditPage } from "./pages/audit/AuditPage";
+import { ClusterPage } from "./pages/cluster/ClusterPage";
+import { DeadlocksPage } from "./pages/deadlocks/DeadlocksPage";
+import { LockPage } from "./pages/lock/LockPage";
+import { LocksPage } from "./pages/locks/LocksPage";
+import { OverviewPage } from "./pages/overview/OverviewPage";
+import { QuotasPage } from "./pages/quotas/QuotasPage";
+import { RolesPage } from "./pages/roles/RolesPage";
+import { SessionPage } from "./pages/sessions/SessionPage";
+import { SessionsPage } from "./pages/sessions/SessionsPage";
+import { completeSignIn, RequireSignIn } from "./pages/sign-in/RequireSignIn";
+import { WaitsPage } from "./pages/waits/WaitsPage";
+import { CrashPage, NotFoundPage } from "./shell/errors";
+import { NamespaceScope } from "./shell/NamespaceScope";
+import { Shell } from "./shell/Shell";
+
+export const router = createBrowserRouter(
+  [
+    { path: "callback", loader: completeSignIn, Component: Loading, HydrateFallback: Loading },
+    {
+      element: (
+        <RequireSignIn>
+          <Shell />
+        </RequireSignIn>
+      ),
+      ErrorBoundary: CrashPage,
+      children: [
+        {
+          Component: NamespaceScope,
+          ErrorBoundary: CrashPage,
+          children: [
+            { index: true, Component: OverviewPage },
+            { path: "locks", Component: LocksPage },
+            { path: "locks/detail", Component: LockPage },
+            { path: "sessions", Component: SessionsPage },
+            { path: "sessions/:id", Component: SessionPage },
+            { path: "waits", Component: WaitsPage },
+            { path: "deadlocks", Component: DeadlocksPage },
+          ],
+        },
+        { path: "cluster", Component: ClusterPage },
+        { path: "roles", Component: RolesPage },
+        { path: "quotas", Component: QuotasPage },
+        { path: "audit", Component: AuditPage },
+        { path: "*", Component: NotFoundPage },
+      ],
+    },
+  ],
+  { basename: import.meta.env.BASE_URL },
+);

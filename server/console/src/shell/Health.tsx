@@ -1,0 +1,83 @@
+import type { GetStatusResponse } from "@gen/cluster_pb";
+import { Link, useHref, useLocation } from "react-router";
+import { describeError, reasonOf } from "@/api/errors";
+import { paused, useStatus } from "@/api/queries";
+import { Tag, type Tone } from "@/components/layout";
+import { Notice } from "@/components/states";
+import { useLinks } from "@/lib/location";
+
+export function clusterHealth(status: GetStatusResponse): { tone: Tone; value: string } {
+  if (!status.healthy) return { tone: "danger", value: "No quorum" };
+  if (status.memoryFull || status.members.some((member) => !member.reachable))
+    return { tone: "warning", value: "Degraded" };
+  return { tone: "good", value: "Healthy" };
+}
+
+export function HealthTag() {
+  const { data, error } = useStatus();
+  const links = useLinks();
+  if (error) return <Tag tone="danger">Status unknown</Tag>;
+  if (!data) return null;
+  const { tone, value } = clusterHealth(data);
+  return (
+    <Link to={links.page("/cluster")}>
+      <Tag tone={tone}>{value}</Tag>
+    </Link>
+  );
+}
+
+/** Explains the conditions that affect every page. */
+export function HealthBanner() {
+  const { data: status, error } = useStatus();
+  const isPaused = paused.useValue();
+  if (isPaused)
+    return (
+      <Notice tone="info" title="Live updates are paused">
+        This page may be out of date.
+      </Notice>
+    );
+  if (error) {
+    return (
+      <Notice tone="danger" title={reasonOf(error) ? describeError(error).title : "Cannot reach this node"}>
+        The console keeps trying. {status && <OtherNodes status={status} />}
+      </Notice>
+    );
+  }
+  if (status && !status.healthy) {
+    const unreachable = status.members
+      .filter((member) => !member.reachable)
+      .map((member) => member.name || member.nodeId);
+    return (
+      <Notice tone="danger" title="No quorum">
+        This node cannot grant, release or revoke locks until a majority of the members has elected a leader. Anything
+        shown here may be out of date.
+        {unreachable.length > 0 && ` Restart or reconnect ${unreachable.join(", ")}.`}
+      </Notice>
+    );
+  }
+  return (
+    <>
+      {status?.memoryFull && (
+        <Notice tone="danger" title="The leader is low on memory">
+          It rejects new sessions, grants and waits.
+        </Notice>
+      )}
+      {status?.insecure && (
+        <Notice tone="warning" title="This node is not secured">
+          It was started with --insecure, and lacks TLS or authentication.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function OtherNodes({ status }: { status: GetStatusResponse }) {
+  const here = useHref(useLocation());
+  return status.members
+    .filter((member) => member.nodeId !== status.nodeId && /^https?:\/\//.test(member.clientUrl))
+    .map((member) => (
+      <span key={member.nodeId}>
+        <a href={member.clientUrl + here}>Open this page on {member.name || member.nodeId}</a>.{" "}
+      </span>
+    ));
+}

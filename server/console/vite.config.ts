@@ -1,0 +1,16 @@
+import { defineConfig } from "vite";
+
+export default defineConfig({
+  base: "/ui/",
+  resolve: { tsconfigPaths: true },
+  build: {
+    outDir: "dist/app",
+    // The content security policy does not allow fonts in data: URLs.
+    assetsInlineLimit: 0,
+    // There is one bundle, so an open tab can still navigate while its node is down or was upgraded.
+    chunkSizeWarningLimit: 1200,
+    license: { fileName: "licenses.txt" },
+    reportCompressedSize: false,
+  },
+  server: { proxy: { "/holdfast.v1.": process.env.HOLDFAST_URL ?? "http://127.0.0.1:7480" } },
+});

@@ -1,0 +1,37 @@
+# The web console, which the server embeds from server/console/dist.
+
+CONSOLE       := server/console
+CONSOLE_READY := $(CONSOLE)/node_modules/ready
+CONSOLE_BUILT := $(CONSOLE)/dist/app/index.html
+
+# Vite needs Node 20.19 or 22.12, the versions from which `require` loads ES modules.
+HAVE_NODE := $(shell command -v npm > /dev/null && node -p process.features.require_module 2> /dev/null)
+
+.PHONY: console-build
+ifeq ($(HAVE_NODE),true)
+console-build: $(CONSOLE_BUILT)
+else
+console-build:
+	@echo "not building the web console: it requires npm and Node.js 20.19+ or 22.12+" >&2
+endif
+
+# Directories are prerequisites too, so that deleting a file triggers a rebuild.
+$(CONSOLE_BUILT): $(CONSOLE_READY) $(addprefix $(CONSOLE)/,index.html tsconfig.json vite.config.ts) $(shell find $(CONSOLE)/src)
+	cd $(CONSOLE) && npm run --silent build -- --logLevel warn
+
+$(CONSOLE_READY): $(CONSOLE)/package.json $(CONSOLE)/package-lock.json
+	cd $(CONSOLE) && npm ci --loglevel error --include dev --ignore-scripts --no-audit --no-fund
+	@touch $@
+
+.PHONY: console-test
+console-test: $(CONSOLE_READY)
+	cd $(CONSOLE) && npm run --silent test
+
+# Requires Chromium on PATH, or its location in CHROMIUM.
+.PHONY: console-e2e
+console-e2e: build
+	cd $(CONSOLE) && npm run --silent test:e2e
+
+.PHONY: console-lint
+console-lint: $(CONSOLE_READY)
+	cd $(CONSOLE) && npm run --silent lint
