@@ -16,12 +16,12 @@ export GOFLAGS := -buildvcs=false -trimpath $(GOFLAGS)
 ROOT    := $(CURDIR)
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
-include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk conformance.mk generate.mk soak.mk bench.mk steps.mk)
+include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.mk conformance.mk generate.mk soak.mk bench.mk steps.mk)
 
 ## Build and run
 
 .PHONY: build
-build: ## Build bin/holdfast, the server and CLI.
+build: console-build ## Build bin/holdfast: the server, the CLI and, if Node is installed, the web console.
 	@mkdir -p bin
 	GOGC=400 go -C server build -ldflags "-X main.version=$(VERSION)" -o $(ROOT)/bin/holdfast ./cmd/holdfast
 
@@ -34,26 +34,26 @@ generate: go-generate python-generate ts-generate docs-generate dashboards-gener
 
 .PHONY: clean
 clean: ## Remove binaries, tools and test output. Keeps ./holdfast-data.
-	rm -rf bin .bin .cache
+	rm -rf bin .bin .cache $(CONSOLE)/dist/app
 
 ## Check a change (CI runs all three)
 
-SUITES := server go python java ts conformance
+SUITES := server go python java ts console conformance
 SUITE  ?= $(SUITES)
 JOBS   ?= 3
 
 .PHONY: test
-test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java|ts|conformance.
+test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java|ts|console|conformance.
 	$(if $(filter-out $(SUITES),$(SUITE)),$(error SUITE must be one or more of: $(SUITES)))
 	@+$(call run-steps,$(JOBS),$(SUITE:%=%-test))
 
 .PHONY: lint
 lint: ## Run all linters, and check documents, generated files and API compatibility.
-	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint proto-lint docs-check clauses mutants-check tools-test generate-check)
+	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test generate-check)
 
 .PHONY: e2e
 e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests. Requires the programs in .ci/run.
-	@+$(call run-steps,2,chaos-quick server-e2e python-e2e java-e2e ts-e2e openapi-test)
+	@+$(call run-steps,2,chaos-quick server-e2e python-e2e java-e2e ts-e2e console-e2e openapi-test)
 
 ## Longer runs
 

@@ -10,6 +10,8 @@ export default defineConfig({
     // There is one bundle, so an open tab can still navigate while its node is down or was upgraded.
     chunkSizeWarningLimit: 1200,
     license: { fileName: "licenses.txt" },
+    // The libraries' "use client" directives matter only for server-side rendering.
+    rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } },
     reportCompressedSize: false,
   },
   server: { proxy: { "/holdfast.v1.": process.env.HOLDFAST_URL ?? "http://127.0.0.1:7480" } },

@@ -15,6 +15,8 @@ step-server-test step-server-e2e step-go-test step-chaos-quick step-openapi-test
 step-python-test step-python-e2e: build python-setup
 step-java-test step-java-e2e: build java-driver
 step-ts-test step-ts-e2e: build ts-setup
+step-console-test: $(CONSOLE_READY)
+step-console-e2e: build
 
 # The conformance cases have real-time deadlines and use all CPUs, so they run after the other suites.
 .SECONDEXPANSION:

@@ -1,6 +1,6 @@
 import { expect } from "@playwright/test";
 import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
-import { createChain, createDeadlock, openClient } from "./support/workload";
+import { createChain, openClient } from "./support/workload";
 
 test("a read-only user cannot revoke, transfer leadership or read the audit log", async ({ page, cluster, signIn }) => {
   const grant = await createChain(cluster, "read-only");
@@ -19,7 +19,11 @@ test("a read-only user cannot revoke, transfer leadership or read the audit log"
   await expect(button(page, "Transfer")).toBeDisabled();
 });
 
-test("a user with one prefix starts in its namespace and sees a redacted blocker", async ({ page, cluster, signIn }) => {
+test("a user with one prefix starts in its namespace and sees a redacted blocker", async ({
+  page,
+  cluster,
+  signIn,
+}) => {
   await (await openClient(cluster, "team", "secret migration")).acquire("db");
   await (await openClient(cluster, "team", "our job")).acquire("db/ours/1");
   await signIn("team", "");
@@ -58,7 +62,11 @@ test("OIDC sign-in returns to the deep link, and refreshes a rejected token", as
 
   await button(page, "Sign out").click();
   await expect(button(page, "Sign in with corp")).toBeVisible();
-  expect(await page.evaluate(() => Object.keys({ ...sessionStorage, ...localStorage }).filter((key) => /holdfast|oidc/.test(key)))).toEqual([]);
+  expect(
+    await page.evaluate(() =>
+      Object.keys({ ...sessionStorage, ...localStorage }).filter((key) => /holdfast|oidc/.test(key)),
+    ),
+  ).toEqual([]);
 
   await page.goto("callback?code=forged&state=forged");
   await expect(page.getByText("no sign-in was started in this tab")).toBeVisible();

@@ -1,6 +1,6 @@
 import { expect } from "@playwright/test";
 import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
-import { createChain, createDeadlock, openClient } from "./support/workload";
+import { createChain } from "./support/workload";
 
 test("an operator transfers leadership", async ({ page, cluster, signIn }) => {
   await signIn("operator", "cluster");
@@ -27,14 +27,21 @@ test("a follower's page keeps updating after the leader is killed", async ({ pag
   await expect(page.getByRole("row", { name: "Unreachable" })).toContainText(leader.name);
 });
 
-test("the killed leader's page offers the other nodes, and recovers when it restarts", async ({ page, cluster, signIn }) => {
+test("the killed leader's page offers the other nodes, and recovers when it restarts", async ({
+  page,
+  cluster,
+  signIn,
+}) => {
   const { leader, follower } = await cluster.roles();
   await signIn("operator", "cluster", leader);
   await expect(page.getByRole("banner")).toContainText("Healthy");
 
   await cluster.kill(leader.name);
   await expect(page.getByRole("alert")).toContainText("Cannot reach this node");
-  await expect(page.getByRole("link", { name: `Open this page on ${follower.name}` })).toHaveAttribute("href", `${follower.url}/ui/cluster`);
+  await expect(page.getByRole("link", { name: `Open this page on ${follower.name}` })).toHaveAttribute(
+    "href",
+    `${follower.url}/ui/cluster`,
+  );
 
   await cluster.startStoppedNodes();
   await expect(page.getByRole("banner")).toContainText("Healthy");

@@ -1,5 +1,5 @@
 import { expect } from "@playwright/test";
-import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
+import { button, expectAccessible, navigate, panel, test } from "./support/fixtures";
 import { createChain, createDeadlock, openClient } from "./support/workload";
 
 test("every page shows its data, passes axe in both themes and fits a phone", async ({ page, cluster, signIn }) => {
@@ -9,7 +9,8 @@ test("every page shows its data, passes axe in both themes and fits a phone", as
   const pages = {
     "?": /Blocking now.*exporter.*Held now4Waiting now3.*Deadlocks1.*Most contended locks.*billing\/ledger/,
     "locks?": /billing.*transfer-a/,
-    "locks/detail?name=billing/invoices&": /Holders.*invoicer.*Queue.*mailer.*Blocker chain.*invoicer.*exporter.*Still holding/,
+    "locks/detail?name=billing/invoices&":
+      /Holders.*invoicer.*Queue.*mailer.*Blocker chain.*invoicer.*exporter.*Still holding/,
     "sessions?": /mailer/,
     [`sessions/${sessionId}?`]: /exporter.*billing\/ledger/,
     "waits?": /Holding for \S+( \S+)?exporter/,
@@ -36,7 +37,13 @@ test("every page shows its data, passes axe in both themes and fits a phone", as
 
 test("an unused namespace has empty states", async ({ page, signIn }) => {
   await signIn("viewer", "?ns=unused");
-  const pages = { Overview: "Nothing is blocked", Locks: "No locks here", Sessions: "No sessions", "Wait-for graph": "No request is waiting", Deadlocks: "No deadlocks" };
+  const pages = {
+    Overview: "Nothing is blocked",
+    Locks: "No locks here",
+    Sessions: "No sessions",
+    "Wait-for graph": "No request is waiting",
+    Deadlocks: "No deadlocks",
+  };
   for (const [name, text] of Object.entries(pages)) {
     await navigate(page, name);
     await expect(page.getByText(text)).toBeVisible();
@@ -72,7 +79,9 @@ test("hostile names and metadata render as text", async ({ page, cluster, signIn
     await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
     await expectText();
   }
-  await panel(page, "Blocking now").getByRole("link", { name: /\}-[ab]$/ }).click();
+  await panel(page, "Blocking now")
+    .getByRole("link", { name: /\}-[ab]$/ })
+    .click();
   await panel(page, "Holders").getByRole("button", { name: "Revoke" }).click();
   await page.getByLabel("Reason").fill(`${markup}\u202e`);
   await button(page, "Revoke grant").click();

@@ -1,13 +1,15 @@
 import { expect, type Locator } from "@playwright/test";
-import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
-import { createChain, createDeadlock, openClient } from "./support/workload";
+import { button, expectAccessible, navigate, panel, test } from "./support/fixtures";
+import { createChain } from "./support/workload";
 
 test("an operator finds the blocker, revokes it and sees the waiter granted", async ({ page, cluster, signIn }) => {
   await createChain(cluster, "incident");
   await signIn("operator", "");
   await page.getByLabel("Namespace").selectOption("incident");
   const blockers = panel(page, "Blocking now").locator("tbody tr");
-  await expect(blockers).toHaveText([/exporter, batch-1, pid 11.*token:worker.*monthly export.*since .*\d\d:\d\d.*2 requests/]);
+  await expect(blockers).toHaveText([
+    /exporter, batch-1, pid 11.*token:worker.*monthly export.*since .*\d\d:\d\d.*2 requests/,
+  ]);
 
   await blockers.getByRole("link", { name: "billing/ledger" }).click();
   await expect(panel(page, "Queue")).toContainText("invoicer");
@@ -35,7 +37,8 @@ test("an operator finds the blocker, revokes it and sees the waiter granted", as
 test("a blocker can be found and revoked with the keyboard alone", async ({ page, cluster, signIn }) => {
   const activate = async (target: Locator) => {
     await expect(target).toBeEnabled();
-    for (let i = 0; i < 40 && !(await target.evaluate((element) => element.matches(":focus"))); i++) await page.keyboard.press("Tab");
+    for (let i = 0; i < 40 && !(await target.evaluate((element) => element.matches(":focus"))); i++)
+      await page.keyboard.press("Tab");
     await expect(target).toBeFocused();
     await page.keyboard.press("Enter");
   };

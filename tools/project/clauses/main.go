@@ -116,6 +116,9 @@ func mentions(root fs.FS, dirs []string, choose func(path string) bool) (map[str
 	found := map[string]bool{}
 	for _, dir := range dirs {
 		err := fs.WalkDir(root, dir, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() && d.Name() == "node_modules" {
+				return fs.SkipDir
+			}
 			if err != nil || d.IsDir() || !choose(path) {
 				return err
 			}

@@ -10,7 +10,11 @@ const BINARY = process.env.HOLDFAST_BIN ?? path.join(import.meta.dirname, "../..
 
 const POLICY = {
   roles: [
-    { name: "on-call", subjects: ["token:operator", "group:corp:sre"], rules: [{ actions: ["read", "revoke"], namespace: "*" }, { actions: ["monitor", "operate", "audit"] }] },
+    {
+      name: "on-call",
+      subjects: ["token:operator", "group:corp:sre"],
+      rules: [{ actions: ["read", "revoke"], namespace: "*" }, { actions: ["monitor", "operate", "audit"] }],
+    },
     { name: "read-only", subjects: ["token:viewer"], rules: [{ actions: ["read"], namespace: "*" }] },
     { name: "jobs", subjects: ["token:worker"], rules: [{ actions: ["lock"], namespace: "*" }] },
     { name: "team", subjects: ["token:team"], rules: [{ actions: ["read"], namespace: "team", prefix: "db/ours" }] },
@@ -20,11 +24,18 @@ const POLICY = {
 
 export type User = "admin" | "operator" | "viewer" | "worker" | "team";
 
-export interface Node { name: string; port: number; url: string }
+export interface Node {
+  name: string;
+  port: number;
+  url: string;
+}
 
 async function isFree(port: number) {
   const server = createServer().listen(port, "127.0.0.1");
-  const free = await once(server, "listening").then(() => true, () => false);
+  const free = await once(server, "listening").then(
+    () => true,
+    () => false,
+  );
   server.close();
   return free;
 }
@@ -46,7 +57,11 @@ export class Cluster {
   readonly tokens = {} as Record<User, string>;
   private readonly processes = new Map<string, ChildProcess>();
 
-  constructor(private readonly http: APIRequestContext, private readonly dir: string, basePort: number) {
+  constructor(
+    private readonly http: APIRequestContext,
+    private readonly dir: string,
+    basePort: number,
+  ) {
     const node = (name: string, port: number) => ({ name, port, url: `https://127.0.0.1:${port}` });
     this.nodes = [node("n1", basePort), node("n2", basePort + 3), node("n3", basePort + 6)];
     this.issuer = `http://127.0.0.1:${basePort + 9}`;
@@ -55,7 +70,11 @@ export class Cluster {
   async start() {
     mkdirSync(this.dir, { recursive: true });
     const redirectUris = this.nodes.map(({ url }) => `${url}/ui/callback`);
-    this.spawn("provider", process.execPath, [path.join(import.meta.dirname, "provider.mjs"), this.issuer, ...redirectUris]);
+    this.spawn("provider", process.execPath, [
+      path.join(import.meta.dirname, "provider.mjs"),
+      this.issuer,
+      ...redirectUris,
+    ]);
 
     const holdfast = (...args: string[]) => execFileSync(BINARY, args, { cwd: this.dir, stdio: "pipe" });
     holdfast("cert", "ca");
@@ -65,7 +84,10 @@ export class Cluster {
     const config = {
       bootstrap_expect: 3,
       join: this.nodes.map(({ port }) => `127.0.0.1:${port + 1}`),
-      auth: { admin_token_file: "admin.token", oidc: [{ name: "corp", issuer: this.issuer, audience: "holdfast", groups_claim: "groups" }] },
+      auth: {
+        admin_token_file: "admin.token",
+        oidc: [{ name: "corp", issuer: this.issuer, audience: "holdfast", groups_claim: "groups" }],
+      },
       console: { oidc: { provider: "corp", scopes: ["groups"] } },
     };
     writeFileSync(path.join(this.dir, "holdfast.yaml"), JSON.stringify(config));
@@ -101,7 +123,10 @@ export class Cluster {
   /** Sends a JSON request to a running node. */
   post(method: string, data: object, user: User) {
     const node = this.nodes.find(({ name }) => this.processes.has(name));
-    return this.http.post(`${node?.url}/holdfast.v1.${method}`, { data, headers: { Authorization: `Bearer ${this.tokens[user]}` } });
+    return this.http.post(`${node?.url}/holdfast.v1.${method}`, {
+      data,
+      headers: { Authorization: `Bearer ${this.tokens[user]}` },
+    });
   }
 
   /** Sends a request that must succeed, and returns its response. */

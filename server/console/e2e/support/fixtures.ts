@@ -8,8 +8,11 @@ import { Cluster, findPorts, type Node, type User } from "./cluster";
 function findChromium(): string {
   const names = process.env.CHROMIUM ? [process.env.CHROMIUM] : ["chromium", "chromium-browser", "google-chrome"];
   const dirs = (process.env.PATH ?? "").split(path.delimiter);
-  const found = names.flatMap((name) => (name.includes(path.sep) ? name : dirs.map((dir) => path.join(dir, name)))).find(existsSync);
-  if (!found) throw new Error(`no browser found (tried ${names.join(", ")}); install Chromium or set CHROMIUM to its path`);
+  const found = names
+    .flatMap((name) => (name.includes(path.sep) ? name : dirs.map((dir) => path.join(dir, name))))
+    .find(existsSync);
+  if (!found)
+    throw new Error(`no browser found (tried ${names.join(", ")}); install Chromium or set CHROMIUM to its path`);
   return found;
 }
 
@@ -70,7 +73,8 @@ export const test = base.extend<Fixtures, { cluster: Cluster }>({
 
 export const panel = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
 export const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
-export const navigate = (page: Page, name: string) => page.getByRole("navigation").getByRole("link", { name, exact: true }).click();
+export const navigate = (page: Page, name: string) =>
+  page.getByRole("navigation").getByRole("link", { name, exact: true }).click();
 
 export async function submitToken(page: Page, token: string) {
   await page.getByLabel("Token").fill(token);
@@ -83,10 +87,21 @@ export async function expectAccessible(page: Page) {
   for (const colorScheme of ["dark", "light"] as const) {
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
     await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
-    await page.evaluate(() => Promise.allSettled(document.getAnimations().filter((a) => a instanceof CSSTransition).map((a) => a.finished)));
+    await page.evaluate(() =>
+      Promise.allSettled(
+        document
+          .getAnimations()
+          .filter((a) => a instanceof CSSTransition)
+          .map((a) => a.finished),
+      ),
+    );
     // The console has no frames, so axe does not need the second tab that it otherwise opens.
-    const { violations } = await new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ["violations"] }).analyze();
-    const findings = violations.filter(({ impact }) => impact === "serious" || impact === "critical")
+    const { violations } = await new AxeBuilder({ page })
+      .setLegacyMode()
+      .options({ resultTypes: ["violations"] })
+      .analyze();
+    const findings = violations
+      .filter(({ impact }) => impact === "serious" || impact === "critical")
       .flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`));
     expect.soft(findings, `${page.url()} in the ${colorScheme} theme`).toEqual([]);
   }

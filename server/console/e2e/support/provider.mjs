@@ -7,7 +7,14 @@ const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
 
 const provider = new Provider(issuer, {
   jwks: { keys: [privateKey.export({ format: "jwk" })] },
-  clients: [{ client_id: "holdfast", token_endpoint_auth_method: "none", grant_types: ["authorization_code", "refresh_token"], redirect_uris: redirectUris }],
+  clients: [
+    {
+      client_id: "holdfast",
+      token_endpoint_auth_method: "none",
+      grant_types: ["authorization_code", "refresh_token"],
+      redirect_uris: redirectUris,
+    },
+  ],
   claims: { openid: ["sub"], groups: ["groups"] },
   conformIdTokenClaims: false,
   findAccount: (_ctx, sub) => ({ accountId: sub, claims: () => ({ sub, groups: ["sre"] }) }),

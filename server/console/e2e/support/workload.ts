@@ -3,7 +3,11 @@ import type { Cluster } from "./cluster";
 
 /** Opens a session that outlives the test without being renewed. */
 export async function openClient(cluster: Cluster, namespace: string, metadata: string, request: object = {}) {
-  const { sessionId } = await cluster.call("SessionService/OpenSession", { namespace, metadata, ttl: "3600s" }, "worker");
+  const { sessionId } = await cluster.call(
+    "SessionService/OpenSession",
+    { namespace, metadata, ttl: "3600s" },
+    "worker",
+  );
   let requestId = 0;
   const acquire = async (name: string) => {
     const operations = [{ acquire: { name, wait: "3600s", requestId: ++requestId, ...request } }];
