@@ -13,7 +13,7 @@ test("every page shows its data, passes axe in both themes and fits a phone", as
       /Holders.*invoicer.*Queue.*mailer.*Blocker chain.*invoicer.*exporter.*Still holding/,
     "sessions?": /mailer/,
     [`sessions/${sessionId}?`]: /exporter.*billing\/ledger/,
-    "waits?": /Holding for \S+( \S+)?exporter/,
+    "waits?": /Holding for \S+( \S+)?exporter.*nested acquire/,
     "deadlocks?": /Victim: its request was abortedtransfer \d/,
     "cluster?": /3 of 3/,
     "roles?": /read-only.*token:viewer/,

@@ -9,8 +9,8 @@ export async function openClient(cluster: Cluster, namespace: string, metadata: 
     "worker",
   );
   let requestId = 0;
-  const acquire = async (name: string) => {
-    const operations = [{ acquire: { name, wait: "3600s", requestId: ++requestId, ...request } }];
+  const acquire = async (name: string, fields: object = {}) => {
+    const operations = [{ acquire: { name, wait: "3600s", requestId: ++requestId, ...request, ...fields } }];
     const { results } = await cluster.call("LockService/Execute", { sessionId, operations }, "worker");
     expect(results[0].error).toBeUndefined();
     return results[0].acquire;
@@ -24,8 +24,9 @@ export async function createChain(cluster: Cluster, namespace: string) {
   const invoicer = await openClient(cluster, namespace, "invoicer, batch-2, pid 12");
   const mailer = await openClient(cluster, namespace, "mailer, batch-3, pid 13");
   const { grant } = await exporter.acquire("billing/ledger");
-  await invoicer.acquire("billing/invoices");
-  await invoicer.acquire("billing/ledger");
+  const outer = await invoicer.acquire("billing/invoices");
+  // As in the Go and TypeScript SDKs, a nested acquire has its own owner.
+  await invoicer.acquire("billing/ledger", { owner: "inner", parents: [{ grantId: outer.grant.id }] });
   await mailer.acquire("billing/invoices");
   return { sessionId: exporter.sessionId, grantId: grant.id as string };
 }

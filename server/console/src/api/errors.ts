@@ -32,7 +32,7 @@ const TITLES: Partial<Record<ErrorReason, string>> = {
 export function describeError(error: unknown): { title: string; message: string } {
   const detail = detailOf(error);
   return {
-    title: detail ? (TITLES[detail.reason] ?? "The request failed") : "No response",
+    title: (detail && TITLES[detail.reason]) ?? "The request failed",
     message: [ConnectError.from(error).rawMessage, detail?.hint].filter(Boolean).join("; "),
   };
 }

@@ -1,3 +1,4 @@
+import "./DataTable.css";
 import { Button, Group, Table } from "@mantine/core";
 import type { Key, ReactNode } from "react";
 import type { Paging } from "@/api/queries";
@@ -26,7 +27,7 @@ export function DataTable<Row>({ columns, rows, rowKey, total = 0, empty, maxHei
   if (rows.length === 0) return empty;
   return (
     <>
-      <TableFrame columns={columns} maxHeight={maxHeight}>
+      <TableFrame stackable columns={columns} maxHeight={maxHeight}>
         {rows.map((row, index) => (
           <DataRow key={rowKey?.(row) ?? index} columns={columns} row={row} />
         ))}
@@ -40,15 +41,18 @@ export function DataTable<Row>({ columns, rows, rowKey, total = 0, empty, maxHei
   );
 }
 
-export function TableFrame<Row>({
-  columns,
-  maxHeight,
-  children,
-}: Pick<Props<Row>, "columns" | "maxHeight"> & { children: ReactNode }) {
+interface FrameProps<Row> extends Pick<Props<Row>, "columns" | "maxHeight"> {
+  /** Shows each row as a list of labeled values on a narrow screen. */
+  stackable?: boolean;
+  children: ReactNode;
+}
+
+export function TableFrame<Row>({ columns, maxHeight, stackable, children }: FrameProps<Row>) {
   return (
     <Scroll maxHeight={maxHeight}>
       <Table
         className="data-table"
+        data-stackable={stackable}
         verticalSpacing={6}
         borderColor="var(--border)"
         stickyHeader={maxHeight !== undefined}
@@ -72,7 +76,7 @@ export function DataRow<Row>({ columns, row }: { columns: Column<Row>[]; row: Ro
   return (
     <Table.Tr>
       {columns.map(({ title, right, cell }) => (
-        <Table.Td key={title} data-right={right}>
+        <Table.Td key={title} data-label={title} data-right={right}>
           {cell(row)}
         </Table.Td>
       ))}

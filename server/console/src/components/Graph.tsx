@@ -11,11 +11,11 @@ export interface GraphNode {
   content: ReactNode;
 }
 
-/** States that `from` waits for `to` on a lock. */
+/** States that `from` waits for `to` on a lock. Without one, the request of `to` is nested in a grant of `from`. */
 export interface GraphEdge {
   from: string;
   to: string;
-  lock: string;
+  lock?: string;
 }
 
 interface Point {
@@ -48,7 +48,7 @@ function port(node: Point, toward: Point, inset: number): Point {
 export function Graph({ label, nodes, edges }: { label: string; nodes: GraphNode[]; edges: GraphEdge[] }) {
   const arrow = useId();
   const graph = new graphlib.Graph({ multigraph: true });
-  graph.setGraph({ rankdir: "LR", nodesep: 14, ranksep: 50, marginx: 16, marginy: 20 });
+  graph.setGraph({ rankdir: "LR", nodesep: 14, ranksep: 64, marginx: 16, marginy: 20 });
   for (const node of nodes) graph.setNode(node.id, { ...NODE_SIZE });
   for (const edge of edges) graph.setEdge(edge.from, edge.to, { ...LABEL_SIZE, labelpos: "c" }, edge.lock);
   layout(graph);
@@ -56,7 +56,12 @@ export function Graph({ label, nodes, edges }: { label: string; nodes: GraphNode
   const { width, height } = graph.graph();
   const routes = graph.edges().map((edge) => {
     const { x, y, points } = graph.edge(edge);
-    const bends = points.slice(1, -1);
+    // An edge runs horizontally behind its label.
+    const reach = Math.sign(graph.node(edge.w).x - graph.node(edge.v).x) * (LABEL_SIZE.width / 2 - 15);
+    const bends = points.slice(1, -1).flatMap((point: Point) => [
+      { ...point, x: point.x - reach },
+      { ...point, x: point.x + reach },
+    ]);
     const path = curve([port(graph.node(edge.v), bends[0], 0), ...bends, port(graph.node(edge.w), bends.at(-1), 7)]);
     return { key: JSON.stringify(edge), lock: edge.name ?? "", x, y, path };
   });
@@ -84,7 +89,7 @@ export function Graph({ label, nodes, edges }: { label: string; nodes: GraphNode
         ))}
         {routes.map(({ key, lock, x, y }) => (
           <div key={key} className="graph-label" style={{ left: x, top: y, maxWidth: LABEL_SIZE.width }}>
-            <LockLink name={lock} />
+            {lock ? <LockLink name={lock} /> : <span className="secondary">nested acquire</span>}
           </div>
         ))}
       </figure>

@@ -124,7 +124,9 @@ const outcomeColumns: Column<PredictedOutcome>[] = [
     cell: ({ outcome, delay }) => (
       <>
         {humanize(Outcome[outcome])}
-        <div className="secondary">{millis(delay) > 0 ? `lock delay of ${formatDuration(delay)}` : "immediately"}</div>
+        <div className="secondary">
+          {millis(delay) > 0 ? `after a lock delay of ${formatDuration(delay)}` : "immediately"}
+        </div>
       </>
     ),
   },

@@ -1,6 +1,6 @@
 import type { Duration } from "@bufbuild/protobuf/wkt";
 import type { WaitStep } from "@gen/lock_pb";
-import { type Claim, Mode } from "@gen/types_pb";
+import { type Claim, type Grant, Mode } from "@gen/types_pb";
 import { Group } from "@mantine/core";
 import { use } from "react";
 import { Link } from "react-router";
@@ -99,6 +99,19 @@ export function Since({ age }: { age?: Duration }) {
     <>
       <div>{formatDuration(age)}</div>
       {age && <div className="secondary">since {formatTime(start).slice(0, -3)}</div>}
+    </>
+  );
+}
+
+/** The time until a grant's first deadline, and whether the holder can extend it. */
+export function Expiry({ grant }: { grant?: Grant }) {
+  if (!grant?.deadlines) return null;
+  const { sessionMs, leaseMs, maxHoldMs } = grant.deadlines;
+  const final = maxHoldMs > 0 && [sessionMs, leaseMs].every((deadline) => !deadline || deadline >= maxHoldMs);
+  return (
+    <>
+      <div>{formatDuration(grant.expiresIn)}</div>
+      <div className="secondary">{final ? "maximum hold time" : "unless renewed"}</div>
     </>
   );
 }

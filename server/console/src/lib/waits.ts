@@ -9,6 +9,10 @@ export const ownerKey = (who?: { sessionId: bigint; owner: string }) => `${who?.
 export const isQueued = (step: WaitStep) => step.blocker?.kind === BlockerKind.WAITER;
 export const isTombstone = (step: WaitStep) => step.blocker?.kind === BlockerKind.TOMBSTONE;
 
+/** Returns the waits that are nested in a blocker's grant, which stays held until they end (HF-8.1). */
+export const nestedWaits = (waits: Wait[], { blocker, waiting }: WaitStep) =>
+  waiting && blocker?.grantId ? waits.filter((wait) => wait.parentGrantIds.includes(blocker.grantId)) : [];
+
 /** A grant or tombstone at the end of a chain of waits. */
 export interface RootBlocker {
   step: WaitStep;
@@ -29,6 +33,18 @@ export function findRootBlockers(waits: Wait[]): RootBlocker[] {
     waitsByOwner.set(key, [...(waitsByOwner.get(key) ?? []), wait]);
   }
 
+  const successors = new Map(
+    waits
+      .flatMap((wait) => wait.blockers)
+      .map((step) => {
+        const own = waitsByOwner.get(ownerKey(step.blocker)) ?? [];
+        const next = isQueued(step)
+          ? own.filter(({ waiter }) => waiter?.requestId === step.blocker?.requestId)
+          : [...own, ...nestedWaits(waits, step)];
+        return [step, next];
+      }),
+  );
+
   const roots = new Map<bigint | undefined, RootBlocker>();
   for (const start of waits) {
     if (!start.waiter) continue;
@@ -36,10 +52,8 @@ export function findRootBlockers(waits: Wait[]): RootBlocker[] {
     const reached = new Set([start]);
     for (const wait of reached) {
       for (const step of wait.blockers) {
-        const next = waitsByOwner.get(ownerKey(step.blocker)) ?? [];
-        for (const other of next) {
-          if (!isQueued(step) || other.waiter?.requestId === step.blocker?.requestId) reached.add(other);
-        }
+        const next = successors.get(step) ?? [];
+        for (const other of next) reached.add(other);
         if (next.length > 0 || isQueued(step)) continue;
         const root = roots.get(step.blocker?.grantId) ?? {
           step,

@@ -3,7 +3,7 @@ import { Button } from "@mantine/core";
 import { Link } from "react-router";
 import { isPermanent } from "@/api/errors";
 import { useRead } from "@/api/queries";
-import { Claims, Since, Who } from "@/components/cells";
+import { Claims, Expiry, Since, Who } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { LockPath } from "@/components/LockPath";
 import { Page, Panel } from "@/components/layout";
@@ -82,7 +82,7 @@ function Holders({ lock }: { lock: Lock }) {
           { title: "Holder", cell: (holder) => <Who client={holder} /> },
           { title: "Holds", cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} /> },
           { title: "Held for", cell: ({ age }) => <Since age={age} /> },
-          { title: "Expires in", cell: ({ grant }) => formatDuration(grant?.expiresIn) },
+          { title: "Expires in", cell: ({ grant }) => <Expiry grant={grant} /> },
           { title: "Fencing token", right: true, cell: ({ grant }) => grant?.token },
           {
             title: "Action",

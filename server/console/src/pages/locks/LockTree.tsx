@@ -68,9 +68,13 @@ function Level({ parent, depth }: { parent: string; depth: number }) {
       {(!read.data || read.error) && wideRow(<ReadState read={read} />)}
       {read.data?.rows.length === 0 &&
         wideRow(
-          <Empty title="No locks here">
-            A lock is listed while someone holds it or waits for it. Search for its full name to see its history.
-          </Empty>,
+          depth > 0 ? (
+            <span className="secondary">No longer in use</span>
+          ) : (
+            <Empty title="No locks here">
+              A lock is listed while someone holds it or waits for it. Search for its full name to see its history.
+            </Empty>
+          ),
         )}
       {read.data?.rows.map((lock) => (
         <Fragment key={lock.name}>

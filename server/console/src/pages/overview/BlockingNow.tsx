@@ -1,8 +1,10 @@
 import { BrowseService, type ListWaitsResponse } from "@gen/browse_pb";
 import { Box, Group } from "@mantine/core";
+import { useElementSize, useViewportSize } from "@mantine/hooks";
+import { type ReactNode, useState } from "react";
 import { Link } from "react-router";
 import { useNamespaces, useRead } from "@/api/queries";
-import { Advice, BlockerClaims, BlockerWho, Since } from "@/components/cells";
+import { Advice, BlockerClaims, BlockerWho, Clipped, clientName, Since } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Tag } from "@/components/layout";
 import { RevokeBlockerButton } from "@/components/Revoke";
@@ -14,8 +16,6 @@ import { findRootBlockers, type RootBlocker } from "@/lib/waits";
 const MAX_WAITS = 200;
 const MAX_ROWS = 20;
 const LONG_WAIT_MS = 10_000;
-// The height is fixed so that the rest of the page does not move as blockers come and go.
-const HEIGHT = "13.5rem";
 
 const columns: Column<RootBlocker>[] = [
   { title: "Blocker", cell: ({ step }) => <BlockerWho step={step} /> },
@@ -25,8 +25,11 @@ const columns: Column<RootBlocker>[] = [
     title: "Blocks",
     cell: ({ blocked, longestWaitMs }) => (
       <>
-        <Tag tone={longestWaitMs >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blocked.size, "request")}</Tag>
-        <div className="secondary">for up to {formatDuration(longestWaitMs)}</div>
+        <Tag tone={longestWaitMs >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blocked.size, "request")}</Tag> for up
+        to {formatDuration(longestWaitMs)}
+        <Box maw={200}>
+          <Clipped text={[...blocked].map(clientName).join("; ")} secondary />
+        </Box>
       </>
     ),
   },
@@ -36,6 +39,7 @@ const columns: Column<RootBlocker>[] = [
 
 export function BlockingNow() {
   const links = useLinks();
+  const { width } = useViewportSize();
   const waits = useRead(BrowseService.method.listWaits, { namespace: useNamespace(), pageSize: MAX_WAITS });
   return (
     <Panel
@@ -48,10 +52,22 @@ export function BlockingNow() {
         </>
       }
     >
-      <Box mih={HEIGHT}>
+      <SteadyHeight key={width}>
         <Loaded read={waits}>{(data) => <Blockers response={data} />}</Loaded>
-      </Box>
+      </SteadyHeight>
     </Panel>
+  );
+}
+
+/** Grows with its content but never shrinks, so that the page does not jump as blockers come and go. */
+function SteadyHeight({ children }: { children: ReactNode }) {
+  const { ref, height } = useElementSize<HTMLDivElement>();
+  const [tallest, setTallest] = useState(0);
+  if (height > tallest) setTallest(height);
+  return (
+    <Box mih={tallest}>
+      <div ref={ref}>{children}</div>
+    </Box>
   );
 }
 
@@ -72,8 +88,8 @@ function Blockers({ response: { waits, waitsTotal, incomplete } }: { response: L
         rows={roots.slice(0, MAX_ROWS)}
         total={roots.length}
         rowKey={({ step }) => step.blocker?.grantId}
-        maxHeight={HEIGHT}
-        empty={<Box pt={56}>{empty}</Box>}
+        maxHeight="21rem"
+        empty={empty}
       />
       {(waitsTotal > waits.length || incomplete) && (
         <Footnote>

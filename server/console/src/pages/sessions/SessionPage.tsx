@@ -2,7 +2,7 @@ import { BrowseService, type HeldGrant } from "@gen/browse_pb";
 import { EndReason } from "@gen/types_pb";
 import { useParams } from "react-router";
 import { useRead } from "@/api/queries";
-import { Claims, Clipped, Since } from "@/components/cells";
+import { Claims, Clipped, Expiry, Since } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Page, Panel, Properties } from "@/components/layout";
 import { RevokeButton } from "@/components/Revoke";
@@ -17,7 +17,7 @@ const grantColumns: Column<HeldGrant>[] = [
   { title: "Holds", cell: ({ holder }) => <Claims claims={holder?.grant?.claims} metadata={holder?.metadata} all /> },
   { title: "Owner", cell: ({ holder }) => <Clipped text={holder?.owner ?? ""} /> },
   { title: "Held for", cell: ({ holder }) => <Since age={holder?.age} /> },
-  { title: "Expires in", cell: ({ holder }) => formatDuration(holder?.grant?.expiresIn) },
+  { title: "Expires in", cell: ({ holder }) => <Expiry grant={holder?.grant} /> },
   { title: "Fencing token", right: true, cell: ({ holder }) => holder?.grant?.token },
   {
     title: "Action",

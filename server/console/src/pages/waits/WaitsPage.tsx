@@ -9,7 +9,7 @@ import { Empty, Loaded, Notice } from "@/components/states";
 import { WaitsTable } from "@/components/WaitsTable";
 import { formatCount, formatDuration } from "@/lib/format";
 import { useNamespace, useParam } from "@/lib/location";
-import { isQueued, isTombstone, mainBlockers, ownerKey } from "@/lib/waits";
+import { isQueued, isTombstone, mainBlockers, nestedWaits, ownerKey } from "@/lib/waits";
 
 const MAX_DRAWN_WAITS = 30;
 
@@ -85,7 +85,10 @@ function buildGraph(waits: Wait[]) {
     for (const step of mainBlockers(wait)) {
       const id = isTombstone(step) ? `tombstone ${step.blocker?.grantId}` : ownerKey(step.blocker);
       add({ id, ...blockerState(step), content: <BlockerWho step={step} /> });
-      edges.push({ from: ownerKey(wait.waiter), to: id, lock: step.blocker?.name ?? "" });
+      edges.push({ from: ownerKey(wait.waiter), to: id, lock: step.blocker?.name });
+      for (const { waiter } of nestedWaits(waits, step)) {
+        if (ownerKey(waiter) !== id) edges.push({ from: id, to: ownerKey(waiter) });
+      }
     }
   }
   return { nodes: [...nodes.values()], edges };
