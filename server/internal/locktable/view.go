@@ -123,6 +123,7 @@ type WaiterView struct {
 	Until     Millis
 	Metadata  string
 	Converts  GrantID
+	Parents   []GrantID // ascending; shared with the table, so read-only (HF-5.4)
 
 	SessionMetadata string
 }
@@ -207,7 +208,7 @@ func (r *request) view() WaiterView {
 	return WaiterView{
 		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named,
 		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.deadline, Metadata: r.Metadata, Converts: r.converts,
-		Principal: r.session.principal, SessionMetadata: r.session.metadata, Mode: r.named[0].Mode,
+		Principal: r.session.principal, SessionMetadata: r.session.metadata, Mode: r.named[0].Mode, Parents: r.parents,
 	}
 }
 

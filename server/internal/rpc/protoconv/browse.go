@@ -79,6 +79,7 @@ func LockSummary(l *locktable.LockSummary, now locktable.Millis) *v1.LockSummary
 func Waits(waits []locktable.WaitView, now locktable.Millis) (out []*v1.Wait) {
 	for i := range waits {
 		wait := &v1.Wait{Waiter: Waiter(&waits[i].Waiter, now), BlockersTotal: uint32(waits[i].BlockersTotal)}
+		wait.ParentGrantIds = toGrantIDs(waits[i].Waiter.Parents)
 		for j := range waits[i].Blockers {
 			wait.Blockers = append(wait.Blockers, WaitStep(&waits[i].Blockers[j], now))
 		}

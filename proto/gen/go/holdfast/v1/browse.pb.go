@@ -839,8 +839,11 @@ type Wait struct {
 	Blockers []*WaitStep `protobuf:"bytes,2,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// Total number of direct blockers.
 	BlockersTotal uint32 `protobuf:"varint,3,opt,name=blockers_total,json=blockersTotal,proto3" json:"blockers_total,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// IDs of the grants in which the request is nested, in ascending order (HF-5.4). A request that
+	// waits for one of them also waits for this request (HF-8.1).
+	ParentGrantIds []int64 `protobuf:"varint,4,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Wait) Reset() {
@@ -892,6 +895,13 @@ func (x *Wait) GetBlockersTotal() uint32 {
 		return x.BlockersTotal
 	}
 	return 0
+}
+
+func (x *Wait) GetParentGrantIds() []int64 {
+	if x != nil {
+		return x.ParentGrantIds
+	}
+	return nil
 }
 
 // GetSessionRequest identifies a session.
@@ -1683,11 +1693,12 @@ const file_holdfast_v1_browse_proto_rawDesc = "" +
 	"incomplete\x18\x03 \x01(\bR\n" +
 	"incomplete\x12(\n" +
 	"\x05stamp\x18\x04 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x8d\x01\n" +
+	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xb7\x01\n" +
 	"\x04Wait\x12+\n" +
 	"\x06waiter\x18\x01 \x01(\v2\x13.holdfast.v1.WaiterR\x06waiter\x121\n" +
 	"\bblockers\x18\x02 \x03(\v2\x15.holdfast.v1.WaitStepR\bblockers\x12%\n" +
-	"\x0eblockers_total\x18\x03 \x01(\rR\rblockersTotal\"\x83\x01\n" +
+	"\x0eblockers_total\x18\x03 \x01(\rR\rblockersTotal\x12(\n" +
+	"\x10parent_grant_ids\x18\x04 \x03(\x03R\x0eparentGrantIds\"\x83\x01\n" +
 	"\x11GetSessionRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n" +
