@@ -5,10 +5,11 @@ CONSOLE_READY := $(CONSOLE)/node_modules/ready
 CONSOLE_BUILT := $(CONSOLE)/dist/app/index.html
 
 # Vite needs Node 20.19 or 22.12, the versions from which `require` loads ES modules.
-HAVE_NODE := $(shell command -v npm > /dev/null && node -p process.features.require_module 2> /dev/null)
+# `make build WITH_CONSOLE=false` skips the console and the download of its dependencies.
+WITH_CONSOLE ?= $(shell command -v npm > /dev/null && node -p process.features.require_module 2> /dev/null)
 
 .PHONY: console-build
-ifeq ($(HAVE_NODE),true)
+ifeq ($(WITH_CONSOLE),true)
 console-build: $(CONSOLE_BUILT)
 else
 console-build:

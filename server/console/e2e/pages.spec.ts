@@ -26,6 +26,7 @@ test("every page shows its data, passes axe in both themes and fits a phone", as
     await page.setViewportSize({ width: 1440, height: 900 });
     await page.goto(`${route}ns=tour`);
     await expect(page.getByRole("main")).toContainText(content);
+    await expect(page.getByRole("alert")).toHaveCount(0);
     await expectAccessible(page);
     await page.setViewportSize({ width: 390, height: 800 });
     await expect.poll(() => page.evaluate(() => document.documentElement.scrollWidth), route).toBe(390);

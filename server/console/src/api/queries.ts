@@ -30,7 +30,11 @@ credentials.subscribe(() => {
   if (!credentials.get().token) queryClient.clear();
 });
 
-function usePolling<T>(queryKey: QueryKey, read: (signal: AbortSignal) => Promise<T>, refresh: Refresh) {
+function usePolling<T>(
+  queryKey: QueryKey,
+  read: (signal: AbortSignal) => Promise<T>,
+  interval: (data?: T) => number | false,
+) {
   const isPaused = paused.useValue();
   const query = useQuery({
     queryKey,
@@ -38,7 +42,7 @@ function usePolling<T>(queryKey: QueryKey, read: (signal: AbortSignal) => Promis
     refetchInterval: ({ state }) => {
       // Every denied call is audited, so polling would flood the audit log.
       if (isPaused || isPermanent(state.error)) return false;
-      return state.error ? Refresh.fast : refresh;
+      return state.error ? Refresh.fast : interval(state.data);
     },
   });
 
@@ -66,7 +70,11 @@ export function useRead<I extends DescMessage, O extends DescMessage>(
   refresh: Refresh = Refresh.fast,
 ): Read<MessageShape<O>> {
   const key = createConnectQueryKey({ schema: method, input, cardinality: "finite" });
-  return usePolling(key, (signal) => call(method, input, { signal }), refresh);
+  return usePolling(
+    key,
+    (signal) => call(method, input, { signal }),
+    () => refresh,
+  );
 }
 
 export interface Paging {
@@ -111,7 +119,12 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
     } while (pageToken && rows.length < size && responses.length < MAX_CALLS_PER_PAGE);
     return { rows, responses, nextPageToken: pageToken };
   };
-  const read = usePolling([list, tokens.at(-1)], readPage, refresh);
+  // A page that takes many calls is expensive for the node, so it is polled less often.
+  const read = usePolling(
+    [list, tokens.at(-1)],
+    readPage,
+    (page) => refresh && refresh * (page?.responses.length ?? 1),
+  );
 
   const nextToken = read.data?.nextPageToken;
   const paging: Paging = {

@@ -9,6 +9,8 @@ export interface ChartSpec {
   title: string;
   series: { label: string; color: string }[];
   format: (value: number) => string;
+  /** The allowed distances between ticks of the value axis. Default: decimal steps. */
+  steps?: number[];
 }
 
 const HEIGHT = 140;
@@ -40,6 +42,7 @@ function plotOptions(spec: ChartSpec, width: number, dark: boolean): uPlot.Optio
         ...axis,
         size: 54,
         space: 26,
+        incrs: spec.steps,
         grid: { stroke: "#8884", width: 1 },
         values: (_, values) => values.map(spec.format),
       },

@@ -125,7 +125,7 @@ const outcomeColumns: Column<PredictedOutcome>[] = [
       <>
         {humanize(Outcome[outcome])}
         <div className="secondary">
-          {millis(delay) > 0 ? `after a lock delay of ${formatDuration(delay)}` : "immediately"}
+          {millis(delay) > 0 ? `within ${formatDuration(delay)} (lock delay)` : "immediately"}
         </div>
       </>
     ),

@@ -1,6 +1,6 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { type GetStatsResponse, type LockActivity, StatsAccuracy, StatsService } from "@gen/stats_pb";
-import { SegmentedControl, SimpleGrid } from "@mantine/core";
+import { Center, SegmentedControl, SimpleGrid } from "@mantine/core";
 import { Refresh, useRead } from "@/api/queries";
 import { formatCompact, formatCount, formatDuration, formatTime, millis, NONE } from "@/lib/format";
 import { useNamespace, useParam } from "@/lib/location";
@@ -70,9 +70,15 @@ interface ActivityChart extends ChartSpec {
 const BLUE = "#5c7cfa";
 const AMBER = "#d9820b";
 
+const DURATION_STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500].concat(
+  [1000, 60_000].flatMap((unit) => [1, 2, 5, 10, 20, 30].map((count) => count * unit)),
+  [1, 2, 6, 12, 24, 120, 720, 8760].map((hours) => hours * 3_600_000),
+);
+
 const percentileChart = (title: string, field: "waitTime" | "holdTime"): ActivityChart => ({
   title,
   format: formatDuration,
+  steps: DURATION_STEPS,
   series: [
     { label: "p50", color: BLUE, value: (a) => (a[field]?.count ? millis(a[field].p50) : null) },
     { label: "p99", color: AMBER, value: (a) => (a[field]?.count ? millis(a[field].p99) : null) },
@@ -111,7 +117,15 @@ export function StatsCharts({ stats }: { stats: GetStatsResponse }) {
     <SimpleGrid cols={{ base: 1, md: 3 }}>
       {CHARTS.map((chart) => (
         <Panel key={chart.title} title={chart.title}>
-          <Chart spec={chart} data={[times, ...values(chart)]} />
+          {values(chart)
+            .flat()
+            .some((value) => value !== null) ? (
+            <Chart spec={chart} data={[times, ...values(chart)]} />
+          ) : (
+            <Center h={166} c="dimmed">
+              No data in this period
+            </Center>
+          )}
         </Panel>
       ))}
     </SimpleGrid>

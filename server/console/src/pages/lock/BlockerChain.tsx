@@ -5,17 +5,27 @@ import { useState } from "react";
 import { useRead } from "@/api/queries";
 import { Advice, BlockerClaims, BlockerWho, clientName, Since } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
-import { Panel } from "@/components/layout";
+import { Footnote, Panel } from "@/components/layout";
 import { RevokeBlockerButton } from "@/components/Revoke";
 import { Empty, Loaded } from "@/components/states";
 import { printable } from "@/lib/format";
 import { useNamespace } from "@/lib/location";
+import { ownerKey } from "@/lib/waits";
+
+// The length at which ExplainWait truncates a chain.
+const MAX_STEPS = 64;
 
 const requestKey = (waiter: Waiter) => `${waiter.sessionId}/${waiter.requestId}`;
 
 /** Reorders the server's breadth-first list so that each step follows the one that it blocks. */
 function depthFirst(steps: WaitStep[], parent = 0): WaitStep[] {
   return steps.flatMap((step, index) => (step.blocksStep === parent ? [step, ...depthFirst(steps, index + 1)] : []));
+}
+
+/** Every waiter in a queue has the same blockers, so this keeps only the nearest mention of each. */
+function withoutRepeats(steps: WaitStep[]): WaitStep[] {
+  const id = ({ blocker }: WaitStep) => `${ownerKey(blocker)}/${blocker?.grantId}/${blocker?.requestId}`;
+  return depthFirst(steps).filter((step) => step === steps.find((other) => id(other) === id(step)));
 }
 
 export function BlockerChain({ lock }: { lock: Lock }) {
@@ -50,7 +60,7 @@ export function BlockerChain({ lock }: { lock: Lock }) {
       <Loaded read={read}>
         {({ steps }) => (
           <DataTable
-            rows={depthFirst(steps)}
+            rows={withoutRepeats(steps)}
             maxHeight="22rem"
             empty={<Empty title="The request is no longer waiting" />}
             columns={[
@@ -73,6 +83,9 @@ export function BlockerChain({ lock }: { lock: Lock }) {
           />
         )}
       </Loaded>
+      {read.data?.steps.length === MAX_STEPS && (
+        <Footnote>The chain may be incomplete. Choose a request nearer the front of the queue.</Footnote>
+      )}
     </Panel>
   );
 }

@@ -65,6 +65,11 @@ export function History({ name, windowMs }: { name: string; windowMs: number }) 
           const certain = !incomplete && !paging.next && !paging.previous;
           return (
             <>
+              {(paging.next || paging.previous) && (
+                <Notice tone="neutral" title="This is one of several pages">
+                  Holds and waits on the other pages are not drawn.
+                </Notice>
+              )}
               {incomplete && <Gaps response={incomplete} />}
               {rows.length > 0 && (
                 <Timeline
