@@ -10,17 +10,6 @@ export default defineConfig({
   expect: { timeout: 30_000 },
   projects: [
     { name: "unit", testDir: "src" },
-    {
-      name: "e2e",
-      testDir: "e2e",
-      use: {
-        // The nodes' certificates come from a CA that the test creates.
-        ignoreHTTPSErrors: true,
-        actionTimeout: 30_000,
-        viewport: { width: 1440, height: 900 },
-        timezoneId: "Asia/Kolkata",
-        screenshot: "only-on-failure",
-      },
-    },
+    { name: "e2e", testDir: "e2e", use: { screenshot: "only-on-failure" } },
   ],
 });

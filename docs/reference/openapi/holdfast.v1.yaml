@@ -1734,6 +1734,90 @@ components:
       title: GetPolicyResponse
       additionalProperties: false
       description: GetPolicyResponse contains the current policy.
+    holdfast.v1.GetSessionRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session. Required.
+          pattern: ^[0-9]{1,20}$
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the session must be in this namespace.
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of grants, and of waits, to return, from 1 to 1,000. Default: 100.'
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds from its local state, which may be out of date. By default the read
+             is linearizable (HF-9.1).
+      title: GetSessionRequest
+      additionalProperties: false
+      description: GetSessionRequest identifies a session.
+      required: [sessionId]
+    holdfast.v1.GetSessionResponse:
+      type: object
+      properties:
+        session:
+          title: session
+          description: The session, with its total numbers of grants and waits.
+          $ref: '#/components/schemas/holdfast.v1.SessionInfo'
+        grants:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.HeldGrant'
+          title: grants
+          description: Its oldest grants. Truncated to 1 MiB.
+        waits:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Wait'
+          title: waits
+          description: Its oldest waits. Truncated to 1 MiB.
+        ended:
+          title: ended
+          description: Set if the session has ended. An ended session is retained for up to 10 minutes (HF-2.3).
+          $ref: '#/components/schemas/holdfast.v1.EndReason'
+        detail:
+          type: string
+          title: detail
+          description: The operator's explanation for a revocation, if one was provided.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: GetSessionResponse
+      additionalProperties: false
+      description: GetSessionResponse describes a session.
+    holdfast.v1.GetSignInOptionsRequest:
+      type: object
+      title: GetSignInOptionsRequest
+      additionalProperties: false
+      description: GetSignInOptionsRequest is empty.
+    holdfast.v1.GetSignInOptionsResponse:
+      type: object
+      properties:
+        authenticationEnabled:
+          type: boolean
+          title: authentication_enabled
+          description: True if calls need a credential. Tokens are then always accepted.
+        oidc:
+          title: oidc
+          description: Set if `console.oidc.provider` is configured.
+          $ref: '#/components/schemas/holdfast.v1.OidcSignIn'
+      title: GetSignInOptionsResponse
+      additionalProperties: false
+      description: GetSignInOptionsResponse describes the ways to sign in to the responding node.
     holdfast.v1.GetStatsRequest:
       type: object
       properties:
@@ -2020,6 +2104,20 @@ components:
       additionalProperties: false
       description: GrantRef identifies a grant and the session that holds it.
       required: [grantId]
+    holdfast.v1.HeldGrant:
+      type: object
+      properties:
+        holder:
+          title: holder
+          description: The grant and its holder. `holder.mode` is that of the first claim.
+          $ref: '#/components/schemas/holdfast.v1.Holder'
+        lockDelay:
+          title: lock_delay
+          description: Time for which the locks stay blocked if the grant is revoked or expires (HF-4.11).
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: HeldGrant
+      additionalProperties: false
+      description: HeldGrant describes a grant as a whole.
     holdfast.v1.HistoryGap:
       type: object
       properties:
@@ -2335,6 +2433,58 @@ components:
       title: ListAuditRecordsResponse
       additionalProperties: false
       description: ListAuditRecordsResponse is a page of records.
+    holdfast.v1.ListChildrenRequest:
+      type: object
+      properties:
+        parent:
+          type: string
+          title: parent
+          description: 'Name whose children are listed, such as `orders`. Default: the top level.'
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to read from. Default: `default`.'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of children to return, from 1 to 1,000. Default: 100.'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds from its local state, which may be out of date. By default the read
+             is linearizable (HF-9.1).
+      title: ListChildrenRequest
+      additionalProperties: false
+      description: ListChildrenRequest selects a page of the names directly below a name.
+    holdfast.v1.ListChildrenResponse:
+      type: object
+      properties:
+        locks:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.LockSummary'
+          title: locks
+          description: Children, sorted by name. A page can be short even if more follow.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListChildrenResponse
+      additionalProperties: false
+      description: ListChildrenResponse is a page of children.
     holdfast.v1.ListDeadlocksRequest:
       type: object
       properties:
@@ -2433,6 +2583,88 @@ components:
       additionalProperties: false
       description: ListLocksResponse is a page of locks.
       required: [stamp, cluster]
+    holdfast.v1.ListNamespacesRequest:
+      type: object
+      properties:
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of namespaces to return, from 1 to 1,000. Default: 100.'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds from its local state, which may be out of date. By default the read
+             is linearizable (HF-9.1).
+      title: ListNamespacesRequest
+      additionalProperties: false
+      description: ListNamespacesRequest selects a page of namespaces.
+    holdfast.v1.ListNamespacesResponse:
+      type: object
+      properties:
+        namespaces:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.NamespaceInfo'
+          title: namespaces
+          description: Namespaces, sorted by name.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListNamespacesResponse
+      additionalProperties: false
+      description: ListNamespacesResponse is a page of namespaces.
+    holdfast.v1.ListQuotaUsageRequest:
+      type: object
+      properties:
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of entries to return, from 1 to 1,000. Default: 100.'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+      title: ListQuotaUsageRequest
+      additionalProperties: false
+      description: ListQuotaUsageRequest selects a page of namespaces and principals.
+    holdfast.v1.ListQuotaUsageResponse:
+      type: object
+      properties:
+        usage:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.QuotaUsage'
+          title: usage
+          description: Namespaces and then principals, each sorted by name.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListQuotaUsageResponse
+      additionalProperties: false
+      description: ListQuotaUsageResponse is a page of namespaces and principals.
     holdfast.v1.ListSessionsRequest:
       type: object
       properties:
@@ -2516,6 +2748,60 @@ components:
       title: ListTokensResponse
       additionalProperties: false
       description: ListTokensResponse is a page of tokens.
+    holdfast.v1.ListWaitsRequest:
+      type: object
+      properties:
+        prefix:
+          type: string
+          title: prefix
+          description: 'Restricts the list to requests for this name or its descendants. Default: all locks.'
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to read from. Default: `default`.'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of waits to return, from 1 to 1,000. Default: 100.'
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds from its local state, which may be out of date. By default the read
+             is linearizable (HF-9.1).
+      title: ListWaitsRequest
+      additionalProperties: false
+      description: ListWaitsRequest selects current waits.
+    holdfast.v1.ListWaitsResponse:
+      type: object
+      properties:
+        waits:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Wait'
+          title: waits
+          description: Waits, longest first. Truncated to 1 MiB.
+        waitsTotal:
+          type: integer
+          title: waits_total
+          description: Number of matching waits, including those omitted from `waits`.
+        incomplete:
+          type: boolean
+          title: incomplete
+          description: |-
+            True if the namespace has too many waits to examine. The response then covers only the front of
+             the wait order.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: ListWaitsResponse
+      additionalProperties: false
+      description: ListWaitsResponse lists current waits.
     holdfast.v1.Lock:
       type: object
       properties:
@@ -2678,6 +2964,44 @@ components:
       title: LockStats
       additionalProperties: false
       description: LockStats describes a name together with its descendants.
+    holdfast.v1.LockSummary:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Full name, such as `orders/42`.
+        hasChildren:
+          type: boolean
+          title: has_children
+          description: True if a name below this one is in use.
+        restricted:
+          type: boolean
+          title: restricted
+          description: True if the caller may read only part of the subtree. The remaining fields are then omitted.
+        mode:
+          title: mode
+          description: Combined mode of all holders, including implied ones. Unspecified if there is no holder.
+          $ref: '#/components/schemas/holdfast.v1.Mode'
+        holdersTotal:
+          type: integer
+          title: holders_total
+          description: Number of grants on this name or below it.
+        waitersTotal:
+          type: integer
+          title: waiters_total
+          description: Number of requests in this name's queue, which includes acquires of names below it.
+        tombstonesTotal:
+          type: integer
+          title: tombstones_total
+          description: Number of lock-delay tombstones on this name or below it.
+        oldestHolder:
+          title: oldest_holder
+          description: The oldest of the grants, if there is one.
+          $ref: '#/components/schemas/holdfast.v1.Holder'
+      title: LockSummary
+      additionalProperties: false
+      description: LockSummary summarizes a name and its subtree.
     holdfast.v1.Member:
       type: object
       properties:
@@ -2708,6 +3032,19 @@ components:
           title: applied_index
           format: int64
           description: Last Raft index that the member applied; 0 if the member could not be reached.
+          pattern: ^[0-9]{1,20}$
+        name:
+          type: string
+          title: name
+          description: Name of the node, which is the prefix of its ID. Names need not be unique.
+        lag:
+          type: string
+          title: lag
+          format: int64
+          description: |-
+            Number of log entries by which `applied_index` trails the most advanced reachable member; 0 if
+             the member could not be reached. Members are sampled at slightly different times, so a small
+             lag is normal under load.
           pattern: ^[0-9]{1,20}$
       title: Member
       additionalProperties: false
@@ -2775,6 +3112,68 @@ components:
       description: |-
         Mode is the access mode of a lock. Two owners can hold the same name only if their modes are
          compatible (HF-3.1).
+    holdfast.v1.NamespaceInfo:
+      type: object
+      properties:
+        name:
+          type: string
+          title: name
+          description: Name of the namespace.
+        restricted:
+          type: boolean
+          title: restricted
+          description: True if the caller may read only part of the namespace. The counts are then omitted.
+        locks:
+          type: string
+          title: locks
+          format: int64
+          description: Number of names in use, including ancestors.
+          pattern: ^[0-9]{1,20}$
+        sessions:
+          type: string
+          title: sessions
+          format: int64
+          description: Number of live sessions.
+          pattern: ^[0-9]{1,20}$
+        waiters:
+          type: string
+          title: waiters
+          format: int64
+          description: Number of queued requests.
+          pattern: ^[0-9]{1,20}$
+      title: NamespaceInfo
+      additionalProperties: false
+      description: NamespaceInfo summarizes a namespace.
+    holdfast.v1.OidcSignIn:
+      type: object
+      properties:
+        provider:
+          type: string
+          title: provider
+          description: Name of the provider in `auth.oidc`.
+        issuer:
+          type: string
+          title: issuer
+          description: Issuer URL, at which the provider's endpoints are discovered.
+        clientId:
+          type: string
+          title: client_id
+          description: OAuth client ID.
+        scopes:
+          type: array
+          items:
+            type: string
+          title: scopes
+          description: Scopes to request. They include `openid`.
+        useAccessToken:
+          type: boolean
+          title: use_access_token
+          description: |-
+            True if the bearer token is the access token, because the audience that the node requires is
+             not the client ID. Otherwise it is the ID token.
+      title: OidcSignIn
+      additionalProperties: false
+      description: OidcSignIn describes a public OIDC client for the authorization code flow with PKCE.
     holdfast.v1.OpenSessionRequest:
       type: object
       properties:
@@ -2936,6 +3335,105 @@ components:
       description: |-
         Policy is the replicated configuration of access control, quotas and auditing. A policy file is
          this message in YAML or JSON.
+    holdfast.v1.PredictedOutcome:
+      type: object
+      properties:
+        waiter:
+          title: waiter
+          description: The request, without its position.
+          $ref: '#/components/schemas/holdfast.v1.Waiter'
+        outcome:
+          title: outcome
+          description: Its outcome.
+          $ref: '#/components/schemas/holdfast.v1.Outcome'
+        delay:
+          title: delay
+          description: Time from the revocation to the outcome. It is 0 unless a lock delay applies.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: PredictedOutcome
+      additionalProperties: false
+      description: PredictedOutcome is how a queued request would end.
+    holdfast.v1.PreviewRevokeRequest:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session. Required.
+          pattern: ^[0-9]{1,20}$
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of one of its grants, or 0 for the whole session.
+          pattern: ^[0-9]{1,20}$
+        namespace:
+          type: string
+          title: namespace
+          description: If set, the session must be in this namespace.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds from its local state, which may be out of date. By default the read
+             is linearizable (HF-9.1).
+      title: PreviewRevokeRequest
+      additionalProperties: false
+      description: PreviewRevokeRequest identifies a grant or a session.
+      required: [sessionId]
+    holdfast.v1.PreviewRevokeResponse:
+      type: object
+      properties:
+        allowed:
+          type: boolean
+          title: allowed
+          description: True if the caller is allowed to perform the revocation.
+        lost:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.HeldGrant'
+          title: lost
+          description: The grants that would be revoked, oldest first.
+        lostTotal:
+          type: integer
+          title: lost_total
+          description: Total number of such grants.
+        next:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.PredictedOutcome'
+          title: next
+          description: The requests that would be granted, in order.
+        nextTotal:
+          type: integer
+          title: next_total
+          description: Total number of such requests.
+        aborted:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.PredictedOutcome'
+          title: aborted
+          description: |-
+            The requests that would end without a grant, such as those of a revoked session and those whose
+             wait limit expires during the lock delay.
+        incomplete:
+          type: boolean
+          title: incomplete
+          description: True if too many grants and requests are involved. `next` and `aborted` are then unknown.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: PreviewRevokeResponse
+      additionalProperties: false
+      description: |-
+        PreviewRevokeResponse is what a revocation would do, if all other holders keep their locks and no
+         request arrives in the meantime. Each list is truncated to 100 entries or 1 MiB.
     holdfast.v1.PromoteMemberRequest:
       type: object
       properties:
@@ -3000,6 +3498,48 @@ components:
       description: |-
         Quota limits one namespace or one principal. A request must satisfy the quotas of both. A limit
          of 0 means unlimited.
+    holdfast.v1.QuotaUsage:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: The namespace, or empty for a principal.
+        principal:
+          type: string
+          title: principal
+          description: The principal. Without authentication, all callers count as the empty principal.
+        quota:
+          title: quota
+          description: The quota that applies, which may be the one for `*`. A limit of 0 means unlimited.
+          $ref: '#/components/schemas/holdfast.v1.Quota'
+        sessions:
+          type: string
+          title: sessions
+          format: int64
+          description: Number of live sessions.
+          pattern: ^[0-9]{1,20}$
+        grants:
+          type: string
+          title: grants
+          format: int64
+          description: Number of grants, including queued acquires.
+          pattern: ^[0-9]{1,20}$
+        waiters:
+          type: string
+          title: waiters
+          format: int64
+          description: Number of queued requests.
+          pattern: ^[0-9]{1,20}$
+        bytes:
+          type: string
+          title: bytes
+          format: int64
+          description: Size of the replicated state, in bytes (HF-16.2).
+          pattern: ^[0-9]{1,20}$
+      title: QuotaUsage
+      additionalProperties: false
+      description: QuotaUsage is what one namespace or principal uses of its quota (HF-16.1).
     holdfast.v1.ReleaseRequest:
       type: object
       properties:
@@ -3350,6 +3890,65 @@ components:
       title: Rule
       additionalProperties: false
       description: Rule allows actions on a set of locks, or on the cluster.
+    holdfast.v1.SearchLocksRequest:
+      type: object
+      properties:
+        query:
+          type: string
+          title: query
+          description: String to find anywhere in the full name, 1 to 512 bytes. The case of ASCII letters is ignored.
+        prefix:
+          type: string
+          title: prefix
+          description: 'Restricts the search to this name and its descendants (HF-1.3). Default: all locks.'
+        namespace:
+          type: string
+          title: namespace
+          description: 'Namespace to read from. Default: `default`.'
+        pageSize:
+          type: integer
+          title: page_size
+          description: 'Maximum number of locks to return, from 1 to 1,000. Default: 100.'
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+        stale:
+          type: boolean
+          title: stale
+          description: |-
+            If true, the node responds from its local state, which may be out of date. By default the read
+             is linearizable (HF-9.1).
+      title: SearchLocksRequest
+      additionalProperties: false
+      description: SearchLocksRequest selects a page of matching locks.
+      required: [query]
+    holdfast.v1.SearchLocksResponse:
+      type: object
+      properties:
+        locks:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.LockSummary'
+          title: locks
+          description: |-
+            Matches, sorted by name. The work of one call is limited, so a page can be short or empty even
+             if more follow.
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+        stamp:
+          title: stamp
+          description: Log position and cluster time of the state that was read.
+          $ref: '#/components/schemas/holdfast.v1.Stamp'
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+      title: SearchLocksResponse
+      additionalProperties: false
+      description: SearchLocksResponse is a page of matching locks.
     holdfast.v1.SessionEventKind:
       type: string
       title: SessionEventKind
@@ -3534,6 +4133,36 @@ components:
       title: TransferLeadershipResponse
       additionalProperties: false
       description: TransferLeadershipResponse identifies the new leader.
+    holdfast.v1.Wait:
+      type: object
+      properties:
+        waiter:
+          title: waiter
+          description: The request. Its `mode` is that of its first claim.
+          $ref: '#/components/schemas/holdfast.v1.Waiter'
+        blockers:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.WaitStep'
+          title: blockers
+          description: 'The first 16 blockers: holders, then tombstones, then waiters in queue order (HF-4.2).'
+        blockersTotal:
+          type: integer
+          title: blockers_total
+          description: Total number of direct blockers.
+        parentGrantIds:
+          type: array
+          items:
+            type: string
+            format: int64
+            pattern: ^[0-9]{1,20}$
+          title: parent_grant_ids
+          description: |-
+            IDs of the grants in which the request is nested, in ascending order (HF-5.4). A request that
+             waits for one of them also waits for this request (HF-8.1).
+      title: Wait
+      additionalProperties: false
+      description: Wait is a queued request with its direct blockers.
     holdfast.v1.WaitStep:
       type: object
       properties:
@@ -3563,6 +4192,38 @@ components:
           description: |-
             True if less than a third of the session's TTL remains, which suggests that its client has
              stopped renewing it.
+        principal:
+          type: string
+          title: principal
+          description: Principal that owns the blocker's session. Empty if authentication is disabled.
+        metadata:
+          type: string
+          title: metadata
+          description: Metadata of the blocker's grant or request.
+        claims:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Claim'
+          title: claims
+          description: |-
+            All claims that the blocker's grant or request named. They show the cause of a conflict on an
+             ancestor.
+        blocksStep:
+          type: integer
+          title: blocks_step
+          description: |-
+            One-based index of the earlier step whose owner, or a request nested in whose grant, waits for
+             this blocker. 0 for a direct blocker.
+        waiting:
+          type: boolean
+          title: waiting
+          description: |-
+            True if the blocker's owner, or a request nested in its grant, is itself waiting. A holder that
+             is not waiting is a root cause of the wait.
+        lockDelay:
+          title: lock_delay
+          description: For a tombstone, the remaining lock delay. For a holder, the delay that a revocation would start.
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: WaitStep
       additionalProperties: false
       description: WaitStep is one blocker in the chain that `ExplainWait` returns.
@@ -3627,6 +4288,10 @@ components:
           type: string
           title: principal
           description: Principal that owns the session. Empty if authentication is disabled.
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the waiter's session.
       title: Waiter
       additionalProperties: false
       description: Waiter describes one queued request on a lock name.
@@ -4067,6 +4732,45 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.GetPolicyResponse'
+  /holdfast.v1.AuthService/GetSignInOptions:
+    post:
+      tags:
+        - AuthService
+      summary: GetSignInOptions
+      description: |-
+        GetSignInOptions tells a browser how to obtain a credential. It needs neither a credential nor
+         a quorum (HF-21.3).
+      operationId: AuthService_GetSignInOptions
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetSignInOptionsRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetSignInOptionsResponse'
+      security: []
   /holdfast.v1.AuthService/ListTokens:
     post:
       tags:
@@ -4217,6 +4921,274 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.WhoAmIResponse'
+  /holdfast.v1.BrowseService/GetSession:
+    post:
+      tags:
+        - BrowseService
+      summary: GetSession
+      description: |-
+        GetSession returns a session with its grants and waits (HF-9.8). It fails with
+         SESSION_NOT_FOUND if the session is unknown, or if it is another principal's and the caller may
+         not read its whole namespace.
+      operationId: BrowseService_GetSession
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.GetSessionRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.GetSessionResponse'
+  /holdfast.v1.BrowseService/ListChildren:
+    post:
+      tags:
+        - BrowseService
+      summary: ListChildren
+      description: |-
+        ListChildren returns one level of the lock hierarchy (HF-9.6). Its cost does not depend on the
+         number of locks further down.
+      operationId: BrowseService_ListChildren
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListChildrenRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListChildrenResponse'
+  /holdfast.v1.BrowseService/ListNamespaces:
+    post:
+      tags:
+        - BrowseService
+      summary: ListNamespaces
+      description: |-
+        ListNamespaces returns the namespaces in which the caller may read something: those that are in
+         use, those that its roles name, and `default` (HF-9.5).
+      operationId: BrowseService_ListNamespaces
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListNamespacesRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListNamespacesResponse'
+  /holdfast.v1.BrowseService/ListQuotaUsage:
+    post:
+      tags:
+        - BrowseService
+      summary: ListQuotaUsage
+      description: |-
+        ListQuotaUsage returns the usage and quota of every namespace, and then of every principal, that
+         has state in the cluster (HF-9.5). It requires the `audit` or `admin` action.
+      operationId: BrowseService_ListQuotaUsage
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListQuotaUsageRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListQuotaUsageResponse'
+  /holdfast.v1.BrowseService/ListWaits:
+    post:
+      tags:
+        - BrowseService
+      summary: ListWaits
+      description: |-
+        ListWaits returns the longest current waits with their direct blockers (HF-9.7). These are the
+         edges of the wait-for graph, whose nodes are identified by session ID and owner key.
+      operationId: BrowseService_ListWaits
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListWaitsRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListWaitsResponse'
+  /holdfast.v1.BrowseService/PreviewRevoke:
+    post:
+      tags:
+        - BrowseService
+      summary: PreviewRevoke
+      description: |-
+        PreviewRevoke predicts the effect of `AdminService.RevokeGrant` or `RevokeSession` (HF-9.9). It
+         needs only read access. It fails with NOT_HOLDER for a grant, or SESSION_NOT_FOUND for a session,
+         that is unknown, has ended or is not visible.
+      operationId: BrowseService_PreviewRevoke
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.PreviewRevokeRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.PreviewRevokeResponse'
+  /holdfast.v1.BrowseService/SearchLocks:
+    post:
+      tags:
+        - BrowseService
+      summary: SearchLocks
+      description: |-
+        SearchLocks returns the locks whose names contain a string (HF-9.6). It scans the names, so it
+         should not be polled.
+      operationId: BrowseService_SearchLocks
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.SearchLocksRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.SearchLocksResponse'
   /holdfast.v1.ClusterService/AddMember:
     post:
       tags:
@@ -5106,16 +6078,6 @@ tags:
       AuthService manages the policy and API tokens, and lets callers inspect their own access.
        While authentication is disabled, anyone may use it, and roles and tokens are stored but not
        enforced (HF-15.11).
-  - name: ClusterService
-    description: |-
-      ClusterService reports cluster health and manages membership and leadership. If a change fails
-       with OUTCOME_UNKNOWN, check `GetStatus` before repeating it.
-  - name: EncryptionService
-    description: |-
-      EncryptionService manages encryption at rest. The responding node contacts every member, and
-       reports a member's failure in `MemberEncryption.error`. Both methods require the `operate` action.
-  - name: HistoryService
-    description: HistoryService reads the lock history of the node that receives the call (HF-20).
   - name: LockService
     description: |-
       LockService acquires, converts, releases and inspects locks. Any node accepts any call and
@@ -5130,6 +6092,21 @@ tags:
     description: |-
       SessionService manages sessions. A session represents a live client: the client must renew it
        within its TTL, and when it ends, so do all of its grants and queued requests (HF-2.3).
+  - name: BrowseService
+    description: |-
+      BrowseService provides the reads with which operators explore a cluster, such as in the web
+       console. No method changes anything. Responses contain only what the caller may read (HF-15.7,
+       HF-15.8).
+  - name: ClusterService
+    description: |-
+      ClusterService reports cluster health and manages membership and leadership. If a change fails
+       with OUTCOME_UNKNOWN, check `GetStatus` before repeating it.
+  - name: EncryptionService
+    description: |-
+      EncryptionService manages encryption at rest. The responding node contacts every member, and
+       reports a member's failure in `MemberEncryption.error`. Both methods require the `operate` action.
+  - name: HistoryService
+    description: HistoryService reads the lock history of the node that receives the call (HF-20).
   - name: StatsService
     description: |-
       StatsService reports how locks were used during the last hour (HF-19). Every node derives the

@@ -46,14 +46,14 @@ test("a wrong token is rejected, and a revoked one signs the user out", async ({
   await expect(page.getByText("Sign in again")).toBeVisible();
 });
 
-test("OIDC sign-in returns to the deep link, and refreshes a rejected token", async ({ page, baseURL }) => {
+test("OIDC sign-in returns to the deep link, and refreshes a rejected token", async ({ page }) => {
   await page.goto("roles?ns=team");
   await button(page, "Sign in with corp").click();
   await page.locator("[name=login]").fill("on-call-1");
   await page.locator("[name=password]").fill("any");
   await page.keyboard.press("Enter");
   await button(page, "Continue").click();
-  await expect(page).toHaveURL(`${baseURL}roles?ns=team`);
+  await expect(page).toHaveURL("roles?ns=team");
   await expect(panel(page, "Your access")).toContainText(/oidc:corp:on-call-1.*group:corp:sre.*revoke/);
 
   await page.evaluate(() => sessionStorage.setItem("holdfast.token", "no-longer-valid"));

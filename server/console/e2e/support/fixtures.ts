@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import path from "node:path";
 import { AxeBuilder } from "@axe-core/playwright";
-import { test as base, expect, type Page } from "@playwright/test";
+import { type BrowserContext, test as base, expect, type Page } from "@playwright/test";
 import { Cluster, findPorts, type Node, type User } from "./cluster";
 
 /** Returns the browser executable. `$CHROMIUM` may be a path or a command name. */
@@ -21,7 +21,7 @@ interface Fixtures {
   signIn: (user: User, route: string, node?: Node) => Promise<void>;
 }
 
-export const test = base.extend<Fixtures, { cluster: Cluster }>({
+export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: BrowserContext }>({
   launchOptions: {
     executablePath: findChromium(),
     // Chromium does not support its sandbox when it runs as root.
@@ -43,8 +43,28 @@ export const test = base.extend<Fixtures, { cluster: Cluster }>({
     { scope: "worker" },
   ],
 
+  // Opening a window costs Chromium over a second of CPU time. A new tab is enough to isolate a test,
+  // because the console keeps its state in sessionStorage.
+  sharedWindow: [
+    async ({ browser, cluster }, use) => {
+      const context = await browser.newContext({
+        baseURL: `${cluster.nodes[0].url}/ui/`,
+        // The nodes' certificates come from a CA that the test creates.
+        ignoreHTTPSErrors: true,
+        viewport: { width: 1440, height: 900 },
+        timezoneId: "Asia/Kolkata",
+      });
+      context.setDefaultTimeout(30_000);
+      await context.newPage(); // keeps the window open between tests
+      await use(context);
+      await context.close();
+    },
+    { scope: "worker" },
+  ],
+
   // Every test fails on a CSP violation, an external request or an uncaught exception (HF-21.2).
-  page: async ({ page, cluster }, use) => {
+  page: async ({ sharedWindow, cluster }, use) => {
+    const page = await sharedWindow.newPage();
     await cluster.startStoppedNodes();
     const problems: string[] = [];
     const origins = [cluster.issuer, ...cluster.nodes.map(({ url }) => url)];
@@ -58,10 +78,9 @@ export const test = base.extend<Fixtures, { cluster: Cluster }>({
       });
     });
     await use(page);
+    await page.close();
     expect(problems).toEqual([]);
   },
-
-  baseURL: ({ cluster }, use) => use(`${cluster.nodes[0].url}/ui/`),
 
   signIn: ({ page, cluster }, use) =>
     use(async (user, route, node = cluster.nodes[0]) => {
