@@ -1,7 +1,7 @@
 import "uplot/dist/uPlot.min.css";
 import { Box, ColorSwatch, Group, useComputedColorScheme } from "@mantine/core";
 import { useElementSize } from "@mantine/hooks";
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useEffectEvent, useRef, useState } from "react";
 import uPlot from "uplot";
 import { formatTime, localDateTime, NONE } from "@/lib/format";
 
@@ -14,6 +14,7 @@ export interface ChartSpec {
 }
 
 const HEIGHT = 140;
+const TIME_STEPS = [1, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600].map((seconds) => seconds * 1000);
 
 function plotOptions(spec: ChartSpec, width: number, dark: boolean): uPlot.Options {
   const axis = {
@@ -34,6 +35,7 @@ function plotOptions(spec: ChartSpec, width: number, dark: boolean): uPlot.Optio
         ...axis,
         size: 24,
         space: 60,
+        incrs: TIME_STEPS,
         grid: { show: false },
         values: (_, times, _axis, _space, step) =>
           times.map((time) => localDateTime(time).slice(11, step < 60_000 ? 19 : 16)),
@@ -66,11 +68,12 @@ export function Chart({ spec, data }: { spec: ChartSpec; data: [number[], ...(nu
   const dark = useComputedColorScheme() === "dark";
   const [plot, setPlot] = useState<uPlot>();
   const [hovered, setHovered] = useState<number | null>();
+  const currentData = useEffectEvent(() => data);
 
   useEffect(() => {
     if (!container.current || width === 0) return;
     const hooks = { setCursor: [(self: uPlot) => setHovered(self.cursor.idx)] };
-    const created = new uPlot({ ...plotOptions(spec, width, dark), hooks }, undefined, container.current);
+    const created = new uPlot({ ...plotOptions(spec, width, dark), hooks }, currentData(), container.current);
     setPlot(created);
     return () => created.destroy();
   }, [spec, width, dark]);
