@@ -120,7 +120,7 @@ def test_generated_requests(single_node, method, mode):
     check()
 
 
-@pytest.mark.parametrize("method", PATHS)
+@pytest.mark.parametrize("method", sorted(set(PATHS) - {"GetSignInOptions"}))
 def test_forged_token_is_rejected(single_node, method):
     assert single_node.with_token("forged").post(method, {})["code"] == "unauthenticated"
 

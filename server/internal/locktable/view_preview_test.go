@@ -55,7 +55,8 @@ func (f *fixture) observe(commands ...Command) (lines []string, lost int) {
 		for _, e := range f.apply(commands).Events {
 			if e.Kind == EventOutcome {
 				lines = append(lines, fmt.Sprintln(e.Session, e.Request, e.Outcome, delay))
-			} else if e.Kind == EventGrantEnded {
+			}
+			if e.Kind == EventGrantEnded {
 				lost++
 			}
 		}
