@@ -128,8 +128,8 @@ func (x *excerpt) followOwner(o *owner) {
 		x.add(r)
 	}
 	if o.grants > 0 && (o.soleGrant != 0 || x.spend(int(o.session.grants.Len))) { // see eachGrant
-		for g := range o.eachGrant() {
-			x.add(g)
+		for held := range o.eachGrant() {
+			x.add(held)
 		}
 	}
 }
