@@ -15,7 +15,7 @@ const eventsPerEntry = 128
 // newLoad returns a function that records an entry, in which 64 sessions each acquire or release two of a
 // million locks. One hold in each pair of entries is of the lock "hot".
 func newLoad(b *testing.B) (n *node, appendEntry func()) {
-	n = newNode(b, func(c *Config) { c.blockBytes, c.MaxBytes, c.checkSpace = 0, 512<<20, nil })
+	n = newNode(b, func(c *Config) { c.blockBytes, c.MaxBytes, c.spareSpace = 0, 512<<20, nil })
 	claims := make([]lt.Claim, 1<<20)
 	for i, id := range rand.New(rand.NewPCG(1, 1)).Perm(len(claims)) {
 		if claims[i] = (lt.Claim{Name: fmt.Sprint("orders/", id), Mode: lt.X}); i%eventsPerEntry == 0 {

@@ -62,7 +62,7 @@ func (l *Log) writeQueue() {
 		l.files.failing = err != nil
 		l.dequeue(written)
 	}
-	l.applyRetention()
+	l.applyRetention(l.config.MaxBytes)
 }
 
 // dequeue replaces the first queued block with its stored form, which is nil if the write failed.
@@ -94,7 +94,7 @@ func (l *Log) write(buf *buffer) (_ *block, err error) {
 	if f.stored, b.sizes, err = l.codec.appendBlock(f.stored[:0], b, [2][]byte{buf.filter.shrink(), f.compressed}); err != nil {
 		return nil, err
 	}
-	if err := l.config.checkSpace(filepath.Dir(l.config.Dir)); err != nil {
+	if err := l.makeRoom(); err != nil {
 		return nil, err
 	}
 	file, err := l.openActive()
@@ -134,23 +134,35 @@ func (l *Log) openActive() (*os.File, error) {
 	return file, err
 }
 
-func checkFreeSpace(dir string) error {
+// spareSpace returns the number of free bytes beyond the reserve, which may be negative.
+func spareSpace(dir string) (int64, error) {
 	var stat syscall.Statfs_t
 	if err := syscall.Statfs(dir, &stat); err != nil {
-		return fmt.Errorf("statfs %s: %w", dir, err)
+		return 0, fmt.Errorf("statfs %s: %w", dir, err)
 	}
-	free, reserved := stat.Bavail*uint64(stat.Bsize), min(reservedBytes, stat.Blocks*uint64(stat.Bsize)/4)
-	if free < reserved {
-		return fmt.Errorf("%d MiB are free, and %d MiB are reserved for the Raft log", free>>20, reserved>>20)
+	unit := uint64(stat.Bsize)
+	return int64(stat.Bavail*unit) - int64(min(reservedBytes, stat.Blocks*unit/4)), nil
+}
+
+// makeRoom deletes the oldest segments if that restores the reserve, so that a small disk keeps the latest
+// history. If something else has filled the disk, it deletes nothing and fails.
+func (l *Log) makeRoom() error {
+	spare, err := l.config.spareSpace(filepath.Dir(l.config.Dir))
+	switch {
+	case err != nil || spare >= 0:
+		return err
+	case l.files.bytes+spare <= 0:
+		return fmt.Errorf("free space is %d bytes below the reserve for the Raft log", -spare)
 	}
+	l.applyRetention(l.files.bytes + spare)
 	return nil
 }
 
 // applyRetention deletes the oldest segments until the rest are within the limits (HF-20.3).
-func (l *Log) applyRetention() {
+func (l *Log) applyRetention(maxBytes int64) {
 	f := &l.files
 	oldest := time.Now().Add(-l.config.MaxAge).UnixMicro()
-	for len(f.segments) > 0 && (f.bytes > l.config.MaxBytes || f.segments[0].newest < oldest) {
+	for len(f.segments) > 0 && (f.bytes > maxBytes || f.segments[0].newest < oldest) {
 		s := f.segments[0]
 		l.mu.Lock()
 		for len(l.blocks) > 0 && l.blocks[0].segment == s {

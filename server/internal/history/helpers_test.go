@@ -40,7 +40,7 @@ type node struct {
 func newNode(t testing.TB, options ...func(*Config)) *node {
 	config := Config{
 		Dir: filepath.Join(t.TempDir(), "history"), NodeID: "n1", Cipher: encryption.None, MaxBytes: 1 << 30, MaxAge: 48 * time.Hour,
-		Logger: slog.New(slog.DiscardHandler), blockBytes: 300, checkSpace: func(string) error { return nil },
+		Logger: slog.New(slog.DiscardHandler), blockBytes: 300, spareSpace: func(string) (int64, error) { return 0, nil },
 	}
 	for _, set := range options {
 		set(&config)

@@ -34,8 +34,8 @@ type Config struct {
 	MaxAge   time.Duration
 	Logger   *slog.Logger
 
-	blockBytes int                    // size of a full block before compression
-	checkSpace func(dir string) error // called before each write
+	blockBytes int                             // size of a full block before compression
+	spareSpace func(dir string) (int64, error) // called before each write
 }
 
 // Log is the history of one node. It is safe for concurrent use.
@@ -76,8 +76,8 @@ type buffer struct {
 // must not stop a node: what it cannot read becomes a gap.
 func Open(config Config) *Log {
 	config.blockBytes = cmp.Or(config.blockBytes, defaultBlockBytes)
-	if config.checkSpace == nil {
-		config.checkSpace = checkFreeSpace
+	if config.spareSpace == nil {
+		config.spareSpace = spareSpace
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	l := &Log{

@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -104,24 +103,29 @@ func TestAgeLimitAppliesToIdleNode(t *testing.T) {
 
 // HF-20.5
 func TestFullDiskDropsRecords(t *testing.T) {
-	var full atomic.Bool
+	var spare atomic.Int64
 	n := newNode(t, func(c *Config) {
-		c.checkSpace = func(string) error { return map[bool]error{true: syscall.ENOSPC}[full.Load()] }
+		c.spareSpace = func(string) (int64, error) { return spare.Load(), nil }
 	})
 	a := n.session("a")
-	for _, isFull := range []bool{false, true, true, false} {
-		full.Store(isFull)
+	for _, space := range []int64{0, -1 << 20, -1 << 20, 0} {
+		spare.Store(space)
 		n.cycle(a, "x", 1)
 		n.flush()
 	}
 	n.restart(0)
 	n.want(Query{Name: "x"}, "3-4 a holds [x:X] released", "9-10 a holds [x:X] released", "4-8 dropped")
+
+	spare.Store(-1) // deleting the oldest file is enough
+	n.cycle(a, "x", 1)
+	n.flush()
+	n.want(Query{Name: "x"}, "11-12 a holds [x:X] released", "-10 retention")
 }
 
 // HF-20.5
 func TestStalledDiskBlocksNothing(t *testing.T) {
 	resume := make(chan struct{})
-	n := newNode(t, func(c *Config) { c.checkSpace = func(string) error { <-resume; return nil } })
+	n := newNode(t, func(c *Config) { c.spareSpace = func(string) (int64, error) { <-resume; return 0, nil } })
 	defer close(resume)
 	n.stalled = true
 	n.cycle(n.session("a"), "x", 1000)

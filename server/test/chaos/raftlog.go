@@ -23,10 +23,11 @@ type archivedRecord struct {
 // seconds, to exercise snapshots. The majority keep their whole log, so every committed entry is on
 // at least one of their disks.
 func logArgs(nodes, i int) []string {
+	const history = "--history-max-size-mib=1" // leaves the small disk to the log, and exercises retention
 	if i > nodes/2 {
-		return []string{"--snapshot-bytes=65536", "--trailing=50"}
+		return []string{"--snapshot-bytes=65536", "--trailing=50", history}
 	}
-	return []string{"--trailing=1000000000"}
+	return []string{"--trailing=1000000000", history}
 }
 
 // archiveLog copies the log of stopped node i to the archive. Call it before corrupting or wiping

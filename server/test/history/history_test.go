@@ -190,6 +190,18 @@ func TestLockingContinuesWhenWritesFail(t *testing.T) {
 		`holdfast_history_size_bytes [1-9]`, `holdfast_history_oldest_timestamp_seconds \S+e\+09`)
 }
 
+func TestUsageErrors(t *testing.T) {
+	c := startCluster(t, 1)
+	for flags, message := range map[string]string{
+		"--at=noon":             "must be a time such as 03:12",
+		"--at=now --since=1h":   "cannot be combined",
+		"--since=1h --until=2h": "--until .* is before --since",
+		"--limit=0":             "must be at least 1",
+	} {
+		c.want(c.run(0, 64, strings.Fields("history a "+flags)...), message)
+	}
+}
+
 func TestDisabled(t *testing.T) {
 	c := startCluster(t, 1, "--history-enabled=false", "--snapshot-bytes=16384")
 	c.cycleUntilSnapshot(0)
