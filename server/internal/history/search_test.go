@@ -193,7 +193,7 @@ func TestCompleteAnswersMatchTable(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		n := newNode(t, func(c *Config) { c.MaxBytes, c.blockBytes = []int64{1 << 30, 1 << 30, 12 << 10}[seed%3], 600 })
 		callers := []lt.Caller{n.session("a"), n.session("b"), n.session("c")}
-		states := make([]map[string]lt.Tenure, len(n.entries)+1)
+		states := slices.Repeat([]map[string]lt.Tenure{nil}, len(n.entries)+1) // by log index
 		run := func(entries int) {
 			for range entries {
 				n.apply(n.randomCommand(rng, callers), n.randomCommand(rng, callers))
