@@ -180,6 +180,9 @@ type readConfig struct {
 	stale    bool
 	pageSize int
 	cursor   string
+	window   time.Duration
+	limit    int
+	series   bool
 }
 
 // Stale lets a node serve the read from its local state, which may lag behind the leader. Stale

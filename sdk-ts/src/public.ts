@@ -17,9 +17,19 @@ export type {
   DetachedOptions,
   ListOptions,
   ReadOptions,
+  StatsOptions,
   WatchOptions,
 } from "./api/options.js";
 export type { Owner } from "./api/owner.js";
+export type {
+  DurationStats,
+  HolderStats,
+  LockActivity,
+  LockStats,
+  Stats,
+  StatsAccuracy,
+  StatsInterval,
+} from "./api/stats.js";
 export type { AcquireSpan, Telemetry } from "./telemetry.js";
 export type {
   AuthToken,

@@ -17,7 +17,7 @@ from typing import Any
 
 from gen.holdfast.conformance.v1 import driver_pb as pb
 from protobuf import Oneof
-from rows import row, rows_of
+from rows import row, rows_of, stats_rows
 from state import (
     HandleEntry,
     Job,
@@ -268,6 +268,9 @@ async def query(args: pb.Look) -> list[pb.Row]:
         ]
     if kind == "SESSIONS":
         return [r async for s in iterate(client.list_sessions(**paging)) for r in rows_of(s)]
+    if kind == "STATS":
+        options = {"window": 3600, "limit": args.page_size, "series": True, "stale": args.stale}
+        return stats_rows(await resolve(client.stats(args.name, **options)))
     if kind == "SESSION":
         return [row(what="session", session=await resolve(client.session_id()))]
     if kind == "LEADER":

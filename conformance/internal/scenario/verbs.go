@@ -26,7 +26,7 @@ type verb struct {
 var (
 	acquireOpts = []string{"wait", "deadline", "priority", "lease", "max-hold", "lock-delay", "release-owner",
 		"no-reentry", "meta", "parent", "owner"}
-	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader"}
+	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "stats", "contended", "blocker"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
 		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after"}
 	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst"}
@@ -58,7 +58,7 @@ var verbs = map[string]verb{
 	"check": {usage: "A: check $h -> held | lost | released", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", hasOutcome: true,
 		outcomes: []string{"held", "lost", "released"}},
 	"cancel": {usage: "A: cancel $w", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$"},
-	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | leader NAME | session -> rows",
+	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | stats PREFIX | leader NAME | session -> rows",
 		actor: true, minArgs: 1, maxArgs: 2, opts: []string{"stale", "page", "times"}, hasOutcome: true, canFail: true,
 		outcomes: append([]string{"ok"}, rowTypes...)},
 	"watch": {usage: "A: watch PREFIX [cursor=] -> stream $s", actor: true, maxArgs: 1, opts: []string{"cursor"}, hasOutcome: true,

@@ -19,6 +19,15 @@ from ._api.lock import Handle, Lock, LockContext, Signal
 from ._api.options import Cancel
 from ._api.rlock import RLock
 from ._api.scope import Owner
+from ._api.stats import (
+    DurationStats,
+    HolderStats,
+    LockActivity,
+    LockStats,
+    Stats,
+    StatsAccuracy,
+    StatsInterval,
+)
 from ._errors import (
     CircuitOpenError,
     ClosedError,
@@ -107,6 +116,7 @@ __all__ = [
     "DeadlockAction",
     "DeadlockVictimError",
     "Detached",
+    "DurationStats",
     "Election",
     "Explanation",
     "ForkedError",
@@ -115,6 +125,7 @@ __all__ = [
     "Handle",
     "HeldError",
     "HolderInfo",
+    "HolderStats",
     "HoldfastError",
     "InternalError",
     "InvalidArgumentError",
@@ -123,9 +134,11 @@ __all__ = [
     "InvalidTTLError",
     "Leader",
     "Lock",
+    "LockActivity",
     "LockContext",
     "LockEvent",
     "LockInfo",
+    "LockStats",
     "LostError",
     "LostReason",
     "Member",
@@ -151,6 +164,9 @@ __all__ = [
     "Signal",
     "StaleRequestError",
     "Stamp",
+    "Stats",
+    "StatsAccuracy",
+    "StatsInterval",
     "Status",
     "TLSFiles",
     "TombstoneInfo",

@@ -18,12 +18,14 @@ import {
   type ListOptions,
   mergeOptions,
   type ReadOptions,
+  type StatsOptions,
   type WatchOptions,
 } from "./options.js";
 import { Owner } from "./owner.js";
 import * as reads from "./reads.js";
 import { run } from "./run.js";
 import * as schemas from "./schemas.js";
+import { getStats, type Stats } from "./stats.js";
 
 /**
  * A client for one namespace of one cluster. Create it with `createClient` and share it between
@@ -157,6 +159,16 @@ export class Client implements AsyncDisposable {
    */
   watch(prefix = "", options: WatchOptions = {}): AsyncGenerator<LockEvent, void, undefined> {
     return this.core.processRef.whileReading(reads.watch(this.core, prefix, options));
+  }
+
+  /**
+   * Returns recent statistics of the locks at and below `prefix`, or of the whole namespace (HF-19).
+   *
+   * @throws `PERMISSION_DENIED` if the caller may read no name under `prefix`, and `INVALID_ARGUMENT` if an
+   * option is out of range or the node keeps no statistics.
+   */
+  async stats(prefix = "", options: StatsOptions = {}): Promise<Stats> {
+    return await getStats(this.core, prefix, options);
   }
 
   /** Explains what blocks the last waiter in a lock's queue. */

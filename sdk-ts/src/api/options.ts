@@ -125,6 +125,16 @@ export interface ListOptions extends ReadOptions {
   pageSize?: number | undefined;
 }
 
+/** Options for `stats`. */
+export interface StatsOptions extends ReadOptions {
+  /** How far to look back, from 10 seconds to 1 hour. Default: 300,000 (5 minutes). */
+  windowMs?: number | undefined;
+  /** The maximum length of each top list, from 1 to 100. Default: 10. */
+  limit?: number | undefined;
+  /** Whether to include a time series. Default: false. */
+  series?: boolean | undefined;
+}
+
 /** Options for `watch`. */
 export interface WatchOptions {
   /** Resumes after the event that carried this cursor. Default: only new events are delivered. */

@@ -8,6 +8,7 @@ import type {
   DetachedOptions,
   ListOptions,
   ReadOptions,
+  StatsOptions,
   WatchOptions,
 } from "./options.js";
 
@@ -64,3 +65,9 @@ export const CLAIM: Schema<Claim> = { name: STRING, mode: STRING };
 export const READ: Schema<ReadOptions> = { stale: BOOLEAN, ...CANCELLABLE };
 export const LIST: Schema<ListOptions> = { ...READ, pageSize: INTEGER };
 export const WATCH: Schema<WatchOptions> = { cursor: STRING, ...CANCELLABLE };
+export const STATS: Schema<StatsOptions> = {
+  ...READ,
+  windowMs: { expected: "a finite number of milliseconds", accepts: Number.isFinite },
+  limit: INTEGER,
+  series: BOOLEAN,
+};

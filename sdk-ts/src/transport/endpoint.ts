@@ -6,6 +6,7 @@ import { AdminService } from "../gen/holdfast/v1/admin_pb.js";
 import { ClusterService } from "../gen/holdfast/v1/cluster_pb.js";
 import { LockService } from "../gen/holdfast/v1/lock_pb.js";
 import { SessionService } from "../gen/holdfast/v1/session_pb.js";
+import { StatsService } from "../gen/holdfast/v1/stats_pb.js";
 import type { Channel, ConnectionPool, Platform } from "../platform/platform.js";
 import type { Breaker } from "./breaker.js";
 import type { Credentials } from "./credentials.js";
@@ -22,6 +23,7 @@ export interface Services {
   readonly session: Client<typeof SessionService>;
   readonly cluster: Client<typeof ClusterService>;
   readonly admin: Client<typeof AdminService>;
+  readonly stats: Client<typeof StatsService>;
 }
 
 /** A configured or discovered server address, with its circuit breaker and connections. */
@@ -63,6 +65,7 @@ export class Endpoint {
         session: createClient(SessionService, transport),
         cluster: createClient(ClusterService, transport),
         admin: createClient(AdminService, transport),
+        stats: createClient(StatsService, transport),
       };
       this.#services.set(channel, services);
     }

@@ -31,6 +31,7 @@ from .election import Election
 from .lock import Lock
 from .options import Cancel, Options, Seconds
 from .run import run
+from .stats import Stats, get_stats
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -234,6 +235,34 @@ class Client:
             return
         finally:
             watcher.close()
+
+    def stats(
+        self,
+        prefix: str = "",
+        *,
+        window: Seconds = 300,
+        limit: int = 10,
+        series: bool = False,
+        stale: bool = False,
+    ) -> Stats:
+        """Return recent statistics of the locks at and below `prefix` (HF-19).
+
+        `window` is how far to look back, from 10 seconds to 1 hour. `limit` is the maximum length
+        of each top list, up to 100, and `series` adds a time series. Raises `PermissionDeniedError`
+        if the caller may read no name under `prefix`, and `InvalidArgumentError` if an argument is
+        out of range or the node keeps no statistics.
+        """
+        return run_blocking(
+            get_stats(
+                self._core,
+                _strategy,
+                prefix,
+                window=window,
+                limit=limit,
+                series=series,
+                stale=stale,
+            )
+        )
 
     def explain_lock(self, name: str, *, stale: bool = False) -> Explanation:
         """Return the chain of blockers of the last waiter in a lock's queue."""

@@ -17,6 +17,7 @@ from .services import (
     ClusterServiceClient,
     LockServiceClient,
     SessionServiceClient,
+    StatsServiceClient,
 )
 
 DISTRUST_PERIOD = 10 * 10**9  # ns for which a failed endpoint is not followed as the leader
@@ -67,6 +68,7 @@ class Stubs:
         self.session = SessionServiceClient(base, **options)
         self.cluster = ClusterServiceClient(base, **options)
         self.admin = AdminServiceClient(base, **options)
+        self.stats = StatsServiceClient(base, **options)
 
 
 class Endpoint:

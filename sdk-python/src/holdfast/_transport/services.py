@@ -14,7 +14,7 @@ from connectrpc.client import ConnectClient
 from connectrpc.method import IdempotencyLevel, MethodInfo
 from protobuf import Message
 
-from .._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb
+from .._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb, stats_pb
 from .._protoconv import encode_request
 
 Req = TypeVar("Req", bound=Message[Any])
@@ -129,3 +129,8 @@ class AdminServiceClient(ConnectClient):
     list_deadlocks = _unary(
         _service, "ListDeadlocks", admin_pb.ListDeadlocksRequest, admin_pb.ListDeadlocksResponse
     )
+
+
+class StatsServiceClient(ConnectClient):
+    _service = "StatsService"
+    get_stats = _unary(_service, "GetStats", stats_pb.GetStatsRequest, stats_pb.GetStatsResponse)

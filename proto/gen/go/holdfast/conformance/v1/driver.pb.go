@@ -44,6 +44,9 @@ const (
 	LookKind_LOOK_KIND_LEADER LookKind = 5
 	// Reports the client's own session, opening one if necessary.
 	LookKind_LOOK_KIND_SESSION LookKind = 6
+	// Reads the statistics of a prefix for the last hour, with a time series. The page size is the
+	// limit of the top lists.
+	LookKind_LOOK_KIND_STATS LookKind = 7
 )
 
 // Enum value maps for LookKind.
@@ -56,6 +59,7 @@ var (
 		4: "LOOK_KIND_EXPLAIN",
 		5: "LOOK_KIND_LEADER",
 		6: "LOOK_KIND_SESSION",
+		7: "LOOK_KIND_STATS",
 	}
 	LookKind_value = map[string]int32{
 		"LOOK_KIND_UNSPECIFIED": 0,
@@ -65,6 +69,7 @@ var (
 		"LOOK_KIND_EXPLAIN":     4,
 		"LOOK_KIND_LEADER":      5,
 		"LOOK_KIND_SESSION":     6,
+		"LOOK_KIND_STATS":       7,
 	}
 )
 
@@ -2543,7 +2548,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aflavors\x18\x03 \x03(\tR\aflavors\x12\x1a\n" +
-	"\bfeatures\x18\x04 \x03(\tR\bfeatures*\xaa\x01\n" +
+	"\bfeatures\x18\x04 \x03(\tR\bfeatures*\xbf\x01\n" +
 	"\bLookKind\x12\x19\n" +
 	"\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n" +
@@ -2551,7 +2556,8 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n" +
 	"\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n" +
 	"\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n" +
-	"\x11LOOK_KIND_SESSION\x10\x06*U\n" +
+	"\x11LOOK_KIND_SESSION\x10\x06\x12\x13\n" +
+	"\x0fLOOK_KIND_STATS\x10\a*U\n" +
 	"\tWatchKind\x12\x1a\n" +
 	"\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n" +

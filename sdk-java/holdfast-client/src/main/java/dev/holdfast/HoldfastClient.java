@@ -5,6 +5,7 @@ import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
+import dev.holdfast.info.Stats;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -283,6 +284,36 @@ public interface HoldfastClient extends AutoCloseable {
    * @return a future for the explanation
    */
   CompletableFuture<Explanation> explainRequestAsync(long sessionId, long requestId);
+
+  /**
+   * Returns the statistics of the last 5 minutes for the locks at and below a prefix (HF-19).
+   *
+   * @param prefix a lock name or prefix, or an empty string for the whole namespace
+   * @return the statistics
+   */
+  default Stats stats(String prefix) {
+    return stats(prefix, StatsOptions.defaults());
+  }
+
+  /**
+   * Returns recent statistics of the locks at and below a prefix (HF-19).
+   *
+   * @param prefix a lock name or prefix, or an empty string for the whole namespace
+   * @param options the window and other options
+   * @return the statistics
+   * @throws dev.holdfast.errors.PermissionDeniedException if the caller may read no name under the prefix
+   * @throws dev.holdfast.errors.InvalidArgumentException if an option is out of range or the node keeps no statistics
+   */
+  Stats stats(String prefix, StatsOptions options);
+
+  /**
+   * Asynchronous version of {@link #stats(String, StatsOptions)}.
+   *
+   * @param prefix a lock name or prefix, or an empty string for the whole namespace
+   * @param options the window and other options
+   * @return a future for the statistics
+   */
+  CompletableFuture<Stats> statsAsync(String prefix, StatsOptions options);
 
   /** {@return the administrative API} */
   Admin admin();

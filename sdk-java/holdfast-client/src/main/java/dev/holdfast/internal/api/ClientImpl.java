@@ -8,12 +8,14 @@ import dev.holdfast.HoldfastClient;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.Mode;
 import dev.holdfast.Owner;
+import dev.holdfast.StatsOptions;
 import dev.holdfast.Watch;
 import dev.holdfast.info.DetachedGrant;
 import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
+import dev.holdfast.info.Stats;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.session.Session;
 import java.util.Arrays;
@@ -179,6 +181,16 @@ public final class ClientImpl implements HoldfastClient {
   @Override
   public CompletableFuture<Explanation> explainRequestAsync(long sessionId, long requestId) {
     return reads.explainAsync(Reads.waiter(sessionId, requestId));
+  }
+
+  @Override
+  public Stats stats(String prefix, StatsOptions options) {
+    return reads.stats(prefix, options);
+  }
+
+  @Override
+  public CompletableFuture<Stats> statsAsync(String prefix, StatsOptions options) {
+    return reads.statsAsync(prefix, options);
   }
 
   @Override

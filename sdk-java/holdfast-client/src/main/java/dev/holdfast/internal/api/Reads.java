@@ -1,8 +1,10 @@
 package dev.holdfast.internal.api;
 
+import dev.holdfast.StatsOptions;
 import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
+import dev.holdfast.info.Stats;
 import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.LockProto.ExplainWaitRequest;
 import dev.holdfast.internal.gen.LockProto.GetLockRequest;
@@ -61,6 +63,18 @@ final class Reads {
     });
     out.whenComplete((b, e) -> call.cancel(false));
     return out;
+  }
+
+  // Statistics.
+
+  Stats stats(String prefix, StatsOptions options) {
+    return StatsConv.toStats(
+        call(Method.GET_STATS, StatsConv.toRequest(core.config.namespace, prefix, options), "stats " + prefix));
+  }
+
+  CompletableFuture<Stats> statsAsync(String prefix, StatsOptions options) {
+    return callAsync(Method.GET_STATS, StatsConv.toRequest(core.config.namespace, prefix, options), "stats " + prefix,
+        StatsConv::toStats);
   }
 
   // Locks.

@@ -6,6 +6,7 @@ import dev.holdfast.internal.gen.AdminProto;
 import dev.holdfast.internal.gen.ClusterProto;
 import dev.holdfast.internal.gen.LockProto;
 import dev.holdfast.internal.gen.SessionProto;
+import dev.holdfast.internal.gen.StatsProto;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import io.grpc.MethodDescriptor;
 import io.grpc.MethodDescriptor.MethodType;
@@ -116,6 +117,10 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
           unary("AdminService/ListDeadlocks", AdminProto.ListDeadlocksRequest.getDefaultInstance(),
               AdminProto.ListDeadlocksResponse.getDefaultInstance(),
               AdminProto.ListDeadlocksResponse::getCluster);
+
+  public static final Method<StatsProto.GetStatsRequest, StatsProto.GetStatsResponse> GET_STATS =
+      unary("StatsService/GetStats", StatsProto.GetStatsRequest.getDefaultInstance(),
+          StatsProto.GetStatsResponse.getDefaultInstance(), StatsProto.GetStatsResponse::getCluster);
 
   private static ClusterRef noClusterRef(Object response) {
     return ClusterRef.getDefaultInstance();

@@ -1,0 +1,15 @@
+package dev.holdfast.info;
+
+/**
+ * Describes a name together with its descendants.
+ *
+ * @param name the lock name or prefix; empty for the whole namespace
+ * @param holders the number of grants held now
+ * @param waiters the number of requests waiting now
+ * @param activity what happened during the period
+ */
+public record LockStats(
+    String name,
+    long holders,
+    long waiters,
+    LockActivity activity) {}
