@@ -85,6 +85,9 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	t.grantCount++
 	s := g.session()
 	s.ns.grants++
+	if s.grants.Len == 0 {
+		s.ns.holding.PushBack(s)
+	}
 	s.tenant.charge(Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
 	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
@@ -195,6 +198,9 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	s.ns.grants--
 	s.tenant.charge(Usage{Grants: -1})
 	s.grants.Remove(&g.links, t.grantLinks(g.links.Prev), t.grantLinks(g.links.Next))
+	if s.grants.Len == 0 {
+		s.ns.holding.Remove(s)
+	}
 	if g.LockDelay > 0 && reason.unclean() {
 		t.addTombstone(g)
 	}

@@ -15,8 +15,9 @@ type namespace struct {
 	name          string
 	id            uint64 // hash salt; not replicated
 	t             *Table
-	sessions      int // includes retained ended sessions
-	grants        int // includes ending grants
+	sessions      int                 // includes retained ended sessions
+	grants        int                 // includes ending grants
+	holding       list.List[*session] // sessions with grants; only views may depend on the order
 	names         nameIndex
 	noContention  *contention         // shared by the locks that are not inflated; read-only
 	order         list.List[*request] // the wait order (HF-4.4)
@@ -44,6 +45,7 @@ func (t *Table) ensureNamespace(name string) *namespace {
 		t.namespaceSeq++
 		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}}
 		ns.order.LinksOf = func(r *request) *list.Links[*request] { return &r.order }
+		ns.holding.LinksOf = func(s *session) *list.Links[*session] { return &s.holdingLinks }
 		ns.noContention = &contention{ns: ns}
 		t.namespaces[name] = ns
 	}

@@ -59,6 +59,7 @@ type session struct {
 	waitsByID      map[uint64]*request  // the waits that have a request ID
 	waits          list.List[*request]  // in arrival order, including aborted waits
 	grants         list.Chain[grantRef] // in ID order, including ending grants
+	holdingLinks   list.Links[*session] // in namespace.holding
 	endItem        *backlogItem         // the item that cleans up after the session
 	timer          timer                // may be earlier than deadline
 	queuedAcquires int                  // these count toward the grant quota

@@ -40,7 +40,7 @@ func (t *Table) GrantAge(id GrantID) (age Millis, held bool) {
 }
 
 // OldestGrants visits the limit oldest grants at or below prefix. It returns false if there were too
-// many sessions to examine all of them.
+// many sessions with grants to examine all of them.
 func (t *Table) OldestGrants(namespace, prefix string, limit int, visit func(namespace string, h GrantHolder)) (complete bool) {
 	if grants, _ := t.Occupancy(namespace, prefix); grants == 0 {
 		return true
@@ -64,22 +64,35 @@ func (t *Table) OldestGrants(namespace, prefix string, limit int, visit func(nam
 
 func (t *Table) oldestGrantsOfSessions(namespace string, limit int) (oldest []*grant, complete bool) {
 	scanned := 0
-	for _, s := range t.sessions {
+	for ns := range t.matchingNamespaces(namespace) {
+		for s := ns.holding.First; s != nil && scanned < maxScannedSessions; s, scanned = s.holdingLinks.Next, scanned+1 {
+			oldest = s.mergeOldestGrants(oldest, limit)
+		}
 		if scanned++; scanned > maxScannedSessions {
 			return oldest, false
 		}
-		if s.grants.Len == 0 || s.namespace != namespace && namespace != policy.Wildcard {
-			continue
-		}
-		for g := range s.eachGrant() { // oldest first
-			if len(oldest) == limit && g.id > oldest[limit-1].id {
-				break
-			}
-			at, _ := slices.BinarySearchFunc(oldest, g, func(a, b *grant) int { return cmp.Compare(a.id, b.id) })
-			oldest = slices.Insert(oldest[:min(len(oldest), limit-1)], at, g)
-		}
 	}
 	return oldest, true
+}
+
+// mergeOldestGrants adds the session's grants to a list in ID order, of which it keeps the first limit.
+func (s *session) mergeOldestGrants(oldest []*grant, limit int) []*grant {
+	for g := range s.eachGrant() {
+		if len(oldest) == limit && g.id > oldest[limit-1].id {
+			break
+		}
+		at, _ := slices.BinarySearchFunc(oldest, g, func(a, b *grant) int { return cmp.Compare(a.id, b.id) })
+		oldest = slices.Insert(oldest[:min(len(oldest), limit-1)], at, g)
+	}
+	return oldest
+}
+
+// matchingNamespaces yields all namespaces for policy.Wildcard. Any other name must exist.
+func (t *Table) matchingNamespaces(name string) iter.Seq[*namespace] {
+	if name == policy.Wildcard {
+		return maps.Values(t.namespaces)
+	}
+	return slices.Values([]*namespace{t.namespaces[name]})
 }
 
 // CurrentWait describes a queued request.
@@ -97,11 +110,7 @@ func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []C
 	if total == 0 {
 		return nil, true
 	}
-	namespaces := maps.Values(t.namespaces)
-	if namespace != policy.Wildcard {
-		namespaces = only(t.namespaces[namespace])
-	}
-	for ns := range namespaces {
+	for ns := range t.matchingNamespaces(namespace) {
 		for r := range ns.eachWaiter(prefix) {
 			w := CurrentWait{Namespace: ns.name, Claims: r.named, Waited: t.globals.time - r.arrivedAt}
 			if g, l := r.firstBlockingGrant(); g != nil {
@@ -121,8 +130,6 @@ func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []C
 	}
 	return waits, len(waits) == total
 }
-
-func only[T any](v T) iter.Seq[T] { return slices.Values([]T{v}) }
 
 // eachWaiter yields the waiters at or below prefix in the wait order. The prefix must be empty or in use.
 func (ns *namespace) eachWaiter(prefix string) iter.Seq[*request] {

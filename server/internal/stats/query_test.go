@@ -177,3 +177,15 @@ func TestLongQueueIsNotScannedCompletely(t *testing.T) {
 	c.release("a/b")
 	expect(t, "blocked time", n.report("a").WorstBlockers[0].BlockedTime, waiters*1000)
 }
+
+// Sessionless acquires leave many ended sessions behind.
+func TestLongestHolderIsFoundAmongManySessions(t *testing.T) {
+	n := newNode()
+	n.client("default", "stuck").acquire(0, "a")
+	for range 25_000 {
+		n.apply(&locktable.Acquire{Namespace: "default", TTL: 1000, Claims: claims("a")})
+	}
+	r := n.report("")
+	expect(t, "holders", []any{describe(r.LongestHolders), r.LongestHoldersExact}, []any{[]string{"stuck a 0s holding"}, true})
+	expect(t, "refused", r.Total.Counts[Refused], 25_000)
+}
