@@ -24,6 +24,12 @@ bench-failover: conformance-drivers
 bench-security:
 	$(GO_TEST) -p 1 -run '^$$' -bench . -benchtime 5x ./server/test/security/cost ./server/test/security/tenants
 
+# Measure what statistics and history cost in throughput and memory (Linux only).
+.PHONY: bench-observability
+bench-observability:
+	$(GO_TEST) -run '^$$' -bench Throughput -benchtime 5x ./server/test/stats
+	$(GO_TEST) -run '^$$' -bench Memory -benchtime 2x ./server/test/stats
+
 # Compare with etcd, ZooKeeper and Redis. Installs the last two with apt-get (19 minutes).
 .PHONY: bench-peers
 bench-peers: build .bin/bench .bin/etcd

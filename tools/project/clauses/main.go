@@ -24,9 +24,6 @@ const (
 	mutants   = "server/test/mutants/locktable"
 )
 
-// planned lists the clauses that describe future features.
-var planned = []string{"9.4"}
-
 var (
 	clause  = regexp.MustCompile(`^- \*{0,2}(\d+\.\d+[a-z]?)\*{0,2} `)
 	core    = regexp.MustCompile(`^[1-8]\.`)
@@ -98,9 +95,7 @@ func list(root fs.FS) ([]string, error) {
 		if slices.Contains(clauses, m[1]) {
 			return nil, fmt.Errorf("%s has clause %s twice", semantics, m[1])
 		}
-		if !slices.Contains(planned, m[1]) {
-			clauses = append(clauses, m[1])
-		}
+		clauses = append(clauses, m[1])
 	}
 	return clauses, nil
 }

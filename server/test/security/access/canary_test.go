@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
@@ -89,6 +90,7 @@ func TestResponsesRevealNoHiddenNames(t *testing.T) {
 	test.blockedByAncestor()
 	test.deadlock()
 	test.multiLock()
+	test.statistics(api.NewStatsServiceClient(cred, c.follower.ClientURL()))
 	test.history()
 	wire.seen.WriteString(test.listings())
 	test.foreignSessions(cursor)
@@ -158,6 +160,21 @@ func (t canaryTest) deadlock() {
 	}
 	if got := must(t.tenant.ExplainWait(ctx, &v1.ExplainWaitRequest{SessionId: t.hidden, RequestId: 1})); got.GetWaiting() {
 		t.Errorf("a hidden request was explained: %v", got)
+	}
+}
+
+// HF-19.6
+func (t canaryTest) statistics(tenant api.StatsServiceClient) {
+	for _, prefix := range []string{"", "shared", "shared/billing", "web"} {
+		got := must(tenant.GetStats(t.Context(), &v1.GetStatsRequest{Prefix: prefix, Limit: 100, IncludeSeries: true}))
+		if len(got.GetMostContended()) == 0 || got.GetRestricted() != (prefix == "" || prefix == "shared") {
+			t.Errorf("unexpected statistics of %q: %v", prefix, got)
+		}
+	}
+	for _, req := range []*v1.GetStatsRequest{{Namespace: "*"}, {Namespace: "elsewhere"}, {Prefix: "shared/other"}} {
+		if _, err := tenant.GetStats(t.Context(), req); connect.CodeOf(err) != connect.CodePermissionDenied {
+			t.Errorf("GetStats(%v) returned %v, want a denial", req, err)
+		}
 	}
 }
 
