@@ -70,10 +70,11 @@ type Stats struct {
 
 // LockStats describes a name together with its descendants.
 type LockStats struct {
-	Name     string       // the lock name or prefix; empty for the whole namespace
-	Holders  uint64       // the number of grants held now
-	Waiters  uint64       // the number of requests waiting now
-	Activity LockActivity // what happened during the period
+	Name     string        // the lock name or prefix; empty for the whole namespace
+	Holders  uint64        // the number of grants held now
+	Waiters  uint64        // the number of requests waiting now
+	Activity LockActivity  // what happened during the period
+	Waited   time.Duration // for one of the most contended locks, its total waiting time including current waits
 }
 
 // LockActivity counts the events of a period (HF-19.1). Check the accuracy before relying on a zero.
@@ -150,6 +151,7 @@ func lockStatsFromProto(m *v1.LockStats) LockStats {
 		Holders:  m.GetHolders(),
 		Waiters:  m.GetWaiters(),
 		Activity: lockActivityFromProto(m.GetActivity()),
+		Waited:   m.GetWaited().AsDuration(),
 	}
 }
 

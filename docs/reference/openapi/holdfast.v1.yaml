@@ -2961,6 +2961,12 @@ components:
           title: activity
           description: What happened during the period.
           $ref: '#/components/schemas/holdfast.v1.LockActivity'
+        waited:
+          title: waited
+          description: |-
+            Set only in `most_contended`, which it orders: the total waiting time of the requests for exactly
+             this name, including those that still wait. It is a lower bound unless that list is exact.
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: LockStats
       additionalProperties: false
       description: LockStats describes a name together with its descendants.

@@ -61,6 +61,8 @@ export interface LockStats {
   readonly waiters: number;
   /** What happened during the period. */
   readonly activity: LockActivity;
+  /** For one of the most contended locks, its total waiting time including current waits. */
+  readonly waitedMs: number;
 }
 
 /** Counts the events of a period (HF-19.1). Check the accuracy before relying on a zero. */
@@ -187,6 +189,7 @@ function lockStatsFromProto(m = create(pb.LockStatsSchema)): LockStats {
     holders: Number(m.holders),
     waiters: Number(m.waiters),
     activity: lockActivityFromProto(m.activity),
+    waitedMs: durationFromProto(m.waited),
   };
 }
 

@@ -28,13 +28,25 @@ func formatStats(resp *holdfastv1.GetStatsResponse) string {
 		rows = append(rows, r.holder(h, "~"+formatDuration(h.GetBlockedTime()), fmt.Sprint("~", h.GetBlockedRequests())))
 	}
 	r.list("Worst blockers", false, rows, "LOCK", "BLOCKED", "REQUESTS", "HELD", "STATE", "GRANT", "HOLDER", "METADATA")
-	r.scopes("Most contended", resp.GetMostContendedExact(), resp.GetMostContended())
+	rows = nil
+	for _, s := range resp.GetMostContended() {
+		waited := formatDuration(s.GetWaited())
+		if !resp.GetMostContendedExact() {
+			waited = ">=" + waited
+		}
+		rows = append(rows, r.scope(s, waited))
+	}
+	r.list("Most contended", resp.GetMostContendedExact(), rows, append([]string{"LOCK", "WAITED", "WAITING"}, activityColumns...)...)
 	rows = nil
 	for _, h := range resp.GetLongestHolders() {
 		rows = append(rows, r.holder(h))
 	}
 	r.list("Longest holders", resp.GetLongestHoldersExact(), rows, "LOCK", "HELD", "STATE", "GRANT", "HOLDER", "METADATA")
-	r.scopes("Most requests", resp.GetChildrenExact(), resp.GetChildren())
+	rows = nil
+	for _, s := range resp.GetChildren() {
+		rows = append(rows, r.scope(s))
+	}
+	r.list("Most requests", resp.GetChildrenExact(), rows, append([]string{"PREFIX", "WAITING"}, activityColumns...)...)
 	rows = nil
 	for _, i := range resp.GetSeries() {
 		rows = append(rows, append([]string{i.GetStartTime().AsTime().Local().Format(time.TimeOnly)}, figures{i.GetActivity()}.cells()...))
@@ -94,12 +106,8 @@ func (r *statsReport) list(title string, exact bool, rows [][]string, header ...
 	_ = t.flush() // writing to memory cannot fail
 }
 
-func (r *statsReport) scopes(title string, exact bool, scopes []*holdfastv1.LockStats) {
-	var rows [][]string
-	for _, s := range scopes {
-		rows = append(rows, append([]string{r.name(s.GetNamespace(), s.GetName()), fmt.Sprint(s.GetWaiters())}, figures{s.GetActivity()}.cells()...))
-	}
-	r.list(title, exact, rows, append([]string{"NAME", "WAITING"}, activityColumns...)...)
+func (r *statsReport) scope(s *holdfastv1.LockStats, waited ...string) []string {
+	return slices.Concat([]string{r.name(s.GetNamespace(), s.GetName())}, waited, []string{fmt.Sprint(s.GetWaiters())}, figures{s.GetActivity()}.cells())
 }
 
 func (r *statsReport) name(namespace, name string) string {
@@ -124,11 +132,11 @@ func (r *statsReport) holder(h *holdfastv1.HolderStats, blocked ...string) []str
 // figures formats activity with the marks of its accuracy (HF-19.4).
 type figures struct{ *holdfastv1.LockActivity }
 
-var activityColumns = []string{"REQUESTS", "CONTENDED", "TIMEOUTS", "WAITED", "WAIT P99", "HOLD P99"}
+var activityColumns = []string{"REQUESTS", "CONTENDED", "TIMEOUTS", "WAIT P99", "HOLD P99"}
 
 func (f figures) cells() []string {
 	return []string{
-		f.mark(f.GetRequests()), f.mark(f.GetContended()), f.mark(f.GetTimeouts()), f.mark(roundDuration(f.GetWaitTime().GetTotal().AsDuration())),
+		f.mark(f.GetRequests()), f.mark(f.GetContended()), f.mark(f.GetTimeouts()),
 		formatPercentile(f.GetWaitTime().GetP99()), formatPercentile(f.GetHoldTime().GetP99()),
 	}
 }

@@ -56,7 +56,11 @@ func TestGrantScanStopsAtBlockingWaiter(t *testing.T) {
 		for i, mode := range []Mode{S, S, S, writer, S, S} {
 			f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
 		}
-		f.namespaces[DefaultNamespace].find("a").last.request = nil // examining the last entry would panic
+		trap := f.namespaces[DefaultNamespace].find("a").last
+		for i := range maxBlockingScan { // Event.Blocking is computed from the back of the queue
+			f.mustApply(t, f.acquireIn(S, 1, fmt.Sprint("back", i), "a"), Queued)
+		}
+		trap.request = nil // examining this entry would panic
 		f.mustApply(t, &Release{Caller: f.caller(1, 1000), Grant: grant}, Done)
 		if got := f.Status().Grants; got != 3 {
 			t.Errorf("got %d holders after releasing %v, want 3", got, writer)

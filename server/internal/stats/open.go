@@ -140,8 +140,11 @@ func (b *openBucket) add(namespace, name string, s *sample) *cell {
 			}
 			child = b.newCell(c, segment)
 		}
-		c = child
-		segment, rest, _ = strings.Cut(rest, "/")
+		n := 0 // on short segments, a loop is much faster than strings.Cut
+		for n < len(rest) && rest[n] != '/' {
+			n++
+		}
+		c, segment, rest = child, rest[:n], rest[min(n+1, len(rest)):]
 	}
 }
 

@@ -193,7 +193,11 @@ func (q *query) mostContended() (_ []Scope, exact bool) {
 			}
 		}
 	}
-	return topScopes(q, scores, contention.compare), exact
+	locks := topScopes(q, scores, contention.compare)
+	for i, l := range locks {
+		locks[i].Waited = duration(scores[join(l.Namespace, l.Name)].wait)
+	}
+	return locks, exact
 }
 
 func (q *query) longestHolders(total Activity) (top []Holder, exact bool) {

@@ -63,7 +63,7 @@ func TestReportMatchesScriptedWorkload(t *testing.T) {
 		}})
 		expect(t, "children", names(r.Children), []string{"orders", "jobs"})
 		expect(t, "most contended", names(r.MostContended), []string{"jobs/y", "orders/1", "jobs/x"})
-		expect(t, "waiters of jobs/y", r.MostContended[0].Waiters, 1)
+		expect(t, "waiters of jobs/y", []any{r.MostContended[0].Waiters, r.MostContended[0].Waited}, []any{1, 26 * second})
 		expect(t, "longest holders", describe(r.LongestHolders),
 			[]string{"a jobs/x 26s holding", "b jobs/y 26s holding", "b orders/1 16s", "d orders/2 3s"})
 		// c arrived while a held orders/1, but most of its wait is b's fault.

@@ -19,7 +19,8 @@ type Report struct {
 // Scope describes a name together with its descendants.
 type Scope struct {
 	Namespace, Name  string
-	Holders, Waiters int // now
+	Holders, Waiters int           // now
+	Waited           time.Duration // the rank in Report.MostContended
 	Activity
 }
 

@@ -72,6 +72,8 @@ class LockStats:
     """The number of requests waiting now."""
     activity: LockActivity
     """What happened during the period."""
+    waited: float
+    """For one of the most contended locks, its total waiting time including current waits."""
 
 
 @dataclass(frozen=True)
@@ -222,6 +224,7 @@ def _lock_stats(msg: stats_pb.LockStats | None) -> LockStats:
         holders=msg.holders,
         waiters=msg.waiters,
         activity=_lock_activity(msg.activity),
+        waited=duration_from_proto(msg.waited),
     )
 
 

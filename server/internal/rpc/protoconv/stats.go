@@ -44,6 +44,9 @@ func StatsReport(r *stats.Report) *v1.GetStatsResponse {
 		LongestHolders: holderStats(r.LongestHolders), LongestHoldersExact: r.LongestHoldersExact,
 		WorstBlockers: holderStats(r.WorstBlockers),
 	}
+	for i, l := range r.MostContended {
+		resp.MostContended[i].Waited = durationpb.New(l.Waited)
+	}
 	for _, i := range r.Series {
 		resp.Series = append(resp.Series,
 			&v1.StatsInterval{StartTime: timestamppb.New(i.Start), EndTime: timestamppb.New(i.End), Activity: lockActivity(&i.Activity)})

@@ -368,7 +368,10 @@ type LockStats struct {
 	// Number of requests waiting now, as GetLock counts them.
 	Waiters uint64 `protobuf:"varint,4,opt,name=waiters,proto3" json:"waiters,omitempty"`
 	// What happened during the period.
-	Activity      *LockActivity `protobuf:"bytes,5,opt,name=activity,proto3" json:"activity,omitempty"`
+	Activity *LockActivity `protobuf:"bytes,5,opt,name=activity,proto3" json:"activity,omitempty"`
+	// Set only in `most_contended`, which it orders: the total waiting time of the requests for exactly
+	// this name, including those that still wait. It is a lower bound unless that list is exact.
+	Waited        *durationpb.Duration `protobuf:"bytes,6,opt,name=waited,proto3" json:"waited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -434,6 +437,13 @@ func (x *LockStats) GetWaiters() uint64 {
 func (x *LockStats) GetActivity() *LockActivity {
 	if x != nil {
 		return x.Activity
+	}
+	return nil
+}
+
+func (x *LockStats) GetWaited() *durationpb.Duration {
+	if x != nil {
+		return x.Waited
 	}
 	return nil
 }
@@ -929,13 +939,14 @@ const file_holdfast_v1_stats_proto_rawDesc = "" +
 	"\x15longest_holders_exact\x18\f \x01(\bR\x13longestHoldersExact\x12?\n" +
 	"\x0eworst_blockers\x18\r \x03(\v2\x18.holdfast.v1.HolderStatsR\rworstBlockers\x122\n" +
 	"\x06series\x18\x0e \x03(\v2\x1a.holdfast.v1.StatsIntervalR\x06series\x121\n" +
-	"\acluster\x18\x0f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xa8\x01\n" +
+	"\acluster\x18\x0f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xdb\x01\n" +
 	"\tLockStats\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aholders\x18\x03 \x01(\x04R\aholders\x12\x18\n" +
 	"\awaiters\x18\x04 \x01(\x04R\awaiters\x125\n" +
-	"\bactivity\x18\x05 \x01(\v2\x19.holdfast.v1.LockActivityR\bactivity\"\xfe\x03\n" +
+	"\bactivity\x18\x05 \x01(\v2\x19.holdfast.v1.LockActivityR\bactivity\x121\n" +
+	"\x06waited\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x06waited\"\xfe\x03\n" +
 	"\fLockActivity\x126\n" +
 	"\baccuracy\x18\x01 \x01(\x0e2\x1a.holdfast.v1.StatsAccuracyR\baccuracy\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\"\n" +
@@ -1025,26 +1036,27 @@ var file_holdfast_v1_stats_proto_depIdxs = []int32{
 	7,  // 8: holdfast.v1.GetStatsResponse.series:type_name -> holdfast.v1.StatsInterval
 	10, // 9: holdfast.v1.GetStatsResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	4,  // 10: holdfast.v1.LockStats.activity:type_name -> holdfast.v1.LockActivity
-	0,  // 11: holdfast.v1.LockActivity.accuracy:type_name -> holdfast.v1.StatsAccuracy
-	5,  // 12: holdfast.v1.LockActivity.wait_time:type_name -> holdfast.v1.DurationStats
-	5,  // 13: holdfast.v1.LockActivity.hold_time:type_name -> holdfast.v1.DurationStats
-	8,  // 14: holdfast.v1.DurationStats.total:type_name -> google.protobuf.Duration
-	8,  // 15: holdfast.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	8,  // 16: holdfast.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	8,  // 17: holdfast.v1.DurationStats.p99:type_name -> google.protobuf.Duration
-	8,  // 18: holdfast.v1.DurationStats.max:type_name -> google.protobuf.Duration
-	8,  // 19: holdfast.v1.HolderStats.held:type_name -> google.protobuf.Duration
-	8,  // 20: holdfast.v1.HolderStats.blocked_time:type_name -> google.protobuf.Duration
-	9,  // 21: holdfast.v1.StatsInterval.start_time:type_name -> google.protobuf.Timestamp
-	9,  // 22: holdfast.v1.StatsInterval.end_time:type_name -> google.protobuf.Timestamp
-	4,  // 23: holdfast.v1.StatsInterval.activity:type_name -> holdfast.v1.LockActivity
-	1,  // 24: holdfast.v1.StatsService.GetStats:input_type -> holdfast.v1.GetStatsRequest
-	2,  // 25: holdfast.v1.StatsService.GetStats:output_type -> holdfast.v1.GetStatsResponse
-	25, // [25:26] is the sub-list for method output_type
-	24, // [24:25] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	8,  // 11: holdfast.v1.LockStats.waited:type_name -> google.protobuf.Duration
+	0,  // 12: holdfast.v1.LockActivity.accuracy:type_name -> holdfast.v1.StatsAccuracy
+	5,  // 13: holdfast.v1.LockActivity.wait_time:type_name -> holdfast.v1.DurationStats
+	5,  // 14: holdfast.v1.LockActivity.hold_time:type_name -> holdfast.v1.DurationStats
+	8,  // 15: holdfast.v1.DurationStats.total:type_name -> google.protobuf.Duration
+	8,  // 16: holdfast.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	8,  // 17: holdfast.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	8,  // 18: holdfast.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	8,  // 19: holdfast.v1.DurationStats.max:type_name -> google.protobuf.Duration
+	8,  // 20: holdfast.v1.HolderStats.held:type_name -> google.protobuf.Duration
+	8,  // 21: holdfast.v1.HolderStats.blocked_time:type_name -> google.protobuf.Duration
+	9,  // 22: holdfast.v1.StatsInterval.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 23: holdfast.v1.StatsInterval.end_time:type_name -> google.protobuf.Timestamp
+	4,  // 24: holdfast.v1.StatsInterval.activity:type_name -> holdfast.v1.LockActivity
+	1,  // 25: holdfast.v1.StatsService.GetStats:input_type -> holdfast.v1.GetStatsRequest
+	2,  // 26: holdfast.v1.StatsService.GetStats:output_type -> holdfast.v1.GetStatsResponse
+	26, // [26:27] is the sub-list for method output_type
+	25, // [25:26] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_stats_proto_init() }

@@ -46,7 +46,8 @@ final class StatsConv {
         m.getName(),
         m.getHolders(),
         m.getWaiters(),
-        toLockActivity(m.getActivity()));
+        toLockActivity(m.getActivity()),
+        ProtoConv.toDuration(m.getWaited()));
   }
 
   private static LockActivity toLockActivity(StatsProto.LockActivity m) {
