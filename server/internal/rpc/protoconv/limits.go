@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/stats"
 )
 
 // Limits on request fields (HF-12). Limits that depend on state are in locktable.Limits.
@@ -53,6 +54,7 @@ var durationRanges = map[string]DurationRange{
 	"lease":      {100 * time.Millisecond, 30 * day, apierror.InvalidArgument},
 	"max_hold":   {100 * time.Millisecond, 30 * day, apierror.InvalidArgument},
 	"lock_delay": {0, time.Minute, apierror.InvalidArgument},
+	"window":     {stats.MinWindow, stats.MaxWindow, apierror.InvalidArgument},
 }
 
 // DurationRangeOf returns the range of a request field.
