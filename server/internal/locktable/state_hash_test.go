@@ -14,7 +14,7 @@ var derivedFields = map[string][]string{
 	"globals": {},
 	"session": {
 		"ns", "owners", "dedup", "minDedupID", "maxDedupID", "waitsByID",
-		"waits", "grants", "timer", "queuedAcquires", "endItem", "tenant", "poolIndex",
+		"waits", "grants", "timer", "queuedAcquires", "endItem", "tenant", "poolIndex", "holdingLinks",
 	},
 	"dedupEntry":     {"grant", "links"},
 	"grant":          {"holds", "refs", "links"},

@@ -44,6 +44,7 @@ func TestRingRoundTripsEveryEventField(t *testing.T) {
 	fill(reflect.ValueOf(&full).Elem(), new(uint64))
 	// Streams do not carry the fields for statistics and history.
 	full.SessionMetadata, full.Metadata, full.Waited, full.Held, full.QueueLength, full.Blocking = "", "", 0, 0, 0, nil
+	full.Before = nil
 	events := []locktable.Event{{}, full}
 	for i := range reflect.TypeFor[locktable.Event]().NumField() {
 		var one, allButOne locktable.Event
