@@ -62,7 +62,7 @@ type sessionFuture struct {
 // New returns a client. [Endpoints] is the only required option. New does not connect and does not
 // retain its context. It returns [ErrInvalidArgument] if an option is invalid.
 func New(_ context.Context, opts ...Option) (*Client, error) {
-	cfg := config{ttl: defaultTTL, followLeader: true, clock: clock.System}
+	cfg := config{ttl: defaultTTL, metadata: defaultMetadata(), followLeader: true, clock: clock.System}
 	for _, opt := range opts {
 		opt(&cfg)
 	}

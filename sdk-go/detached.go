@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -26,7 +27,8 @@ func (d *Detached) Ref() GrantRef { return GrantRef{SessionID: d.SessionID, Gran
 // AcquireDetached acquires l outside the client's session (HF-4.12). It blocks until the lock is
 // granted, the wait limit expires or ctx is done. A grant that races with the end of ctx is not
 // released, but expires with its TTL; see [WithDetachedTTL]. The acquire is not nested in the
-// handles that enclose ctx; see [WithParents].
+// handles that enclose ctx; see [WithParents]. Without metadata or a nonce, the grant carries the
+// client's metadata (HF-11.19).
 //
 // If the connection breaks, the server cancels the wait and AcquireDetached rejoins the queue at
 // the back. With [WithNonce] it returns [ErrCancelled] instead, because a nonce identifies a single
@@ -81,6 +83,8 @@ func (c *Client) acquireSessionless(ctx context.Context, l *Lock, cfg acquireCon
 	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationToProto(cfg.detachedTTL)
 	if req.GetNonce() == "" {
 		req.Nonce = newNonce()
+		// With the caller's nonce, another process must be able to send the same request (HF-11.19).
+		req.Metadata = cmp.Or(cfg.metadata, c.cfg.metadata)
 	}
 	// A long wait must not occupy the only trial request of a half-open circuit breaker.
 	opts := transport.CallOptions{BypassBreaker: true, LongRunning: true}

@@ -47,8 +47,9 @@ func WithNamespace(name string) Option { return func(c *config) { c.namespace = 
 // leader failover.
 func WithTTL(ttl time.Duration) Option { return func(c *config) { c.ttl = ttl } }
 
-// WithClientMetadata attaches up to 4 KiB of text to the session, such as the program and host
-// name. It appears in [SessionInfo] and [HolderInfo].
+// WithClientMetadata attaches up to 4 KiB of text to the session. It identifies the client in
+// [SessionInfo], [HolderInfo] and the console. The default names the program, host and process, as
+// in "billing, app-1, pid 42". An empty text sends none (HF-11.19).
 func WithClientMetadata(text string) Option { return func(c *config) { c.metadata = text } }
 
 // WithCallTimeout sets the timeout, including retries, of calls that do not wait for a lock and

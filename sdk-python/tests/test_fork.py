@@ -65,6 +65,18 @@ def test_child_does_not_inherit_locks(url: str, name: str) -> None:
         assert client.get_lock(name).holders[0].grant.token == handle.token
 
 
+def test_child_reports_its_own_pid(client: Client, name: str) -> None:
+    """HF-11.19."""
+
+    def check() -> None:
+        with client.lock(name).hold():
+            holder = client.get_lock(name).holders[0]
+            assert holder.session_metadata.endswith(f", pid {os.getpid()}")
+
+    check()
+    assert in_child(check) == "ok"
+
+
 def test_parent_keeps_renewing_while_children_use_new_clients(url: str, name: str) -> None:
     with Client(url, ttl=2.0) as client, client.lock(name).hold() as handle:
         for i in range(20):

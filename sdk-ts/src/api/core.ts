@@ -160,13 +160,18 @@ export class Core {
     }
   }
 
+  /** The configured session metadata, or the platform's default. */
+  get metadata(): string {
+    return this.config.metadata ?? this.platform.metadata ?? "";
+  }
+
   /** Opens a session. Retries reuse the nonce, so a lost response does not leak a second session. */
   async #open(transport: Transport, signal: AbortSignal): Promise<Session> {
     const { config } = this;
     const request = create(OpenSessionRequestSchema, {
       namespace: config.namespace,
       ttl: durationToProto(config.ttlMs),
-      metadata: config.metadata,
+      metadata: this.metadata,
       nonce: newNonce(),
     });
     const [response, timing] = await transport.callWithRetry(

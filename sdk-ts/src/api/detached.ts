@@ -57,6 +57,8 @@ async function sendAcquire(
   const request = op.request.value;
   request.namespace = core.config.namespace;
   request.nonce = options.nonce || newNonce();
+  // With the caller's nonce, another process must be able to send the same request (HF-11.19).
+  if (!options.nonce) request.metadata ||= core.metadata;
   const ttlMs = checkDuration("ttlMs", options.ttlMs);
   if (ttlMs !== undefined) request.ttl = durationToProto(ttlMs);
   const [response] = await core.transport.callWithRetry(

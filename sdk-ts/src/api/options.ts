@@ -25,7 +25,10 @@ export interface ClientOptions {
   namespace?: string | undefined;
   /** How long the session survives without a renewal, from 1 s to 24 h. Default: 30 s. */
   ttlMs?: number | undefined;
-  /** Text attached to the session and returned by `listSessions`, up to 4 KiB. Default: empty. */
+  /**
+   * Text that identifies the client in listings and the console, up to 4 KiB. An empty string sends none. The default
+   * has the form `billing.js, app-1, pid 42` in Node and `browser, shop.example.com` in browsers (HF-11.19).
+   */
   metadata?: string | undefined;
   /**
    * The timeout, including retries, for opening a session and for calls that do not wait for a
@@ -147,7 +150,7 @@ export interface Config {
   readonly endpoints: readonly string[];
   readonly namespace: string;
   readonly ttlMs: number;
-  readonly metadata: string;
+  readonly metadata: string | undefined;
   readonly callTimeoutMs: number;
   readonly safetyMarginMs: number;
   readonly followLeader: boolean;
@@ -172,7 +175,7 @@ export function resolveConfig(options: ClientOptions): Config {
     endpoints,
     namespace: options.namespace ?? "",
     ttlMs,
-    metadata: options.metadata ?? "",
+    metadata: options.metadata,
     callTimeoutMs: checkDuration("callTimeoutMs", options.callTimeoutMs) ?? DEFAULT_CALL_TIMEOUT_MS,
     safetyMarginMs: margin,
     followLeader: options.followLeader ?? true,

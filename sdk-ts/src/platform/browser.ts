@@ -6,8 +6,11 @@ import type { Platform } from "./platform.js";
 
 /** Returns the browser platform. The browser manages connections, so all channels share one transport. */
 export function webPlatform(): Platform {
+  // The rest of the URL may contain secrets. Edge runtimes have no location.
+  const host = (globalThis as { location?: { host: string } }).location?.host;
   return {
     clock: suspendDetectingClock(),
+    metadata: host ? `browser, ${host.slice(0, 64)}` : "web, unknown host",
     defer: macrotaskScheduler(),
     connect: (baseUrl) => {
       const transport = createConnectTransport({ baseUrl, useBinaryFormat: true, fetch: abortableFetch });

@@ -13,6 +13,7 @@ import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect
 
 import { bootClock, type Clock, suspendDetectingClock } from "./clock.js";
 import { onExit } from "./exit.js";
+import { processMetadata } from "./metadata.js";
 import type { AsyncContext, Channel, ConnectionPool, Platform } from "./platform.js";
 import { startTimer } from "./timers.js";
 
@@ -249,6 +250,7 @@ export function systemClock(platform: NodeJS.Platform = process.platform): Clock
 export function nodePlatform(tls: () => TlsOptions = () => ({})): Platform {
   return {
     clock: systemClock(),
+    metadata: processMetadata(),
     defer: (fn) => void setImmediate(fn),
     connect: (baseUrl) => new NodeConnectionPool(baseUrl, tls),
     createContext: <T>() => new NodeAsyncContext<T>(),

@@ -33,6 +33,8 @@ export interface AsyncContext<T> {
 
 export interface Platform {
   readonly clock: Clock;
+  /** The default session metadata (HF-11.19). */
+  readonly metadata?: string;
   /** Runs `fn` in a macrotask, after all pending promise callbacks. */
   defer(fn: () => void): void;
   connect(baseUrl: string): ConnectionPool;

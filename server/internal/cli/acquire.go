@@ -84,6 +84,9 @@ To run a command under a lock that is renewed automatically, use 'holdfast lock'
 			if err != nil {
 				return err
 			}
+			if !cmd.Flags().Changed("metadata") {
+				f.metadata = processMetadata("acquire")
+			}
 			request := f.request(a, names, mode)
 			ctx, stop := cancelOnInterrupt(cmd.Context())
 			defer stop()
@@ -99,9 +102,6 @@ func (f *acquireFlags) request(a *app, names []string, mode holdfastv1.Mode) *ho
 		Wait: optionalDuration(f.wait), Ttl: durationpb.New(f.ttl), Priority: f.priority,
 		Lease: optionalDuration(f.lease), MaxHold: optionalDuration(f.maxHold),
 		LockDelay: optionalDuration(f.lockDelay), Metadata: f.metadata, Namespace: a.namespace,
-	}
-	if request.Metadata == "" {
-		request.Metadata = processMetadata("acquire")
 	}
 	for _, p := range f.parents {
 		request.Parents = append(request.Parents, &holdfastv1.GrantRef{GrantId: p.GrantID, SessionId: p.SessionID})

@@ -242,9 +242,9 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 		return err
 	}
 	c.Endpoints, c.TLS, c.Namespace, c.Timeout = conn.endpoints, conn.tls.Config(), a.namespace, a.timeout
-	c.Proxy, c.Token = dial.Proxy, conn.token
+	c.Proxy, c.Token, c.Metadata = dial.Proxy, conn.token, processMetadata("bench")
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return a.connectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(processMetadata("bench")))...)
+		return a.connectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(c.Metadata))...)
 	}
 	c.Ready = func(r loadgen.Ready) { a.printBenchReady(c, r) }
 	tty := isTerminal(a.stderr)

@@ -326,7 +326,7 @@ func metadataForPID(command string, pid int) string {
 	if err != nil {
 		host = "unknown host"
 	}
-	return strings.Join([]string{"holdfast " + command, host, "pid " + strconv.Itoa(pid)}, ", ")
+	return strings.Join([]string{"holdfast " + command, strings.ToValidUTF8(host, "?"), "pid " + strconv.Itoa(pid)}, ", ")
 }
 
 // invoke makes one RPC, retrying until --timeout elapses or the user interrupts it.

@@ -42,7 +42,7 @@ func run(ctx context.Context, services []service, options []holdfast.Option) err
 		for replica := range s.replicas {
 			client, err := holdfast.New(ctx, append(slices.Clone(options),
 				holdfast.WithNamespace(s.namespace), holdfast.WithTTL(sessionTTL), holdfast.WithLogger(slog.New(slog.DiscardHandler)),
-				holdfast.WithClientMetadata(fmt.Sprintf("%s, app-%d pid %d", s.name, replica+1, 1000+rand.IntN(9000))))...)
+				holdfast.WithClientMetadata(fmt.Sprintf("%s, app-%d, pid %d", s.name, replica+1, 1000+rand.IntN(9000))))...)
 			if err != nil {
 				return err
 			}

@@ -78,6 +78,8 @@ type Config struct {
 	Token credentials.TokenSource
 	// Proxy selects a proxy for each request, as in http.Transport. Nil means none.
 	Proxy func(*http.Request) (*url.URL, error)
+	// Metadata describes the sessions that are opened without the SDK.
+	Metadata string
 	// Namespace applies to calls made without the SDK. Empty selects the default namespace.
 	Namespace string
 	// Connect creates an SDK client.

@@ -137,7 +137,7 @@ func runUnary(ctx context.Context, c Config) (*Report, error) {
 // open opens a session whose TTL outlasts the run, so that it needs no keepalives.
 func (s *unarySession) open(ctx context.Context, c Config) error {
 	res, err := s.sessions.OpenSession(ctx, &v1.OpenSessionRequest{Namespace: c.Namespace,
-		Ttl: durationpb.New(c.TTL + c.WarmUp + c.Duration + drainTimeout), Metadata: "holdfast bench unary"})
+		Ttl: durationpb.New(c.TTL + c.WarmUp + c.Duration + drainTimeout), Metadata: c.Metadata})
 	if err != nil {
 		return err
 	}

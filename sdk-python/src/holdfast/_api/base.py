@@ -77,7 +77,8 @@ class ClientOptions(TypedDict, total=False):
     - `namespace`: isolates lock names from those of other namespaces. Default: `default`.
     - `ttl`: how long the session survives without a renewal, 1 to 86,400 seconds. Below 5 seconds,
       locks may be lost during a failover. Default: 30.
-    - `metadata`: text that appears in session listings, such as a host name, up to 4 KiB.
+    - `metadata`: text that identifies the client in listings and the console, up to 4 KiB. The
+      default has the form `billing.py, app-1, pid 42`; an empty string sends none (HF-11.19).
     - `call_timeout`: the timeout for opening the session and for calls that do not wait for a lock.
       Admin calls get at least 30 seconds. Default: 10.
     - `safety_margin`: consider locks lost this much earlier. Must be below half of `ttl`. Default:

@@ -24,6 +24,7 @@ from .._transport.credentials import Credentials, load_tls, load_token
 from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.transport import CallPolicy, Transport
 from .exit import release_at_exit
+from .metadata import client_metadata
 from .options import Config
 from .scope import Identity
 from .telemetry import Telemetry
@@ -334,7 +335,7 @@ async def _open_session(
     request = session_pb.OpenSessionRequest(
         namespace=config.namespace,
         ttl=duration_to_proto(config.ttl),
-        metadata=config.metadata,
+        metadata=client_metadata(config.metadata),
         nonce=secrets.token_hex(16),
     )
 

@@ -33,6 +33,7 @@ from .._transport.transport import CallPolicy, Transport
 from .._types import Claim, GrantInfo, label
 from .core import Core
 from .handle import MIN_RELEASE_TIMEOUT, response_timeout
+from .metadata import client_metadata
 from .options import Options, Seconds, to_seconds
 
 # Waits bypass the circuit breakers, because they would occupy the only half-open attempt.
@@ -88,6 +89,9 @@ async def acquire(
         if getattr(opts, option) is not None:
             raise InvalidArgumentError(f"{option}: not allowed for a detached grant", field=option)
     ttl = None if ttl is None else to_seconds(ttl, "ttl")
+    # With the caller's nonce, another process must be able to send the same request (HF-11.19).
+    if opts.metadata == "" and not nonce:
+        opts = replace(opts, metadata=client_metadata(core.config.metadata))
     await core.check_cluster(strategy, opts.latch)
     started, failures = time.monotonic(), 0
     while True:

@@ -74,7 +74,7 @@ class Config:
     endpoints: tuple[str, ...]
     namespace: str = ""
     ttl: float = DEFAULT_TTL
-    metadata: str = ""
+    metadata: str | None = None
     call_timeout: float = DEFAULT_CALL_TIMEOUT
     safety_margin: float = 0.0
     follow_leader: bool = True

@@ -97,9 +97,10 @@ public final class Holdfast {
     }
 
     /**
-     * Attaches text, such as the program name and host, that appears in session listings.
+     * Sets the text that identifies the client in listings and the console. The default names the program, host and
+     * process, as in {@code billing.jar, app-1, pid 42} (HF-11.19).
      *
-     * @param metadata at most 4 KiB
+     * @param metadata at most 4 KiB; an empty string sends none
      * @return this builder
      */
     public Builder metadata(String metadata) {

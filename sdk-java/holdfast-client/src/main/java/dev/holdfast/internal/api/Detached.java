@@ -98,7 +98,9 @@ final class Detached {
 
     DetachedAcquire(List<Claim> claims, AcquireOptions options) {
       this.claims = claims;
-      this.options = options;
+      // With the caller's nonce, another process must be able to send the same request (HF-11.19).
+      boolean useClientMetadata = options.metadata().isEmpty() && options.nonce().isEmpty();
+      this.options = useClientMetadata ? options.metadata(core.config.metadata) : options;
       label = Labels.of(claims);
     }
 

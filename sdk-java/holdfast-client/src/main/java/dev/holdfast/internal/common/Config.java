@@ -31,7 +31,7 @@ public final class Config {
   public List<String> endpoints = new ArrayList<>();
   public String namespace = "";
   public Duration ttl = Duration.ofSeconds(30);
-  public String metadata = "";
+  public String metadata = ProcessMetadata.describe();
   public Duration callTimeout = DEFAULT_CALL_TIMEOUT;
   public Duration safetyMargin = Duration.ZERO;
   public boolean followLeader = true;

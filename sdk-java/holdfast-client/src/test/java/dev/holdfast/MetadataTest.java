@@ -1,0 +1,37 @@
+package dev.holdfast;
+
+import static dev.holdfast.TestServer.name;
+import static dev.holdfast.TestServer.url;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import org.junit.jupiter.api.Test;
+
+/** Tests the metadata of sessions and detached grants against a real server (HF-11.19). */
+class MetadataTest {
+  @Test
+  void defaultDescribesTheProcess() {
+    assertMetadata(Holdfast.builder(), "[^,]+, [^,]+, pid " + ProcessHandle.current().pid());
+  }
+
+  @Test
+  void explicitValueWins() {
+    assertMetadata(Holdfast.builder().metadata(""), "");
+    assertMetadata(Holdfast.builder().metadata("mine"), "mine");
+  }
+
+  private static void assertMetadata(Holdfast.Builder builder, String pattern) {
+    String held = name();
+    String detached = name();
+    String repeatable = name();
+    try (HoldfastClient client = builder.endpoint(url()).build()) {
+      client.lock(held).acquire();
+      client.acquireDetached(client.lock(detached));
+      client.acquireDetached(client.lock(repeatable).with(AcquireOptions.defaults().nonce(repeatable)));
+      String metadata = client.getLock(held).holders().get(0).sessionMetadata();
+      assertTrue(metadata.matches(pattern), metadata);
+      assertEquals(metadata, client.getLock(detached).holders().get(0).metadata());
+      assertEquals("", client.getLock(repeatable).holders().get(0).metadata());
+    }
+  }
+}
