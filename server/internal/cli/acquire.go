@@ -223,11 +223,11 @@ func (a *app) reportNotAcquired(names string, res *holdfastv1.AcquireResponse) e
 	if blockers := res.GetBlockers(); len(blockers) > 0 && blockers[0].GetName() != redact.Name {
 		blockedName = blockers[0].GetName()
 	}
-	hint := "increase --wait, or inspect the lock with: holdfast get " + blockedName
+	var hint string
 	if res.GetOutcome() == holdfastv1.Outcome_OUTCOME_DEADLOCK_VICTIM {
 		hint = "release your other locks and retry"
 	}
-	return exitErrorf(exitNotAcquired, hint, "%s", message)
+	return &exitError{code: exitNotAcquired, message: message, hint: hint, blockedOn: blockedName}
 }
 
 func claimNames(claims []*holdfastv1.Claim) string {

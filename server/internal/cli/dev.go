@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -239,7 +238,7 @@ func (a *app) printDevBanner(cluster *devcluster.Cluster, config devcluster.Conf
 	exports, curl := "", "curl -s"
 	if c := cluster.Credentials; c != nil {
 		exports = fmt.Sprintf("\n  export HOLDFAST_CACERT=%s\n  export HOLDFAST_AUTH_TOKEN_FILE=%s",
-			quotePath(c.CAFile), quotePath(c.AdminTokenFile))
+			shellQuote(c.CAFile), shellQuote(c.AdminTokenFile))
 		curl += ` --cacert "$HOLDFAST_CACERT" --oauth2-bearer "$(cat "$HOLDFAST_AUTH_TOKEN_FILE")" \` + "\n   "
 	}
 	fmt.Fprintf(&b, `
@@ -261,14 +260,4 @@ Try in another terminal:
 	}
 	fmt.Fprintf(&b, "\nPress Ctrl-C to stop. %s.\n", dataNote)
 	fmt.Fprint(a.stdout, b.String())
-}
-
-var plainPathPattern = regexp.MustCompile(`^[\w./-]+$`)
-
-// quotePath quotes a path for a POSIX shell, if necessary.
-func quotePath(path string) string {
-	if plainPathPattern.MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

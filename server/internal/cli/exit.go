@@ -54,6 +54,8 @@ type exitError struct {
 	reason  string // name in the error catalogue or the Go SDK; may be empty
 	silent  bool   // exit without printing anything
 	detail  *holdfastv1.Error
+
+	blockedOn string // lock that prevented an acquire; may be empty
 }
 
 func (e *exitError) Error() string { return e.message }

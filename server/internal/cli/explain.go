@@ -45,6 +45,9 @@ and what can be done about them. Use 'holdfast waits' to find a request.`,
 			if a.format == outputJSON {
 				return printJSON(a.stdout, res)
 			}
+			if !res.GetWaiting() && !byRequest {
+				return a.printResult(res, "no waiting request for %s %s", printable(args[0]), a.inNamespace())
+			}
 			return a.printExplanation(res)
 		},
 	}
@@ -126,11 +129,16 @@ type party interface {
 
 // formatWho returns " [principal; session metadata; metadata]" without the parts that are empty.
 func formatWho(p party) string {
-	parts := slices.DeleteFunc([]string{p.GetPrincipal(), p.GetSessionMetadata(), p.GetMetadata()}, func(s string) bool { return s == "" })
-	if len(parts) == 0 {
+	who := joinDetails(p.GetPrincipal(), p.GetSessionMetadata(), p.GetMetadata())
+	if who == "" {
 		return ""
 	}
-	return " [" + printable(strings.Join(slices.Compact(parts), "; ")) + "]"
+	return " [" + printable(who) + "]"
+}
+
+// joinDetails joins the descriptions of a client, without empty or repeated ones.
+func joinDetails(parts ...string) string {
+	return strings.Join(slices.Compact(slices.DeleteFunc(parts, func(s string) bool { return s == "" })), "; ")
 }
 
 // shortWho returns the most telling description that fits in a table.
@@ -144,7 +152,8 @@ func newWaitsCommand(a *app) *cobra.Command {
 		Use:   "waits [PREFIX]",
 		Short: "List the longest current waits and their blockers",
 		Long: `List the requests that have waited longest, each with its first blocker.
-Use 'holdfast explain NAME' to follow a chain of blockers to its cause.`,
+Use 'holdfast explain NAME' to follow a chain of blockers to its cause, and
+'holdfast stats --all-namespaces' to find the namespaces in which requests wait.`,
 		Example: `  holdfast waits
   holdfast waits orders --limit 5`,
 		Args: cobra.MaximumNArgs(1),
@@ -177,7 +186,7 @@ func (a *app) printWaits(res *holdfastv1.ListWaitsResponse) error {
 		fmt.Fprintln(a.stderr, "the namespace has too many waits to examine them all")
 	}
 	if len(res.GetWaits()) == 0 {
-		fmt.Fprintln(a.stderr, "no waiting requests")
+		fmt.Fprintln(a.stderr, "no waiting requests", a.inNamespace())
 		return nil
 	}
 	if len(res.GetWaits()) < int(res.GetWaitsTotal()) {

@@ -27,9 +27,10 @@ func newHistoryCommand(a *app) *cobra.Command {
 		Long: `Show the latest holds and waits of a lock, oldest first. They include those of an
 ancestor that covers the lock. If records are missing, the output says which.
 
-A time is 03:12, 03:12:45, "yesterday 03:12", "2027-01-02 03:12", RFC 3339, or an age
-such as "10m ago". Times are local unless they have a zone, as in 03:12Z. --at 03:12
-covers that whole minute, and --at 03:12:45 that second. See docs/guides/history.md.`,
+A time is 03:12, 03:12:45, "yesterday 03:12", "2027-01-02 03:12", RFC 3339, Unix
+seconds, or an age such as "10m ago". Times are local unless they have a zone, as in
+03:12Z. --at 03:12 covers that whole minute, and --at 03:12:45 that second.
+See docs/guides/history.md.`,
 		Example: `  holdfast history nightly-report --at 03:12
   holdfast history orders --subtree --since "10m ago"
   holdfast history orders/42 --output json | jq '.intervals[] | select(.result == "revoked")'`,
@@ -106,7 +107,7 @@ func mergeGap(gaps []*holdfastv1.HistoryGap, gap *holdfastv1.HistoryGap) []*hold
 }
 
 func (a *app) printHistory(req *holdfastv1.GetHistoryRequest, res *holdfastv1.GetHistoryResponse) error {
-	subject := printable(req.Name) + " " + formatHistoryPeriod(req.StartTime, req.EndTime)
+	subject := printable(req.Name) + " " + a.inNamespace() + " " + formatHistoryPeriod(req.StartTime, req.EndTime)
 	switch {
 	case len(res.Intervals) > 0:
 		if err := a.printIntervals(res.Intervals); err != nil {
@@ -159,9 +160,8 @@ func historyRow(in *holdfastv1.HistoryInterval) []string {
 	if in.Reason != "" {
 		result += fmt.Sprintf(": %q", in.Reason)
 	}
-	who := []string{withPrincipal(ownerName(in.SessionId, in.Owner), in.Principal), in.SessionMetadata, in.Metadata}
-	who = slices.Compact(slices.DeleteFunc(who, func(s string) bool { return s == "" }))
-	return []string{start, end, duration, kind, formatClaims(in.Claims), formatID(in.FencingToken), result, strings.Join(who, " ")}
+	who := withPrincipal(ownerName(in.SessionId, in.Owner), in.Principal) + " " + joinDetails(in.SessionMetadata, in.Metadata)
+	return []string{start, end, duration, kind, formatClaims(in.Claims), formatID(in.FencingToken), result, strings.TrimSpace(who)}
 }
 
 var gapExplanations = map[holdfastv1.HistoryGapReason]string{

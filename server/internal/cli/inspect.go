@@ -73,7 +73,7 @@ func (a *app) listLocks(ctx context.Context, request *holdfastv1.ListLocksReques
 		return printJSON(a.stdout, all)
 	}
 	if len(all.GetLocks()) == 0 {
-		fmt.Fprintln(a.stderr, "no locks")
+		fmt.Fprintln(a.stderr, "no locks", a.inNamespace())
 		return nil
 	}
 	t := newTable(a.stdout, "NAME", "MODE", "HOLDERS", "WAITING", "TOKEN", "AGE", "HOLDER")

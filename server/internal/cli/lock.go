@@ -253,8 +253,8 @@ func (a *app) printWaitNotice(ctx context.Context, name string) {
 		return n.locks.GetLock(ctx, request)
 	})
 	if err == nil && isTerminal(a.stderr) {
-		fmt.Fprintf(a.stderr, "waiting for %s (%d holding, %d waiting); for details run: holdfast get %[1]s\n",
-			printable(name), res.GetLock().GetHoldersTotal(), res.GetLock().GetWaitersTotal())
+		fmt.Fprintf(a.stderr, "waiting for %s (%d holding, %d waiting); for details run: %s\n",
+			printable(name), res.GetLock().GetHoldersTotal(), res.GetLock().GetWaitersTotal(), a.inspectCommand(name))
 	}
 }
 

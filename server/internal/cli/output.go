@@ -106,10 +106,12 @@ func (t *table) row(cells ...string) {
 
 func (t *table) flush() error { return t.w.Flush() }
 
-// printable quotes s if it contains control characters or invalid UTF-8, so that untrusted text
-// cannot inject terminal escapes or break a table.
+// printable quotes s if it contains control or invisible characters or invalid UTF-8, so that
+// untrusted text cannot inject terminal escapes, reverse the rest of a line or break a table.
 func printable(s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool { return unicode.IsControl(r) || r == '\ufffd' }) {
+	if !strings.ContainsFunc(s, func(r rune) bool {
+		return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) || r == '\ufffd'
+	}) {
 		return s
 	}
 	return strconv.Quote(s)

@@ -103,8 +103,8 @@ func fromSDK(err error) *exitError {
 		errors.Is(err, holdfast.ErrDeadlockVictim), errors.Is(err, holdfast.ErrRevoked),
 		errors.Is(err, holdfast.ErrCancelled):
 		exitErr.code = exitNotAcquired
-		if exitErr.hint == "" && len(e.Blockers) > 0 && e.Blockers[0].Name != redact.Name {
-			exitErr.hint = "increase --wait, or inspect the lock with: holdfast get " + e.Blockers[0].Name
+		if len(e.Blockers) > 0 && e.Blockers[0].Name != redact.Name {
+			exitErr.blockedOn = e.Blockers[0].Name
 		}
 	case errors.Is(err, holdfast.ErrInvalidName), errors.Is(err, holdfast.ErrInvalidMode),
 		errors.Is(err, holdfast.ErrInvalidTTL), errors.Is(err, holdfast.ErrInvalidArgument):
