@@ -13,6 +13,7 @@ test("a read-only user cannot revoke, transfer leadership or read the audit log"
 
   await navigate(page, "Audit log");
   await expect(panel(page, "Records")).toContainText("You do not have access");
+  expect((await panel(page, "Records").innerText()).match(/auth whoami/g)).toHaveLength(1);
   await navigate(page, "Cluster");
   await button(page, "Transfer leadership…").click();
   await expect(page.getByRole("dialog")).toContainText("You may not transfer leadership");

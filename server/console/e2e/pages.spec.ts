@@ -36,6 +36,18 @@ test("every page shows its data, passes axe in both themes and fits a phone", as
   await expect(panel(page, "Members")).toBeVisible();
 });
 
+test("a chart is drawn, also after a resize", async ({ page, cluster, signIn }) => {
+  await createChain(cluster, "chart");
+  await signIn("viewer", "?ns=chart");
+  const chart = page.getByRole("img", { name: "Chart: Requests per second" }).locator("canvas");
+  const isDrawn = (canvas: HTMLCanvasElement) =>
+    canvas.getContext("2d")?.getImageData(0, 0, canvas.width, canvas.height).data.some(Boolean);
+  for (const width of [1280, 1440]) {
+    await page.setViewportSize({ width, height: 900 });
+    await expect.poll(() => chart.evaluate(isDrawn)).toBe(true);
+  }
+});
+
 test("an unused namespace has empty states", async ({ page, signIn }) => {
   await signIn("viewer", "?ns=unused");
   const pages = {

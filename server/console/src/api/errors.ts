@@ -33,6 +33,6 @@ export function describeError(error: unknown): { title: string; message: string 
   const detail = detailOf(error);
   return {
     title: (detail && TITLES[detail.reason]) ?? "The request failed",
-    message: [ConnectError.from(error).rawMessage, detail?.hint].filter(Boolean).join("; "),
+    message: ConnectError.from(error).rawMessage, // includes the hint
   };
 }

@@ -39,7 +39,7 @@ export function TopLists({ stats }: { stats: GetStatsResponse }) {
       <Panel title="Worst blockers" description="Approximate">
         <DataTable
           rows={stats.worstBlockers}
-          empty={noWaits}
+          empty={<Empty title={stats.restricted ? "No blocker that you may read" : "No blocker in this period"} />}
           columns={[
             holderColumn,
             { title: "Blocked", right: true, cell: (holder) => formatCount(holder.blockedRequests) },
@@ -50,7 +50,7 @@ export function TopLists({ stats }: { stats: GetStatsResponse }) {
       <Panel title="Longest holders" description={!stats.longestHoldersExact && "Approximate"}>
         <DataTable
           rows={stats.longestHolders}
-          empty={noLocks}
+          empty={<Empty title={stats.restricted ? "No holder that you may read" : "No holder in this period"} />}
           columns={[
             holderColumn,
             { title: "State", cell: (holder) => (holder.holding ? <Tag tone="info">Holding</Tag> : <Tag>Ended</Tag>) },
