@@ -183,7 +183,13 @@ type Operation struct {
 	//	*Operation_Convert
 	//	*Operation_Renew
 	//	*Operation_Cancel
-	Operation     isOperation_Operation `protobuf_oneof:"operation"`
+	Operation isOperation_Operation `protobuf_oneof:"operation"`
+	// W3C `traceparent` of this operation, because a batch combines operations from different traces.
+	// It has no effect on the result or on deduplication, and a malformed value is ignored (HF-22.1).
+	// Default: the context in the request's headers.
+	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// W3C `tracestate` that accompanies `traceparent`. It is ignored if it exceeds 512 bytes.
+	Tracestate    string `protobuf:"bytes,7,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -268,6 +274,20 @@ func (x *Operation) GetCancel() *CancelRequest {
 		}
 	}
 	return nil
+}
+
+func (x *Operation) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *Operation) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
+	}
+	return ""
 }
 
 type isOperation_Operation interface {
@@ -3020,13 +3040,17 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n" +
 	"\n" +
 	"operations\x18\x03 \x03(\v2\x16.holdfast.v1.OperationR\n" +
-	"operations\"\xac\x02\n" +
+	"operations\"\xee\x02\n" +
 	"\tOperation\x127\n" +
 	"\aacquire\x18\x01 \x01(\v2\x1b.holdfast.v1.AcquireRequestH\x00R\aacquire\x127\n" +
 	"\arelease\x18\x02 \x01(\v2\x1b.holdfast.v1.ReleaseRequestH\x00R\arelease\x127\n" +
 	"\aconvert\x18\x03 \x01(\v2\x1b.holdfast.v1.ConvertRequestH\x00R\aconvert\x121\n" +
 	"\x05renew\x18\x04 \x01(\v2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n" +
-	"\x06cancel\x18\x05 \x01(\v2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancelB\v\n" +
+	"\x06cancel\x18\x05 \x01(\v2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancel\x12 \n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\a \x01(\tR\n" +
+	"tracestateB\v\n" +
 	"\toperation\"\xb2\x01\n" +
 	"\x0fExecuteResponse\x126\n" +
 	"\aresults\x18\x01 \x03(\v2\x1c.holdfast.v1.OperationResultR\aresults\x124\n" +

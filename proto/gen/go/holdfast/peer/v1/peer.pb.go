@@ -388,7 +388,9 @@ type Call struct {
 	//	*Call_CreateToken
 	//	*Call_RevokeToken
 	//	*Call_RecordAction
-	Call          isCall_Call `protobuf_oneof:"call"`
+	Call isCall_Call `protobuf_oneof:"call"`
+	// The operations that the forwarding node traces.
+	Traces        []*TraceContext `protobuf:"bytes,14,rep,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +547,13 @@ func (x *Call) GetRecordAction() *RecordAction {
 	return nil
 }
 
+func (x *Call) GetTraces() []*TraceContext {
+	if x != nil {
+		return x.Traces
+	}
+	return nil
+}
+
 type isCall_Call interface {
 	isCall_Call()
 }
@@ -633,6 +642,70 @@ func (*Call_RevokeToken) isCall_Call() {}
 
 func (*Call_RecordAction) isCall_Call() {}
 
+// TraceContext identifies the span under which the leader traces one forwarded operation.
+type TraceContext struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the operation in an Execute request; 0 in any other call.
+	Operation uint32 `protobuf:"varint,1,opt,name=operation,proto3" json:"operation,omitempty"`
+	// W3C `traceparent`.
+	Traceparent string `protobuf:"bytes,2,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// W3C `tracestate`.
+	Tracestate    string `protobuf:"bytes,3,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TraceContext) Reset() {
+	*x = TraceContext{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TraceContext) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TraceContext) ProtoMessage() {}
+
+func (x *TraceContext) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TraceContext.ProtoReflect.Descriptor instead.
+func (*TraceContext) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TraceContext) GetOperation() uint32 {
+	if x != nil {
+		return x.Operation
+	}
+	return 0
+}
+
+func (x *TraceContext) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *TraceContext) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
+	}
+	return ""
+}
+
 // CreateToken describes a new API token. Its secret stays on the node that generated it.
 type CreateToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -652,7 +725,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +737,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +750,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CreateToken) GetId() string {
@@ -729,7 +802,7 @@ type Abandon struct {
 
 func (x *Abandon) Reset() {
 	*x = Abandon{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +814,7 @@ func (x *Abandon) String() string {
 func (*Abandon) ProtoMessage() {}
 
 func (x *Abandon) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +827,7 @@ func (x *Abandon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
 func (*Abandon) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Abandon) GetNamespace() string {
@@ -799,7 +872,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +884,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +897,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Reply) GetReply() isReply_Reply {
@@ -1048,7 +1121,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1133,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1146,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ForwardRequest) GetCalls() []*Call {
@@ -1094,7 +1167,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1179,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1192,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ForwardResponse) GetReplies() []*Reply {
@@ -1140,14 +1213,16 @@ type AwaitRequest struct {
 	//
 	//	*AwaitRequest_Acquire
 	//	*AwaitRequest_Convert
-	Call          isAwaitRequest_Call `protobuf_oneof:"call"`
+	Call isAwaitRequest_Call `protobuf_oneof:"call"`
+	// Has one element if the forwarding node traces the call.
+	Traces        []*TraceContext `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1234,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1247,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AwaitRequest) GetIdentity() *Identity {
@@ -1203,6 +1278,13 @@ func (x *AwaitRequest) GetConvert() *v1.ConvertRequest {
 		if x, ok := x.Call.(*AwaitRequest_Convert); ok {
 			return x.Convert
 		}
+	}
+	return nil
+}
+
+func (x *AwaitRequest) GetTraces() []*TraceContext {
+	if x != nil {
+		return x.Traces
 	}
 	return nil
 }
@@ -1242,7 +1324,7 @@ type AwaitResponse struct {
 
 func (x *AwaitResponse) Reset() {
 	*x = AwaitResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1336,7 @@ func (x *AwaitResponse) String() string {
 func (*AwaitResponse) ProtoMessage() {}
 
 func (x *AwaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1349,7 @@ func (x *AwaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResponse.ProtoReflect.Descriptor instead.
 func (*AwaitResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AwaitResponse) GetReply() isAwaitResponse_Reply {
@@ -1350,7 +1432,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1444,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1457,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AdminRequest) GetIdentity() *Identity {
@@ -1496,7 +1578,7 @@ type AdminResponse struct {
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1508,7 +1590,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1521,7 +1603,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AdminResponse) GetReply() isAdminResponse_Reply {
@@ -1627,7 +1709,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1721,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1734,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StateHashRequest) GetCheckpoints() []*Checkpoint {
@@ -1676,7 +1758,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1770,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1783,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StateHashResponse) GetCheckpoints() []*Checkpoint {
@@ -1731,7 +1813,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1825,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1838,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Checkpoint) GetIndex() uint64 {
@@ -1782,7 +1864,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1876,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1889,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 // ReadIndexResponse contains the index that a linearizable read must wait for.
@@ -1821,7 +1903,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +1915,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +1928,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -1869,7 +1951,7 @@ type EncryptionKeysRequest struct {
 
 func (x *EncryptionKeysRequest) Reset() {
 	*x = EncryptionKeysRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +1963,7 @@ func (x *EncryptionKeysRequest) String() string {
 func (*EncryptionKeysRequest) ProtoMessage() {}
 
 func (x *EncryptionKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +1976,7 @@ func (x *EncryptionKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionKeysRequest.ProtoReflect.Descriptor instead.
 func (*EncryptionKeysRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EncryptionKeysRequest) GetNodeId() string {
@@ -1922,7 +2004,7 @@ type EncryptionKeysResponse struct {
 
 func (x *EncryptionKeysResponse) Reset() {
 	*x = EncryptionKeysResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2016,7 @@ func (x *EncryptionKeysResponse) String() string {
 func (*EncryptionKeysResponse) ProtoMessage() {}
 
 func (x *EncryptionKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2029,7 @@ func (x *EncryptionKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionKeysResponse.ProtoReflect.Descriptor instead.
 func (*EncryptionKeysResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EncryptionKeysResponse) GetMember() *v1.MemberEncryption {
@@ -1968,7 +2050,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2062,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2075,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -2015,7 +2097,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2109,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2122,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -2067,7 +2149,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2161,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2174,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -2132,7 +2214,7 @@ type ActionRecorded struct {
 
 func (x *ActionRecorded) Reset() {
 	*x = ActionRecorded{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2226,7 @@ func (x *ActionRecorded) String() string {
 func (*ActionRecorded) ProtoMessage() {}
 
 func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2239,7 @@ func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionRecorded.ProtoReflect.Descriptor instead.
 func (*ActionRecorded) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -2193,7 +2275,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\bIdentity\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x19\n" +
-	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xe9\x06\n" +
+	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xa1\a\n" +
 	"\x04Call\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +
@@ -2209,8 +2291,15 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	" \x01(\v2\x1d.holdfast.v1.SetPolicyRequestH\x00R\tsetPolicy\x12B\n" +
 	"\fcreate_token\x18\v \x01(\v2\x1d.holdfast.peer.v1.CreateTokenH\x00R\vcreateToken\x12D\n" +
 	"\frevoke_token\x18\f \x01(\v2\x1f.holdfast.v1.RevokeTokenRequestH\x00R\vrevokeToken\x12E\n" +
-	"\rrecord_action\x18\r \x01(\v2\x1e.holdfast.peer.v1.RecordActionH\x00R\frecordActionB\x06\n" +
-	"\x04call\"\x91\x01\n" +
+	"\rrecord_action\x18\r \x01(\v2\x1e.holdfast.peer.v1.RecordActionH\x00R\frecordAction\x126\n" +
+	"\x06traces\x18\x0e \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06tracesB\x06\n" +
+	"\x04call\"n\n" +
+	"\fTraceContext\x12\x1c\n" +
+	"\toperation\x18\x01 \x01(\rR\toperation\x12 \n" +
+	"\vtraceparent\x18\x02 \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\x03 \x01(\tR\n" +
+	"tracestate\"\x91\x01\n" +
 	"\vCreateToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -2240,11 +2329,12 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eForwardRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.holdfast.peer.v1.CallR\x05calls\"D\n" +
 	"\x0fForwardResponse\x121\n" +
-	"\areplies\x18\x01 \x03(\v2\x17.holdfast.peer.v1.ReplyR\areplies\"\xc6\x01\n" +
+	"\areplies\x18\x01 \x03(\v2\x17.holdfast.peer.v1.ReplyR\areplies\"\xfe\x01\n" +
 	"\fAwaitRequest\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1b.holdfast.v1.AcquireRequestH\x00R\aacquire\x127\n" +
-	"\aconvert\x18\x03 \x01(\v2\x1b.holdfast.v1.ConvertRequestH\x00R\aconvertB\x06\n" +
+	"\aconvert\x18\x03 \x01(\v2\x1b.holdfast.v1.ConvertRequestH\x00R\aconvert\x126\n" +
+	"\x06traces\x18\x05 \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06tracesB\x06\n" +
 	"\x04callJ\x04\b\x04\x10\x05\"\xb8\x01\n" +
 	"\rAwaitResponse\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
@@ -2318,137 +2408,140 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*DescribeRequest)(nil),               // 0: holdfast.peer.v1.DescribeRequest
 	(*DescribeResponse)(nil),              // 1: holdfast.peer.v1.DescribeResponse
 	(*Founder)(nil),                       // 2: holdfast.peer.v1.Founder
 	(*Identity)(nil),                      // 3: holdfast.peer.v1.Identity
 	(*Call)(nil),                          // 4: holdfast.peer.v1.Call
-	(*CreateToken)(nil),                   // 5: holdfast.peer.v1.CreateToken
-	(*Abandon)(nil),                       // 6: holdfast.peer.v1.Abandon
-	(*Reply)(nil),                         // 7: holdfast.peer.v1.Reply
-	(*ForwardRequest)(nil),                // 8: holdfast.peer.v1.ForwardRequest
-	(*ForwardResponse)(nil),               // 9: holdfast.peer.v1.ForwardResponse
-	(*AwaitRequest)(nil),                  // 10: holdfast.peer.v1.AwaitRequest
-	(*AwaitResponse)(nil),                 // 11: holdfast.peer.v1.AwaitResponse
-	(*AdminRequest)(nil),                  // 12: holdfast.peer.v1.AdminRequest
-	(*AdminResponse)(nil),                 // 13: holdfast.peer.v1.AdminResponse
-	(*StateHashRequest)(nil),              // 14: holdfast.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil),             // 15: holdfast.peer.v1.StateHashResponse
-	(*Checkpoint)(nil),                    // 16: holdfast.peer.v1.Checkpoint
-	(*ReadIndexRequest)(nil),              // 17: holdfast.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),             // 18: holdfast.peer.v1.ReadIndexResponse
-	(*EncryptionKeysRequest)(nil),         // 19: holdfast.peer.v1.EncryptionKeysRequest
-	(*EncryptionKeysResponse)(nil),        // 20: holdfast.peer.v1.EncryptionKeysResponse
-	(*RemovedRequest)(nil),                // 21: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 22: holdfast.peer.v1.RemovedResponse
-	(*RecordAction)(nil),                  // 23: holdfast.peer.v1.RecordAction
-	(*ActionRecorded)(nil),                // 24: holdfast.peer.v1.ActionRecorded
-	(*v1.ExecuteRequest)(nil),             // 25: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 26: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 27: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 28: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 29: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 30: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 31: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 32: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 33: holdfast.v1.RevokeTokenRequest
-	(*v1.Error)(nil),                      // 34: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 35: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 36: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 37: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 38: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 39: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 40: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 41: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 42: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 43: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 44: holdfast.v1.RevokeTokenResponse
-	(*v1.AcquireRequest)(nil),             // 45: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 46: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 47: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 48: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 49: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 50: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 51: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 52: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 53: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 54: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 55: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 56: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 57: holdfast.v1.MemberEncryption
+	(*TraceContext)(nil),                  // 5: holdfast.peer.v1.TraceContext
+	(*CreateToken)(nil),                   // 6: holdfast.peer.v1.CreateToken
+	(*Abandon)(nil),                       // 7: holdfast.peer.v1.Abandon
+	(*Reply)(nil),                         // 8: holdfast.peer.v1.Reply
+	(*ForwardRequest)(nil),                // 9: holdfast.peer.v1.ForwardRequest
+	(*ForwardResponse)(nil),               // 10: holdfast.peer.v1.ForwardResponse
+	(*AwaitRequest)(nil),                  // 11: holdfast.peer.v1.AwaitRequest
+	(*AwaitResponse)(nil),                 // 12: holdfast.peer.v1.AwaitResponse
+	(*AdminRequest)(nil),                  // 13: holdfast.peer.v1.AdminRequest
+	(*AdminResponse)(nil),                 // 14: holdfast.peer.v1.AdminResponse
+	(*StateHashRequest)(nil),              // 15: holdfast.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil),             // 16: holdfast.peer.v1.StateHashResponse
+	(*Checkpoint)(nil),                    // 17: holdfast.peer.v1.Checkpoint
+	(*ReadIndexRequest)(nil),              // 18: holdfast.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),             // 19: holdfast.peer.v1.ReadIndexResponse
+	(*EncryptionKeysRequest)(nil),         // 20: holdfast.peer.v1.EncryptionKeysRequest
+	(*EncryptionKeysResponse)(nil),        // 21: holdfast.peer.v1.EncryptionKeysResponse
+	(*RemovedRequest)(nil),                // 22: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 23: holdfast.peer.v1.RemovedResponse
+	(*RecordAction)(nil),                  // 24: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 25: holdfast.peer.v1.ActionRecorded
+	(*v1.ExecuteRequest)(nil),             // 26: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 27: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 28: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 29: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 30: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 31: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 32: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 33: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 34: holdfast.v1.RevokeTokenRequest
+	(*v1.Error)(nil),                      // 35: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 36: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 37: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 38: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 39: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 40: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 41: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 42: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 43: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 44: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 45: holdfast.v1.RevokeTokenResponse
+	(*v1.AcquireRequest)(nil),             // 46: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 47: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 48: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 49: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 50: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 51: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 52: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 53: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 54: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 55: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 56: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 57: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 58: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
 	3,  // 1: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	25, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	26, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	27, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	28, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	29, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	30, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	31, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
-	6,  // 9: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	32, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
-	5,  // 11: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	33, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	23, // 13: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
-	34, // 14: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	35, // 15: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	36, // 16: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	37, // 17: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	38, // 18: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	39, // 19: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	40, // 20: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	41, // 21: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	42, // 22: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	43, // 23: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	44, // 24: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	24, // 25: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
-	4,  // 26: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	7,  // 27: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	3,  // 28: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	45, // 29: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	46, // 30: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	34, // 31: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	47, // 32: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	48, // 33: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	3,  // 34: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	49, // 35: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	50, // 36: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	51, // 37: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	52, // 38: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	49, // 39: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	34, // 40: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	53, // 41: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	54, // 42: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	55, // 43: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	56, // 44: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	16, // 45: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	16, // 46: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	57, // 47: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	0,  // 48: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	8,  // 49: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	10, // 50: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	12, // 51: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	14, // 52: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	17, // 53: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	21, // 54: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	19, // 55: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	1,  // 56: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	9,  // 57: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	11, // 58: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	13, // 59: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	15, // 60: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	18, // 61: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	22, // 62: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	20, // 63: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	56, // [56:64] is the sub-list for method output_type
-	48, // [48:56] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	26, // 2: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	27, // 3: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	28, // 4: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	29, // 5: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	30, // 6: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	31, // 7: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	32, // 8: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	7,  // 9: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
+	33, // 10: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	6,  // 11: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
+	34, // 12: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	24, // 13: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	5,  // 14: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
+	35, // 15: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	36, // 16: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	37, // 17: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	38, // 18: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	39, // 19: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	40, // 20: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	41, // 21: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	42, // 22: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	43, // 23: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	44, // 24: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	45, // 25: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	25, // 26: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	4,  // 27: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	8,  // 28: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	3,  // 29: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	46, // 30: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	47, // 31: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	5,  // 32: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
+	35, // 33: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	48, // 34: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	49, // 35: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	3,  // 36: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	50, // 37: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	51, // 38: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	52, // 39: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	53, // 40: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	50, // 41: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	35, // 42: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	54, // 43: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	55, // 44: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	56, // 45: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	57, // 46: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	17, // 47: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	17, // 48: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	58, // 49: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	0,  // 50: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	9,  // 51: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	11, // 52: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	13, // 53: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	15, // 54: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	18, // 55: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	22, // 56: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	20, // 57: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	1,  // 58: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	10, // 59: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	12, // 60: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	14, // 61: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	16, // 62: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	19, // 63: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	23, // 64: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	21, // 65: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	58, // [58:66] is the sub-list for method output_type
+	50, // [50:58] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -2470,7 +2563,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Call_RevokeToken)(nil),
 		(*Call_RecordAction)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[7].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
 		(*Reply_Error)(nil),
 		(*Reply_Execute)(nil),
 		(*Reply_Operation)(nil),
@@ -2484,23 +2577,23 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Reply_RevokeToken)(nil),
 		(*Reply_RecordAction)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[10].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
 		(*AwaitRequest_Acquire)(nil),
 		(*AwaitRequest_Convert)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[12].OneofWrappers = []any{
 		(*AwaitResponse_Error)(nil),
 		(*AwaitResponse_Acquire)(nil),
 		(*AwaitResponse_Convert)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[12].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
 		(*AdminRequest_AddMember)(nil),
 		(*AdminRequest_PromoteMember)(nil),
 		(*AdminRequest_RemoveMember)(nil),
 		(*AdminRequest_TransferLeadership)(nil),
 		(*AdminRequest_MoveMember)(nil),
 	}
-	file_holdfast_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
+	file_holdfast_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
 		(*AdminResponse_AddMember)(nil),
 		(*AdminResponse_PromoteMember)(nil),
@@ -2513,7 +2606,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
