@@ -66,6 +66,9 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 // loadSettings reads and validates the settings of `server`.
 func loadSettings(flags *pflag.FlagSet) (*config.Config, serve.Config, error) {
 	settings, err := config.Load(flags, os.Getenv)
+	if err == nil {
+		_, err = settings.Tracing.Resolve(os.Getenv)
+	}
 	if err != nil {
 		return nil, serve.Config{}, usageError(asExitError(err).hint, "%v", err)
 	}

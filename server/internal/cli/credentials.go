@@ -186,7 +186,7 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		req = req.Clone(req.Context())
 		req.Header.Set("Authorization", "Bearer "+current.token)
 	}
-	resp, err := t.transport(current.tls).RoundTrip(req)
+	resp, err := t.transport(current.tls).RoundTrip(withTraceHeaders(req))
 	// Connect ignores the body of this response if the call is a stream.
 	if err == nil && resp.StatusCode == http.StatusBadRequest && strings.HasPrefix(resp.Header.Get("Upgrade"), "TLS/") {
 		resp.Body.Close()

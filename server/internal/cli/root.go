@@ -57,7 +57,7 @@ func run(ctx context.Context, version string, args []string, stdin io.Reader, st
 	root.SetIn(stdin)
 	root.SetOut(out)
 	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := root.ExecuteContextC(withTraceFromEnvironment(ctx))
 	if out.err != nil && (err == nil || errors.Is(err, out.err)) {
 		err = exitErrorf(exitFailed, "the operation itself succeeded",
 			"cannot write output: %v", out.err)

@@ -58,6 +58,9 @@ stops it immediately.`,
 			for _, warning := range append(config.CheckEnvironment(os.Environ()), settings.Warnings(true)...) {
 				node.Logger.Warn(warning)
 			}
+			if err := configureTracing(&node, settings.Tracing); err != nil {
+				return err
+			}
 			return runServer(cmd.Context(), node, settings.Drain)
 		},
 	}

@@ -60,6 +60,7 @@ type Config struct {
 
 	History    History    `key:"history" help:"the history of holds and waits"`
 	Encryption Encryption `key:"encryption" help:"encryption at rest"`
+	Tracing    Tracing    `key:"tracing" help:"OpenTelemetry tracing"`
 }
 
 // Log configures the server log.

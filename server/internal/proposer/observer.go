@@ -36,6 +36,7 @@ func (p *Proposer) Applied(a Applied) {
 	p.removeInFlight(e)
 	ready := e.parts[:0]
 	for _, part := range e.parts {
+		part.call.response.ProposedAt = e.proposedAt
 		switch c := part.call; {
 		case !c.addResults(part, a.Effects):
 		case c.OnApplied != nil:

@@ -34,6 +34,8 @@ type Response struct {
 	Index   uint64             // Raft index of the batch's last entry
 	Time    locktable.Millis   // cluster time of that entry
 	spans   []span             // one per entry; nil unless the batch was split
+
+	ProposedAt time.Time // when the last entry was passed to Raft
 }
 
 // TimeOf returns the cluster time at which command i was applied.

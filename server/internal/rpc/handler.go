@@ -57,6 +57,7 @@ func (s *Services) Handler() http.Handler {
 	options := connect.WithHandlerOptions(
 		codecs,
 		common,
+		connect.WithInterceptors(tracingInterceptor(s.Tracer)),
 		connect.WithInterceptors(metricsInterceptor{s.Observer, s.Logger}),
 		configured,
 		connect.WithInterceptors(decodeErrorInterceptor{}),

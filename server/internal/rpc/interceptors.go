@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 )
 
 // metricsInterceptor records the status code and latency of each RPC, and logs it at debug level.
@@ -50,7 +52,7 @@ func (m metricsInterceptor) record(ctx context.Context, procedure string, latenc
 	}
 	m.observer.Called(strings.TrimPrefix(procedure, "/holdfast.v1."), code, latency)
 	if m.logger.Enabled(ctx, slog.LevelDebug) {
-		m.logger.Debug("RPC finished", "procedure", procedure, "code", code, "latency", latency)
+		tracing.Logger(ctx, m.logger).Debug("RPC finished", "procedure", procedure, "code", code, "latency", latency)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/stats"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
@@ -68,6 +69,8 @@ type Config struct {
 	Guard *guard.Guard
 	// OIDCSignIn is nil unless users can sign in to the console with OIDC.
 	OIDCSignIn *v1.OidcSignIn
+	// Tracer is nil if tracing is off.
+	Tracer *tracing.Tracer
 	// Interceptors wrap every RPC on the client port, including health checks and reflection. The
 	// first is outermost. They run after authentication, and do not apply to the peer port.
 	//
@@ -124,6 +127,7 @@ func New(config Config) *Services {
 			Budget:   config.Budget,
 			Guard:    config.Guard,
 			Limits:   limits,
+			Tracer:   config.Tracer,
 			Cluster:  config.Cluster,
 
 			RecordActions: config.RecordActions,

@@ -246,6 +246,8 @@ func invalidValues(field protoreflect.FieldDescriptor) []protoreflect.Value {
 	switch {
 	case field.IsList():
 		return nil
+	case field.Name() == "traceparent", field.Name() == "tracestate": // Invalid values are ignored (HF-22.1).
+		return nil
 	case field.Kind() == protoreflect.StringKind:
 		return []protoreflect.Value{protoreflect.ValueOfString(filler(100_000))}
 	case field.Kind() == protoreflect.EnumKind:

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 )
 
 // Config configures a node.
@@ -88,6 +89,9 @@ type Config struct {
 	// MemoryInUse returns the fraction of the memory limit (0 to 1) in use after the last garbage
 	// collection. If it is nil, this node never sets the memory-full flag.
 	MemoryInUse func() float64
+	// OpenTracing returns the destination of the node's spans. If it is nil, Tracing has no effect.
+	OpenTracing func(nodeID string) (tracing.Provider, error)
+	Tracing     tracing.Config
 	// Version is reported in status responses and metrics (default: "dev").
 	Version string
 	// Logger defaults to slog.Default().

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -18,6 +19,7 @@ import (
 type observers struct {
 	proposer           *proposer.Proposer
 	waiters            *waiters.Waiters
+	tracer             *tracing.Tracer
 	hub                *watch.Hub
 	metrics            *metrics.Metrics
 	stats              statsObserver
@@ -37,6 +39,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 		o.epoch.Store(a.Epoch)
 		o.waiters.Restored()
 		o.stats.restored()
+		o.tracer.InterruptWaits()
 		o.hub.Restored(watch.Incarnation{ClusterID: a.ClusterID, Epoch: a.Epoch}, a.Effects.Index)
 		return
 	}
@@ -47,6 +50,7 @@ func (o *observers) Applied(a raftnode.Applied) {
 	}
 	applied := proposer.Applied{Proposal: a.Proposal, Commands: a.Commands, Effects: a.Effects}
 	o.proposer.Applied(applied)
+	o.tracer.Applied(applied)
 	o.waiters.Applied(applied)
 	o.hub.Applied(applied)
 	// SkipBlockers is false only on the node that proposed the entry.

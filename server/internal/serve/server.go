@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -55,6 +56,8 @@ type Server struct {
 	budget                        *admission.Budget
 	services                      *rpc.Services
 	audit                         atomic.Pointer[audit.Log] // nil until Raft opens, or if disabled
+
+	tracer *tracing.Tracer // nil if tracing is off
 
 	clientTLS, peerTLS *certstore.Store // nil without TLS
 
@@ -148,6 +151,9 @@ func (s *Server) open(ctx context.Context) error {
 	if err := s.openGuard(); err != nil {
 		return errors.Join(err, dir.Close())
 	}
+	if err := s.openTracing(dir.NodeID()); err != nil {
+		return errors.Join(err, dir.Close())
+	}
 	s.peers = newPeers(s.port)
 	restarted := dir.ClusterID() != ""
 	if err := s.findCluster(ctx, dir); err != nil {
@@ -185,12 +191,14 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 // openNode opens the Raft node and creates the proposer, observers and RPC services.
 func (s *Server) openNode(dir *datadir.Dir) error {
 	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID()})
-	s.waiters = waiters.New(s.proposer, waiters.Config{})
+	s.waiters = waiters.New(s.tracedProposer(), waiters.Config{})
 	s.hub = watch.New(watch.Config{})
 	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
 	s.registerTLSMetrics()
+	s.registerTracingMetrics()
 	s.registerGuardMetrics()
 	s.observers = &observers{
+		tracer:    s.tracer,
 		authState: &s.authState,
 		stats:     s.newStatsObserver(),
 		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
@@ -224,7 +232,8 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.services = rpc.New(rpc.Config{
 		NodeID:   node.ID(),
 		Node:     node,
-		Proposer: s.proposer,
+		Proposer: s.tracedProposer(),
+		Tracer:   s.tracer,
 		Waiters:  s.waiters,
 		Watch:    s.hub,
 		Peers:    s.peers,

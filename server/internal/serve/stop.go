@@ -117,6 +117,7 @@ func (s *Server) close(err error) {
 	}
 	s.history.close()
 	s.stopErr = cmp.Or(err, s.closeAudit())
+	s.closeTracing()
 	close(s.stopped)
 }
 

@@ -28,6 +28,7 @@ var layers = [][]string{
 	{"internal/serve"},
 	{"internal/config", "console"},
 	{"internal/rpc"},
+	{"internal/tracing"},
 	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
 	{"internal/stats"},
 	{"internal/audit", "internal/history"},
@@ -180,6 +181,18 @@ func TestOnlyCLIImportsAWS(t *testing.T) {
 	for pkg, names := range imports(t) {
 		for _, name := range names {
 			if strings.HasPrefix(name, "github.com/aws/") && pkg != awskms || name == module+"/"+awskms && pkg != "internal/cli" {
+				t.Errorf("%s imports %s", pkg, name)
+			}
+		}
+	}
+}
+
+// Nor must they have to compile the OTLP exporters, which depend on gRPC.
+func TestOnlyCLIImportsExporters(t *testing.T) {
+	const otlp = "internal/tracing/otlp"
+	for pkg, names := range imports(t) {
+		for _, name := range names {
+			if within(name, "go.opentelemetry.io/otel/exporters") && pkg != otlp || name == module+"/"+otlp && pkg != "internal/cli" {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}

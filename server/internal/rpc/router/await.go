@@ -91,12 +91,14 @@ func (r *Router) awaitWithRetry(
 }
 
 // awaitRemote forwards a blocking call to the leader. It makes one attempt.
-func (r *Router) awaitRemote(ctx context.Context, id *peerv1.Identity, op *v1.Operation) *v1.OperationResult {
+func (r *Router) awaitRemote(ctx context.Context, id *peerv1.Identity, op *v1.Operation) (result *v1.OperationResult) {
 	addr := r.remoteLeaderAddr()
 	if addr == "" {
 		return protoconv.ErrorResult(NoQuorumError())
 	}
-	req := &peerv1.AwaitRequest{Identity: id}
+	spans := r.Tracer.StartForward(ctx)
+	defer func() { spans.End(result.GetError()) }()
+	req := &peerv1.AwaitRequest{Identity: id, Traces: spans.Contexts()}
 	switch o := op.GetOperation().(type) {
 	case *v1.Operation_Acquire:
 		req.Call = &peerv1.AwaitRequest_Acquire{Acquire: o.Acquire}
@@ -153,6 +155,7 @@ func (r *Router) ServeAwait(ctx context.Context, req *peerv1.AwaitRequest) *peer
 		}
 		defer release()
 	}
+	ctx = r.Tracer.Resume(ctx, req.GetTraces())
 	outcome := r.awaitLocal(ctx, req.GetIdentity(), waiters.Call{Command: command, AwaitRetry: isSessionless(op)})
 	switch result := outcome.GetResult().(type) {
 	case *v1.OperationResult_Acquire:
@@ -177,7 +180,7 @@ func (r *Router) awaitLocal(ctx context.Context, id *peerv1.Identity, call waite
 	}
 	r.Observer.Parked(1)
 	defer r.Observer.Parked(-1)
-	outcome, err := r.Waiters.Await(ctx, call)
+	outcome, err := r.Waiters.Await(r.Tracer.Bind(ctx, call.Command), call)
 	r.Limits.Finish(ticket, []locktable.Result{outcome.Result})
 	if errors.Is(err, waiters.ErrAbandoned) {
 		r.cancelOrphanedWait(ctx, call.Command.(*locktable.Acquire))

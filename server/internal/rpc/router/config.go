@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 	"github.com/holdfast-dev/holdfast/server/internal/waiters"
 )
 
@@ -26,6 +27,7 @@ type Config struct {
 	Budget   *admission.Budget
 	Guard    *guard.Guard
 	Limits   *ratelimit.Limiter
+	Tracer   *tracing.Tracer // nil if tracing is off
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 	// RecordActions makes Router.Recorded commit audit records.

@@ -15,6 +15,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 )
 
 const (
@@ -52,13 +53,20 @@ type forwardBatcher struct {
 
 type pendingCall struct {
 	call  *peerv1.Call
+	spans tracing.Forward
 	sent  bool               // guarded by forwardBatcher.mu
 	reply chan *peerv1.Reply // buffered; receives exactly one reply if the call is sent
 }
 
 // forward sends a call to the leader and returns its reply. It makes one attempt.
-func (b *forwardBatcher) forward(ctx context.Context, call *peerv1.Call) *peerv1.Reply {
-	pending := &pendingCall{call: call, reply: make(chan *peerv1.Reply, 1)}
+func (b *forwardBatcher) forward(ctx context.Context, call *peerv1.Call) (reply *peerv1.Reply) {
+	spans := b.router.Tracer.StartForward(ctx)
+	if len(spans) > 0 {
+		defer func() { spans.End(reply.GetError()) }()
+		call = proto.CloneOf(call) // Each attempt has its own spans.
+		call.Traces = spans.Contexts()
+	}
+	pending := &pendingCall{call: call, spans: spans, reply: make(chan *peerv1.Reply, 1)}
 	if len(call.GetExecute().GetOperations()) > maxBatchedOperations || proto.Size(call) >= largeCallBytes {
 		pending.sent = true
 		go b.send([]*pendingCall{pending})
@@ -151,10 +159,16 @@ func (b *forwardBatcher) nextBatch() []*pendingCall {
 
 // send forwards a batch and delivers each reply.
 func (b *forwardBatcher) send(batch []*pendingCall) {
+	var traced tracing.Forward
+	for _, pending := range batch {
+		traced = append(traced, pending.spans...)
+	}
+	span := b.router.Tracer.StartForwardBatch(traced, len(batch))
 	var replies []*peerv1.Reply
 	var err *v1.Error
 	panicErr := b.router.recoverPanic("send to leader", func() { replies, err = b.router.callForward(batch) })
 	err = cmp.Or(panicErr, err)
+	span.End(err)
 	for i, pending := range batch {
 		if err != nil {
 			pending.reply <- protoconv.ErrorReply(err)

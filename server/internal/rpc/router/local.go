@@ -17,6 +17,7 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	if err := r.checkSender(ctx, call.GetIdentity()); err != nil {
 		return protoconv.ErrorReply(err)
 	}
+	ctx = r.Tracer.Bind(ctx, commands...)
 	ticket := r.Limits.Admit(commands)
 	if commands = ticket.Admitted; len(commands) == 0 {
 		return r.throttledReply(call, ticket)
@@ -69,6 +70,7 @@ func (r *Router) ServeForward(ctx context.Context, calls []*peerv1.Call) []*peer
 	var wg sync.WaitGroup
 	for i, call := range calls {
 		wg.Go(func() {
+			ctx := r.Tracer.Resume(ctx, call.GetTraces())
 			err := r.recoverPanic("forwarded call", func() { replies[i] = r.validateAndExecuteLocal(ctx, call) })
 			if err != nil {
 				replies[i] = protoconv.ErrorReply(err)

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/tracing"
 )
 
 // Recorded runs an administrative action that is not a lock table command, and commits an audit
@@ -34,7 +35,8 @@ func (r *Router) Recorded(ctx context.Context, principal, action, target string,
 	}
 	// The caller must not be able to suppress the result by disconnecting.
 	if err := record(context.WithoutCancel(ctx), result, failure.GetMessage()); err != nil {
-		r.Logger.Warn("failed to record the result of an action", "action", action, "result", result, "error", err.GetMessage())
+		tracing.Logger(ctx, r.Logger).Warn("failed to record the result of an action",
+			"action", action, "result", result, "error", err.GetMessage())
 	}
 	return failure
 }
