@@ -15,6 +15,7 @@ type Handle struct {
 	nesting    nesting         // its parents
 	run        *runScope
 	acquiredAt time.Time // zero if telemetry is disabled
+	endSpan    func()    // nil unless the hold span is recorded
 	block      bool      // acquired by Do
 
 	// The remaining fields are guarded by session.mu.
@@ -171,6 +172,7 @@ func (h *Handle) Remaining() time.Duration {
 func (h *Handle) Release(ctx context.Context) error {
 	s := h.hold.s
 	timeout := max(s.c.cfg.callTimeout, releaseGrace)
+	trace := traceContextOf(h.acquireCtx)
 	s.lock()
 	if h.released {
 		s.unlock()
@@ -181,6 +183,9 @@ func (h *Handle) Release(ctx context.Context) error {
 	defer h.updateReservation()
 	h.markReleasedLocked()
 	o := h.hold.unrefLocked()
+	if o != nil {
+		o.trace = trace
+	}
 	if o != nil && s.submitLocked(o, timeout) != nil {
 		o = nil // the session has ended, and the grant with it
 	}
@@ -188,6 +193,9 @@ func (h *Handle) Release(ctx context.Context) error {
 
 	if h.run != nil {
 		h.run.remove(h)
+	}
+	if h.endSpan != nil {
+		h.endSpan() // before the caller can shut down its tracer provider
 	}
 	if !h.acquiredAt.IsZero() {
 		s.c.telemetry.recordRelease(h.acquireCtx, time.Since(h.acquiredAt))
@@ -218,14 +226,14 @@ func (h *Handle) Renew(ctx context.Context) error {
 	h.hold.s.unlock()
 	for _, parent := range leased {
 		// A parent that is not held was either released, which is harmless, or lost, which Check reports.
-		if err := parent.renew(ctx); err != nil && reasonOf(err) != ReasonNotHolder {
+		if err := parent.renew(ctx, nil); err != nil && reasonOf(err) != ReasonNotHolder {
 			return err
 		}
 		if err := h.Check(); err != nil {
 			return err
 		}
 	}
-	if err := h.hold.renew(ctx); err != nil {
+	if err := h.hold.renew(ctx, traceContextOf(h.acquireCtx)); err != nil {
 		return err
 	}
 	return h.Check()

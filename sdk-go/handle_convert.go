@@ -47,6 +47,7 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		opt(&cfg)
 	}
 	o := convertOp(hd, name, mode, drop, cfg, serverWaitLimit(ctx, &cfg))
+	o.trace = traceContextOf(h.acquireCtx)
 	inner := scopeOf(ctx, s.c).handle
 	s.lock()
 	if inner != nil && inner.hold.s == s { // an inner scope must not wait for its own grants (HF-5.4)

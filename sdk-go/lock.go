@@ -173,8 +173,10 @@ func label(claims []Claim) string {
 
 // acquire implements Acquire, TryAcquire and Do. block is true for Do.
 func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *Handle, err error) {
+	requestCtx := ctx
 	if l.c.telemetry.enabled(ctx) {
-		finish := l.c.telemetry.startAcquire(ctx, l.claims)
+		var finish func(*Handle, error)
+		requestCtx, finish = l.c.telemetry.startAcquire(ctx, l.claims)
 		defer func() { finish(h, err) }()
 	}
 	if err := l.validate(cfg); err != nil {
@@ -191,7 +193,7 @@ func (l *Lock) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *
 	defer p.owner.unreserve(l.claims, block)
 	hold := p.reentered
 	if hold == nil {
-		if hold, err = l.request(ctx, p.owner, p.cfg, alloc); err != nil {
+		if hold, err = l.request(requestCtx, p.owner, p.cfg, alloc); err != nil {
 			return nil, err
 		}
 		hold.inherit(p.parents)
@@ -205,6 +207,7 @@ func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, allo
 		o := l.c.ops.get()
 		o.kind, o.owner, o.label, o.claims, o.cfg = opAcquire, own, l.label(), l.claims, cfg
 		o.wait, o.hold = serverWaitLimit(ctx, cfg), &alloc.hold
+		o.trace = traceContextOf(ctx)
 		var hold *hold
 		err := own.s.submit(o, l.c.responseTimeout(ctx, cfg))
 		if err == nil {

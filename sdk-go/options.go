@@ -27,6 +27,7 @@ type config struct {
 	auth         authConfig
 	newTransport func() http.RoundTripper
 	logger       *slog.Logger
+	omitNames    bool
 	tracer       trace.TracerProvider
 	meter        metric.MeterProvider
 	clock        clock.Clock
@@ -88,6 +89,9 @@ func WithLogger(l *slog.Logger) Option { return func(c *config) { c.logger = l }
 
 // WithTracerProvider sets the OpenTelemetry tracer provider (default: the global provider).
 func WithTracerProvider(p trace.TracerProvider) Option { return func(c *config) { c.tracer = p } }
+
+// WithTraceLockNames sets whether the client's spans contain lock names (default: true, HF-22.5).
+func WithTraceLockNames(include bool) Option { return func(c *config) { c.omitNames = !include } }
 
 // WithMeterProvider sets the OpenTelemetry meter provider (default: the global provider).
 func WithMeterProvider(p metric.MeterProvider) Option { return func(c *config) { c.meter = p } }

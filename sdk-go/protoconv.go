@@ -44,6 +44,14 @@ func (b *batch) toProto() *v1.ExecuteRequest {
 
 // toProto runs without the session's mutex, and o may be in two batches, so it must not modify o.
 func (o *op) toProto() *v1.Operation {
+	message := o.requestToProto()
+	if o.trace != nil {
+		message.Traceparent, message.Tracestate = o.trace.parent, o.trace.state
+	}
+	return message
+}
+
+func (o *op) requestToProto() *v1.Operation {
 	switch o.kind {
 	case opAcquire:
 		req := newAcquireRequest(o.claims, o.cfg, o.wait)

@@ -191,7 +191,7 @@ func (b *batch) fill(queue []*op, admit func(*op) bool) []*op {
 	taken := 0
 	for _, o := range queue {
 		if !o.finished {
-			size := o.size()
+			size := o.size() + o.trace.size()
 			if b.full || len(b.ops) == maxBatchOps || len(b.ops) > 0 &&
 				(o.solo || o.isolated != b.ops[0].isolated || b.bytes+size > maxBatchBytes) || !admit(o) {
 				break

@@ -287,8 +287,9 @@ func releaseOp(own *owner, grantID int64, name string) *op {
 	return o
 }
 
-func (h *hold) renew(ctx context.Context) error {
+func (h *hold) renew(ctx context.Context, trace *traceContext) error {
 	o, s := renewOp(h), h.s
+	o.trace = trace
 	if err := s.submit(o, s.c.responseTimeout(ctx, &acquireConfig{hasLimit: true})); err != nil {
 		return err
 	}

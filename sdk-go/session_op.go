@@ -37,6 +37,7 @@ type op struct {
 	grant   int64              // opRelease, opRenew
 	convert *v1.ConvertRequest // opConvert
 	target  *op                // opCancel
+	trace   *traceContext      // nil unless the operation is sampled
 
 	id        uint64
 	wake      chan struct{} // capacity 1; receives at most one wake-up per submission
@@ -262,7 +263,7 @@ func (s *session) abandonLocked(o *op) {
 		if o.kind == opConvert && o.downgrades() {
 			s.beginDowngradeLocked(o.hold.id) // it may take effect before the cancel does
 		}
-		s.enqueueLocked(&op{kind: opCancel, owner: o.owner, label: o.label, target: o})
+		s.enqueueLocked(&op{kind: opCancel, owner: o.owner, label: o.label, target: o, trace: o.trace})
 		s.flushLocked()
 	}
 }

@@ -2,13 +2,16 @@ package holdfast
 
 import (
 	"context"
+	"errors"
 	"reflect"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 )
 
@@ -18,6 +21,7 @@ const instrumentation = "github.com/holdfast-dev/holdfast/sdk-go"
 type telemetry struct {
 	tracer       trace.Tracer
 	noopProvider reflect.Type // type of the default global tracer provider; nil if another is used
+	omitNames    bool
 	acquires     metric.Int64Counter
 	losses       metric.Int64Counter
 	wait         metric.Float64Histogram
@@ -33,7 +37,7 @@ func newTelemetry(cfg *config) *telemetry {
 		meters = otel.GetMeterProvider()
 	}
 	m := meters.Meter(instrumentation)
-	t := &telemetry{tracer: tracers.Tracer(instrumentation)}
+	t := &telemetry{tracer: tracers.Tracer(instrumentation), omitNames: cfg.omitNames}
 	if kind := reflect.TypeOf(tracers); cfg.tracer == nil && kind.Kind() == reflect.Pointer &&
 		kind.Elem().PkgPath() == "go.opentelemetry.io/otel/internal/global" {
 		t.noopProvider = kind
@@ -57,12 +61,15 @@ func (t *telemetry) enabled(ctx context.Context) bool {
 		t.acquires.Enabled(ctx) || t.wait.Enabled(ctx) || t.held.Enabled(ctx)
 }
 
-// startAcquire starts the span of an acquire. finish ends it and records the outcome.
-func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (finish func(*Handle, error)) {
+// startAcquire starts the span of an acquire and returns its context. finish ends it and records the outcome.
+func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (_ context.Context, finish func(*Handle, error)) {
 	start := time.Now()
 	ctx, span := t.tracer.Start(ctx, "holdfast acquire", trace.WithSpanKind(trace.SpanKindClient))
-	setLockAttributes(span, claims)
-	return func(h *Handle, err error) {
+	if span.IsRecording() && len(claims) > 0 {
+		t.setLockName(span, label(claims))
+		span.SetAttributes(attribute.String("holdfast.mode", claims[0].Mode.String()))
+	}
+	return ctx, func(h *Handle, err error) {
 		outcome := "GRANTED"
 		if err != nil {
 			outcome = string(reasonOf(err))
@@ -81,15 +88,16 @@ func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (finish fu
 // children.
 func (t *telemetry) startHold(ctx context.Context, h *hold) (context.Context, trace.Span) {
 	ctx, span := t.tracer.Start(ctx, "holdfast hold")
-	span.SetAttributes(attribute.String("holdfast.lock", h.name),
-		attribute.Int64("holdfast.grant", h.id))
+	if span.IsRecording() {
+		t.setLockName(span, h.name)
+		span.SetAttributes(attribute.Int64("holdfast.grant", h.id))
+	}
 	return ctx, span
 }
 
-func setLockAttributes(span trace.Span, claims []Claim) {
-	if span.IsRecording() && len(claims) > 0 {
-		span.SetAttributes(attribute.String("holdfast.lock", label(claims)),
-			attribute.String("holdfast.mode", claims[0].Mode.String()))
+func (t *telemetry) setLockName(span trace.Span, name string) {
+	if !t.omitNames {
+		span.SetAttributes(attribute.String("holdfast.lock", name))
 	}
 }
 
@@ -110,8 +118,40 @@ func (h *Handle) startHoldSpan(t *telemetry) {
 		return
 	}
 	ctx := h.Context()
-	context.AfterFunc(ctx, func() {
-		span.SetAttributes(attribute.String("holdfast.end", context.Cause(ctx).Error()))
+	h.endSpan = sync.OnceFunc(func() {
+		end := "released"
+		if lost, ok := errors.AsType[*LostError](context.Cause(ctx)); ok {
+			end = "lost: " + string(lost.Reason)
+		}
+		span.SetAttributes(attribute.String("holdfast.end", end))
 		span.End()
 	})
+	context.AfterFunc(ctx, h.endSpan)
+}
+
+// maxTracestateBytes is the server's limit.
+const maxTracestateBytes = 512
+
+// traceContext is the W3C trace context of one operation (HF-22.1).
+type traceContext struct{ parent, state string }
+
+// traceContextOf returns nil unless ctx has a sampled span.
+func traceContextOf(ctx context.Context) *traceContext {
+	if !trace.SpanContextFromContext(ctx).IsSampled() {
+		return nil
+	}
+	carrier := propagation.MapCarrier{}
+	propagation.TraceContext{}.Inject(ctx, carrier)
+	if len(carrier["tracestate"]) > maxTracestateBytes {
+		delete(carrier, "tracestate")
+	}
+	return &traceContext{carrier["traceparent"], carrier["tracestate"]}
+}
+
+// size returns an upper bound on the encoded size, in bytes.
+func (c *traceContext) size() int {
+	if c == nil {
+		return 0
+	}
+	return 8 + len(c.parent) + len(c.state)
 }

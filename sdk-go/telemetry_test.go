@@ -173,7 +173,7 @@ func TestTelemetry(t *testing.T) {
 		if err := h.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		hold := fmt.Sprintf("span holdfast hold in work: end=a was released grant=%d lock=a", h.GrantID())
+		hold := fmt.Sprintf("span holdfast hold in work: end=released grant=%d lock=a", h.GrantID())
 		expect("holdfast.client.hold.duration 2.0", hold)
 
 		lost := must[*Handle](t)(c.Lock("b").Shared().Acquire(t.Context()))
@@ -181,8 +181,7 @@ func TestTelemetry(t *testing.T) {
 		r.take()
 		f.revoke(lost.GrantID(), "maintenance")
 		<-lost.Lost()
-		hold = fmt.Sprintf("span holdfast hold in root: end=%v grant=%d lock=b", lost.Err(),
-			lost.GrantID())
+		hold = fmt.Sprintf("span holdfast hold in root: end=lost: revoked grant=%d lock=b", lost.GrantID())
 		expect("holdfast.client.losses +1 reason=revoked", hold)
 		work.End()
 	}, WithTracerProvider(recordingTracers{r: r}), WithMeterProvider(recordingMeters{r: r}))

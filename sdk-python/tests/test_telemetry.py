@@ -91,7 +91,7 @@ def test_acquire_hold_and_release(url: str, name: str, recorder: Recorder) -> No
     assert attributes(hold) == {
         "holdfast.lock": name,
         "holdfast.grant": handle.grant_id,
-        "holdfast.end": f"{name} was released",
+        "holdfast.end": "released",
     }
     assert hold.context is not None
     assert parent(step) == hold.context.span_id  # Spans in the block are children of the hold.
@@ -128,7 +128,7 @@ def test_loss_ends_hold_spans(url: str, name: str, recorder: Recorder) -> None:
         assert handle.lost.wait(20)
         eventually(lambda: len(recorder.spans("holdfast hold")) == 2)  # one per handle
         for span in recorder.spans("holdfast hold"):
-            assert attributes(span)["holdfast.end"] == str(handle._state.hold.lost)
+            assert attributes(span)["holdfast.end"] == "lost: revoked"
         again.release()  # must not end the span again
         assert len(recorder.spans("holdfast hold")) == 2
     assert recorder.metrics()["holdfast.client.losses"] == {"holdfast.reason=revoked": 1}

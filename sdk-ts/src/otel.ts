@@ -4,29 +4,43 @@
  *
  * @module
  */
-import { type MeterProvider, metrics, SpanKind, SpanStatusCode, trace, type TracerProvider } from "@opentelemetry/api";
+import {
+  context,
+  type MeterProvider,
+  metrics,
+  type Span,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+  TraceFlags,
+  type TracerProvider,
+} from "@opentelemetry/api";
 
-import type { Telemetry } from "./telemetry.js";
+import type { HoldSpan, Telemetry, TraceContext } from "./telemetry.js";
 import { formatClaims } from "./types.js";
-import { checkOptions, withMethods } from "./validate.js";
+import { BOOLEAN, checkOptions, withMethods } from "./validate.js";
 
-export type { AcquireSpan, Telemetry } from "./telemetry.js";
+export type { AcquireSpan, HoldSpan, Telemetry, TraceContext } from "./telemetry.js";
 
 const INSTRUMENTATION = "holdfast";
+/** The server's limit. */
+const MAX_TRACESTATE_BYTES = 512;
 
 /**
  * Returns hooks for the client's `telemetry` option. The providers default to the global ones. Span
- * and metric names are the same in every Holdfast SDK.
+ * and metric names are the same in every Holdfast SDK. Spans contain lock names unless
+ * `traceLockNames` is false (HF-22.5).
  */
 export function openTelemetry(
-  providers: { tracerProvider?: TracerProvider; meterProvider?: MeterProvider } = {},
+  options: { tracerProvider?: TracerProvider; meterProvider?: MeterProvider; traceLockNames?: boolean } = {},
 ): Telemetry {
-  checkOptions(providers, {
+  checkOptions(options, {
     tracerProvider: withMethods("a TracerProvider", "getTracer"),
     meterProvider: withMethods("a MeterProvider", "getMeter"),
+    traceLockNames: BOOLEAN,
   });
-  const tracer = (providers.tracerProvider ?? trace.getTracerProvider()).getTracer(INSTRUMENTATION);
-  const meter = (providers.meterProvider ?? metrics.getMeterProvider()).getMeter(INSTRUMENTATION);
+  const tracer = (options.tracerProvider ?? trace.getTracerProvider()).getTracer(INSTRUMENTATION);
+  const meter = (options.meterProvider ?? metrics.getMeterProvider()).getMeter(INSTRUMENTATION);
   const acquires = meter.createCounter("holdfast.client.acquires", {
     description: "Acquires by outcome",
   });
@@ -44,18 +58,25 @@ export function openTelemetry(
   return {
     acquire(claims) {
       const start = performance.now();
+      const parent = context.active();
+      const name = options.traceLockNames === false ? {} : { "holdfast.lock": formatClaims(claims) };
       const span = tracer.startSpan("holdfast acquire", {
         kind: SpanKind.CLIENT,
-        attributes: { "holdfast.lock": formatClaims(claims), "holdfast.mode": claims[0]?.mode ?? "" },
+        attributes: { ...name, "holdfast.mode": claims[0]?.mode ?? "" },
       });
       return {
+        trace: traceContext(span),
+        hold(grantId) {
+          const attributes = { ...name, "holdfast.grant": integer(grantId) };
+          return holdSpan(tracer.startSpan("holdfast hold", { attributes }, parent));
+        },
         end(result) {
           let outcome = "GRANTED";
           if ("error" in result) {
             outcome = result.error?.reason ?? "CANCELLED";
             span.setStatus({ code: SpanStatusCode.ERROR, message: outcome });
           } else {
-            span.setAttribute("holdfast.token", String(result.token));
+            span.setAttribute("holdfast.token", integer(result.token));
           }
           const attributes = { "holdfast.outcome": outcome };
           acquires.add(1, attributes);
@@ -67,4 +88,31 @@ export function openTelemetry(
     lost: (reason) => losses.add(1, { "holdfast.reason": reason }),
     released: (seconds) => held.record(seconds),
   };
+}
+
+function holdSpan(span: Span): HoldSpan | undefined {
+  const sampled = traceContext(span);
+  if (sampled === undefined && !span.isRecording()) return undefined;
+  return {
+    trace: sampled,
+    run: (fn) => context.with(trace.setSpan(context.active(), span), fn),
+    end(lost) {
+      if (span.isRecording()) span.setAttribute("holdfast.end", lost === undefined ? "released" : `lost: ${lost}`).end();
+    },
+  };
+}
+
+function traceContext(span: Span): TraceContext | undefined {
+  const { traceId, spanId, traceFlags, traceState } = span.spanContext();
+  if ((traceFlags & TraceFlags.SAMPLED) === 0) return undefined;
+  const state = traceState?.serialize() ?? "";
+  return {
+    traceparent: `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, "0")}`,
+    tracestate: state.length <= MAX_TRACESTATE_BYTES ? state : "",
+  };
+}
+
+/** An attribute cannot be a bigint, so a value that a number would round becomes a string. */
+function integer(value: bigint): number | string {
+  return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
 }

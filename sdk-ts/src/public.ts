@@ -30,7 +30,7 @@ export type {
   StatsAccuracy,
   StatsInterval,
 } from "./api/stats.js";
-export type { AcquireSpan, Telemetry } from "./telemetry.js";
+export type { AcquireSpan, HoldSpan, Telemetry, TraceContext } from "./telemetry.js";
 export type {
   AuthToken,
   AuthTokenProvider,

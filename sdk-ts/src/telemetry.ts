@@ -14,6 +14,28 @@ export interface Telemetry {
 
 /** Tracks one acquire in progress. */
 export interface AcquireSpan {
+  /** The context to send with the acquire, if it is sampled. */
+  readonly trace?: TraceContext | undefined;
+  /** Called after a successful acquire. It may return a span for the time that the lock is held. */
+  hold?(grantId: bigint): HoldSpan | undefined;
   /** Called once, with the fencing token on success or the error on failure. */
   end(result: { token: bigint } | { error: HoldfastError | undefined }): void;
+}
+
+/** Tracks one handle from its grant to its release or loss. */
+export interface HoldSpan {
+  /** The context to send with the handle's conversions, renewals and release, if it is sampled. */
+  readonly trace: TraceContext | undefined;
+  /** Calls a function that was passed to `using` or `within`, with this span as the active one. */
+  run<T>(fn: () => T): T;
+  /** Called when the lock is lost, and when it is released. Only the first call counts. */
+  end(lost: LostReason | undefined): void;
+}
+
+/** The W3C trace context of one operation (HF-22.1). */
+export interface TraceContext {
+  /** The value of a `traceparent` header. */
+  readonly traceparent: string;
+  /** The value of a `tracestate` header. It may be empty, and has at most 512 characters. */
+  readonly tracestate: string;
 }

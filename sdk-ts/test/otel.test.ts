@@ -36,7 +36,8 @@ test("acquires, losses and releases produce spans and metrics", async () => {
     await eventually(() => h.lost !== undefined);
     await h.release();
   }
-  const [granted, held] = spans.getFinishedSpans();
+  const [granted, held, hold, ...others] = spans.getFinishedSpans();
+  assert.deepEqual([hold?.name, hold?.attributes["holdfast.end"], others], ["holdfast hold", "lost: revoked", []]);
   assert.equal(granted?.name, "holdfast acquire");
   assert.equal(granted.attributes["holdfast.lock"], n);
   assert.equal(granted.attributes["holdfast.mode"], "shared");

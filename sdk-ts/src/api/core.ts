@@ -17,6 +17,7 @@ import { attachBlockers, isUpgrade } from "../session/outcome.js";
 import { acquireOp, convertOp, renewOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
 import type { Hold, Op, SessionView } from "../session/state.js";
+import type { TraceContext } from "../telemetry.js";
 import { ClusterCheck } from "../transport/cluster_check.js";
 import { Credentials } from "../transport/credentials.js";
 import { type Call, parseEndpoint } from "../transport/endpoint.js";
@@ -256,7 +257,7 @@ export class Core {
     let hold: Hold;
     try {
       const signals = [wait.signal, ...enclosing.map((outer) => outer.hold.lossSignal), attempt?.signal];
-      hold = await this.processRef.until(this.#acquire(owner, claims, wait, signals));
+      hold = await this.processRef.until(this.#acquire(owner, claims, wait, signals, span?.trace));
     } catch (e) {
       identity.reserved?.delete(claims, form);
       span?.end({ error: e instanceof HoldfastError ? e : undefined });
@@ -264,6 +265,7 @@ export class Core {
     }
     span?.end({ token: hold.token });
     const handle = new Handle(this, hold, owner, { claims, form }, enclosing);
+    handle.span = span?.hold?.(hold.id);
     if (attempt === undefined) return handle;
     if (attempt.signal.aborted) {
       await this.releaseQuietly(handle); // the `run` ended after the lock was granted
@@ -280,6 +282,7 @@ export class Core {
     claims: readonly Claim[],
     wait: WaitParams,
     signals: readonly (AbortSignal | undefined)[],
+    trace: TraceContext | undefined,
   ): Promise<Hold> {
     throwIfCancelled(signals, formatClaims(claims));
     if (wait.leaseMs === undefined) {
@@ -293,6 +296,7 @@ export class Core {
       const parents = parentGrants(owner, claims);
       const tokens = parents.map((parent) => parent.token); // an upgrade may change them during the wait
       const op = acquireOp(ownerState, claims, wait, parents);
+      op.trace = trace;
       session.batcher.submit(op);
       await this.#awaitOutcome(session, op, wait, signals);
       if (op.retryAfter !== undefined) {
@@ -339,15 +343,16 @@ export class Core {
     const { hold, owner } = handle;
     this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
     owner.attempt?.handles.delete(handle);
-    await this.#release(hold);
+    await this.#release(hold, handle.span?.trace);
     // This must follow the release, or another task of the `run` could re-enter the grant first.
     owner.identity.reserved?.delete(handle.requested.claims, handle.requested.form);
   }
 
-  async #release(hold: Hold): Promise<void> {
+  async #release(hold: Hold, trace: TraceContext | undefined): Promise<void> {
     const { session } = hold;
     const op = hold.releaseRef();
     if (op === undefined || session.ended !== undefined) return;
+    op.trace = trace;
     session.batcher.submit(op);
     const deadline = new Deadline(this.releaseTimeoutMs, []);
     await this.processRef.until(waitForCompletion(op, deadline));
@@ -379,6 +384,7 @@ export class Core {
     const leased = tokenSources.filter((parent) => parent.leaseDeadline > 0 && !parent.released);
     const renewals = [handle.hold, ...leased].map(async (hold) => {
       const op = renewOp(hold);
+      if (hold === handle.hold) op.trace = handle.span?.trace;
       session.batcher.submit(op);
       await this.#awaitOutcome(session, op, { hasWaitLimit: true, waitMs: 0 }, [signal]);
       if (op.error !== undefined && handle.lost === undefined && !hold.released) throw op.error;
@@ -407,6 +413,7 @@ export class Core {
           return;
         }
         op = convertOp(hold, name, target, wait, conversionParents(this, handle, options.parent));
+        op.trace = handle.span?.trace;
         op.previousMode = hold.mode(name) ?? op.previousMode;
         if (mode !== "drop" && mode !== target) op.downgradeTo = mode;
         hold.converting = true;

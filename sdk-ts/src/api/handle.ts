@@ -3,6 +3,7 @@ import { HoldfastError, type LostError, type LostReason } from "../errors.js";
 import { cancellationError, onAbort } from "../platform/abort.js";
 import { asyncDispose } from "../platform/dispose.js";
 import type { Hold, HoldWatcher } from "../session/state.js";
+import type { HoldSpan } from "../telemetry.js";
 import { type Claim, formatClaims, type Mode } from "../types.js";
 import { checkOptions } from "../validate.js";
 import type { Core } from "./core.js";
@@ -67,6 +68,8 @@ export class Handle extends EventTarget implements AsyncDisposable {
   readonly requested: { readonly claims: readonly Claim[]; readonly form: AcquireForm };
   /** @internal Local time of the acquire, or 0 if telemetry is disabled. */
   readonly acquiredAt: number;
+  /** @internal */
+  span: HoldSpan | undefined;
   readonly #core: Core;
   /** This handle's hold and the holds of its enclosing scopes. */
   readonly #holds: ReadonlySet<Hold>;
@@ -88,6 +91,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
     this.#watcher = {
       lost: () => {
         if (hold.lost === undefined) return;
+        this.span?.end(hold.lost.lostReason);
         this.#abort(hold.lost);
         this.#dispatch(new LostEvent(hold.lost));
       },
@@ -232,6 +236,7 @@ export class Handle extends EventTarget implements AsyncDisposable {
   markReleased(): boolean {
     if (this.#released) return false;
     this.#released = true;
+    this.span?.end(this.lostReason);
     // Hand-over-hand locking would otherwise retain every handle of the chain.
     this.owner.parents = this.owner.parents.filter((parent) => !parent.released);
     this.hold.watchers.delete(this.#watcher);

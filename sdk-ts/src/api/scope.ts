@@ -52,7 +52,8 @@ export function enter<T>(core: Core, scope: Scope, fn: () => T | PromiseLike<T>)
   return core.scope.run(scope, () => {
     let pending = false;
     try {
-      const result = fn();
+      const span = scope.handle?.span;
+      const result = span === undefined ? fn() : span.run(fn);
       pending = hasMethod(result, "then");
       if (!pending) return result as T;
       return core.processRef.until(Promise.resolve(result).finally(() => (scope.ended = true)));

@@ -147,6 +147,7 @@ export class Batcher {
         if (full || ops.length === MAX_BATCH_OPS || (ops.length > 0 && op.sendAlone)) break;
         if (ops.length > 0 && op.isolated !== ops[0]!.isolated) break;
         size += maxEncodedSize(op);
+        if (op.trace !== undefined) size += 8 + op.trace.traceparent.length + op.trace.tracestate.length;
         if (ops.length > 0 && size > MAX_BATCH_BYTES) break;
         if (op.needsId && !this.#assignId(op)) break;
         op.enqueued = false;

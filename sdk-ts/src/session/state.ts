@@ -16,6 +16,7 @@ import type { Blocker, Deadlines, Grant, Stamp } from "../gen/holdfast/v1/types_
 import type { Logger } from "../logger.js";
 import type { Platform } from "../platform/platform.js";
 import { claimsFromProto, lostReasonFromName, stampFromProto } from "../protoconv.js";
+import type { TraceContext } from "../telemetry.js";
 import type { Transport } from "../transport/transport.js";
 import { type Claim, covers, type Mode } from "../types.js";
 import { type ExpiryHeap, NameIndex } from "./hold_index.js";
@@ -57,6 +58,8 @@ export type OpRequest = Exclude<Operation["operation"], { case: undefined }>;
  * are deduplicated by that ID.
  */
 export class Op {
+  /** Set if the operation is sampled. */
+  trace: TraceContext | undefined;
   /** For a cancel, the operation to cancel. */
   target: Op | undefined;
   /** For a conversion, the mode to restore on rollback. */
@@ -117,6 +120,7 @@ export class Op {
   static cancel(target: Op): Op {
     const op = new Op({ case: "cancel", value: create(CancelRequestSchema) }, target.label, target.owner);
     op.target = target;
+    op.trace = target.trace;
     return op;
   }
 
@@ -141,7 +145,7 @@ export class Op {
 
   toProto(): Operation {
     if (this.target !== undefined) this.request.value.requestId = BigInt(this.target.id);
-    return create(OperationSchema, { operation: this.request });
+    return create(OperationSchema, { operation: this.request, ...this.trace });
   }
 }
 

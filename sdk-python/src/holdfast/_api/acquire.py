@@ -28,7 +28,7 @@ async def acquire(
     if not claims:
         raise InvalidArgumentError("claims: a lock needs at least one name", field="claims")
     owner = resolve_owner(core, opts)
-    span = core.telemetry.acquire(claims)
+    span = core.telemetry.acquire(claims, state)
     failure: BaseException | None = None
     try:
         await _acquire(core, strategy, claims, opts, state, owner)
@@ -69,6 +69,7 @@ async def _acquire(
         op = state.op = acquire_op(
             owner_state, claims, opts, state, parents(owner._enclosing, owner_state, claims)
         )
+        op.trace = state.trace
         if opts.limit is None and strategy.blocks_loop_of(threading.get_ident()):
             op.queued = Latch()
         session.batcher.submit(op)

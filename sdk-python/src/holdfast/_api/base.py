@@ -98,6 +98,7 @@ class ClientOptions(TypedDict, total=False):
     - `logger`: receives the client's diagnostics. Its handlers run on the thread that renews the
       session, so put slow ones behind a `QueueHandler`. Default: the `holdfast` logger.
     - `tracer_provider`, `meter_provider`: OpenTelemetry providers. Default: the global ones.
+    - `trace_lock_names`: whether spans contain lock names (HF-22.5). Default: True.
     """
 
     namespace: str
@@ -113,6 +114,7 @@ class ClientOptions(TypedDict, total=False):
     logger: logging.Logger
     tracer_provider: Any
     meter_provider: Any
+    trace_lock_names: bool
 
 
 def create_core(endpoints: tuple[str | Iterable[str], ...], options: ClientOptions) -> Core:

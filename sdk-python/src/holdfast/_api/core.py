@@ -55,7 +55,9 @@ class Core:
         for base in self._bases:
             self.credentials.check_endpoint(base)
         self.asynchronous = False  # whether callers leave their event loop running while they wait
-        self.telemetry = Telemetry(config.tracer_provider, config.meter_provider)
+        self.telemetry = Telemetry(
+            config.tracer_provider, config.meter_provider, lock_names=config.trace_lock_names
+        )
         self._pid = os.getpid()
         self._reset()
         _cores.add(self)

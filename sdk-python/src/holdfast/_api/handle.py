@@ -129,6 +129,7 @@ async def renew(core: Core, strategy: WaitStrategy, state: HandleState) -> None:
     hold, session = state.hold, session_of(state.hold)
     with session.lock:
         ops = [renew_op(h) for h in (hold, *hold.token_parents) if h is hold or h.lease_ms]
+        ops[0].trace = state.trace
         for op in ops:
             session.batcher.submit(op)
     for op in ops:
@@ -174,6 +175,7 @@ async def _convert(
     ticket = Latch()
     scopes = parents(enclosing(current_caller()), hold.owner, hold.claims)
     op = convert_op(hold, name, mode, opts, ticket, drop=drop, parents=scopes)
+    op.trace = state.trace
     leaving_six = False
     try:
         with session.lock:

@@ -85,6 +85,7 @@ class Config:
     logger: logging.Logger = field(default_factory=lambda: logging.getLogger("holdfast"))
     tracer_provider: Any = None
     meter_provider: Any = None
+    trace_lock_names: bool = True
     clock: Clock = system_clock
     stream_idle_timeout: float = STREAM_IDLE_TIMEOUT
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import HoldfastError
 from .._runtime.threads import native_lock
+from .._session.state import TraceContext
 from .._types import Claim, label
 from .scope import Caller, current_caller
 
@@ -22,6 +23,19 @@ except ImportError:  # pragma: no cover - currently installed with the RPC libra
     trace = None  # type: ignore[assignment]
 
 INSTRUMENTATION = "holdfast"
+MAX_TRACESTATE_BYTES = 512  # the server's limit
+
+
+def _trace_context(span: trace.Span) -> TraceContext | None:
+    """Return the context to send with the operations of a span, or None if it is not sampled."""
+    ids = span.get_span_context()
+    if not ids.trace_flags.sampled:
+        return None
+    state = ids.trace_state.to_header()
+    return TraceContext(
+        f"00-{ids.trace_id:032x}-{ids.span_id:016x}-{ids.trace_flags:02x}",
+        state if len(state) <= MAX_TRACESTATE_BYTES else "",
+    )
 
 
 class Instruments:
@@ -56,7 +70,10 @@ def _global_instruments() -> Instruments:
 class Telemetry:
     """The spans and measurements of one client."""
 
-    def __init__(self, tracer_provider: Any = None, meter_provider: Any = None) -> None:
+    def __init__(
+        self, tracer_provider: Any = None, meter_provider: Any = None, *, lock_names: bool = True
+    ) -> None:
+        self._lock_names = lock_names
         self._enabled = trace is not None and metrics is not None
         if not self._enabled:
             return
@@ -65,9 +82,12 @@ class Telemetry:
             _global_instruments() if meter_provider is None else Instruments(meter_provider)
         )
 
-    def acquire(self, claims: tuple[Claim, ...]) -> AcquireSpan | None:
+    def acquire(self, claims: tuple[Claim, ...], state: HandleState) -> AcquireSpan | None:
         """Start the span of an acquire."""
-        return AcquireSpan(self, claims) if self._enabled else None
+        return AcquireSpan(self, claims, state) if self._enabled else None
+
+    def _name_attribute(self, name: str) -> dict[str, str]:
+        return {"holdfast.lock": name} if self._lock_names else {}
 
     def lost(self, hold: Hold) -> None:
         """Count a lost grant and end the spans of its handles."""
@@ -75,26 +95,30 @@ class Telemetry:
             self._instruments.losses.add(1, {"holdfast.reason": hold.lost.lost_reason.value})
             for state in list(hold.handles):
                 if state.span is not None:
-                    state.span.end(str(hold.lost))
+                    state.span.end(f"lost: {hold.lost.lost_reason.value}")
 
     def released(self, state: HandleState) -> None:
         """Record how long a handle was held, and end its span."""
         if state.span is not None:
             self._instruments.held.record(time.monotonic() - state.span.since)
-            state.span.end(f"{state.hold.name} was released")
+            state.span.end("released")
 
 
 class AcquireSpan:
     """The span of one acquire."""
 
-    def __init__(self, telemetry: Telemetry, claims: tuple[Claim, ...]) -> None:
+    def __init__(self, telemetry: Telemetry, claims: tuple[Claim, ...], state: HandleState) -> None:
         self._telemetry = telemetry
         self._start = time.monotonic()
         self._span = telemetry._tracer.start_span(
             "holdfast acquire",
             kind=trace.SpanKind.CLIENT,
-            attributes={"holdfast.lock": label(claims), "holdfast.mode": str(claims[0].mode)},
+            attributes={
+                **telemetry._name_attribute(label(claims)),
+                "holdfast.mode": str(claims[0].mode),
+            },
         )
+        state.trace = _trace_context(self._span)
 
     def end(self, e: BaseException | None, state: HandleState) -> None:
         """Record the outcome. If the lock was granted, start the handle's span."""
@@ -107,9 +131,9 @@ class AcquireSpan:
             self._span.set_status(trace.StatusCode.ERROR, outcome)
         else:
             self._span.set_attribute("holdfast.token", state.hold.token)
-            state.span = HoldSpan(self._telemetry._tracer, state.hold)
+            state.span = HoldSpan(self._telemetry, state)
             if state.hold.lost is not None:
-                state.span.end(str(state.hold.lost))
+                state.span.end(f"lost: {state.hold.lost.lost_reason.value}")
         attributes = {"holdfast.outcome": outcome}
         self._telemetry._instruments.acquires.add(1, attributes)
         self._telemetry._instruments.wait.record(time.monotonic() - self._start, attributes)
@@ -119,11 +143,12 @@ class AcquireSpan:
 class HoldSpan:
     """The span from a grant to its release or loss. It is the current span inside a `with` block."""
 
-    def __init__(self, tracer: trace.Tracer, hold: Hold) -> None:
+    def __init__(self, telemetry: Telemetry, state: HandleState) -> None:
         self.since = time.monotonic()
-        self._span = tracer.start_span("holdfast hold")
-        self._span.set_attribute("holdfast.lock", hold.name)
-        self._span.set_attribute("holdfast.grant", hold.id)
+        self._span = telemetry._tracer.start_span("holdfast hold")
+        self._span.set_attributes(telemetry._name_attribute(state.hold.name))
+        self._span.set_attribute("holdfast.grant", state.hold.id)
+        state.trace = _trace_context(self._span)
         self._lock = native_lock()
         self._ended = False
         self._entered: list[tuple[context.Context, Any, Caller]] = []

@@ -152,7 +152,7 @@ class Batcher:
                     break
                 if ops and op.isolated != ops[0].isolated:
                     break
-                size += op.size
+                size += op.size if op.trace is None else op.size + op.trace.size
                 if ops and size > MAX_BATCH_BYTES:
                     break
                 if op.id == 0 and op.kind is not OpKind.CANCEL and not self._assign_id(op):

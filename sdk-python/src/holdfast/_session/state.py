@@ -76,6 +76,19 @@ class HandleTracker(Protocol):
     def forget(self, state: HandleState) -> None: ...
 
 
+@dataclass(frozen=True)
+class TraceContext:
+    """The W3C trace context of a sampled operation (HF-22.1)."""
+
+    parent: str
+    state: str
+
+    @property
+    def size(self) -> int:
+        """An upper bound of the encoded size in bytes."""
+        return 8 + len(self.parent) + len(self.state)
+
+
 class HandleSpan(Protocol):
     """The tracing span of a handle."""
 
@@ -111,6 +124,7 @@ class Op:
     previous_mode: Mode = Mode.EXCLUSIVE  # convert: the mode to restore on rollback
     # convert: its entry in Hold.conversions, which the caller removes unless `abandoned`
     ticket: Latch | None = None
+    trace: TraceContext | None = None
 
     size: int = 0  # upper bound of the encoded size in bytes
     done: Latch = field(default_factory=Latch)  # set when the caller may stop waiting
@@ -139,9 +153,14 @@ class Op:
     def message(self) -> lock_pb.Operation:
         if self.kind is OpKind.CANCEL and self.target is not None:
             self.request.request_id = self.target.id
-        return lock_pb.Operation(operation=cast("Any", Oneof(self.kind.value, self.request)))
+        message = lock_pb.Operation(operation=cast("Any", Oneof(self.kind.value, self.request)))
+        if self.trace is not None:
+            message.traceparent, message.tracestate = self.trace.parent, self.trace.state
+        return message
 
     def __post_init__(self) -> None:
+        if self.target is not None:
+            self.trace = self.target.trace
         self.size = len(encode_request(self.request)) + MAX_ID_BYTES
 
 
@@ -187,6 +206,7 @@ class HandleState:
         self.released = False  # whether the application has released the handle
         self.release: Op | None = None  # the release operation, once one is needed
         self.span: HandleSpan | None = None
+        self.trace: TraceContext | None = None  # of the acquire span, and then of the hold span
         self.loss = Latch()  # set only if the lock is lost before the handle is released
         self.at_risk_callbacks: list[Callable[[], None]] = []
         self.run: HandleTracker | None = None  # the `Client.run` attempt that acquired the handle
@@ -401,6 +421,7 @@ class Hold:
             ):
                 return None
             state.release, self.depth = release_op(self.owner, self.id, self.name), self.depth - 1
+            state.release.trace = state.trace
         if not self.handles:
             self.released = True
             self._remove_from_session()

@@ -6,6 +6,7 @@ module dev.holdfast.client {
   requires transitive java.sql;
   requires jdk.unsupported; // Netty needs it for direct buffers, and as an automatic module cannot require it
   requires static io.opentelemetry.api;
+  requires static io.opentelemetry.context;
 
   exports dev.holdfast;
   exports dev.holdfast.errors;

@@ -260,6 +260,17 @@ public final class Holdfast {
     }
 
     /**
+     * Sets whether the client's spans contain lock names (HF-22.5).
+     *
+     * @param include false to leave out the {@code holdfast.lock} attribute (default: true)
+     * @return this builder
+     */
+    public Builder traceLockNames(boolean include) {
+      config.traceLockNames = include;
+      return this;
+    }
+
+    /**
      * Creates the client. It connects on first use.
      *
      * @return the client

@@ -6,6 +6,7 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.Outcomes;
@@ -30,22 +31,26 @@ public final class AcquireCall implements PendingCall<Hold> {
   private final OwnerImpl owner;
   private final List<Claim> claims;
   private final AcquireOptions options;
+  private final TraceContext trace;
   private final CompletableFuture<Hold> outcome = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private PendingCall<Session> sessionWait;
   private Op op;
   private HoldfastException abortError; // null while the caller is waiting
 
-  private AcquireCall(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
+  private AcquireCall(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options,
+      TraceContext trace) {
     this.core = core;
     this.owner = owner;
     this.claims = claims;
     this.options = options;
+    this.trace = trace;
   }
 
   /** Starts an acquire. It completes immediately if the owner already holds a covering grant. */
-  static AcquireCall start(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options) {
-    AcquireCall acquire = new AcquireCall(core, owner, claims, options);
+  static AcquireCall start(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options,
+      TraceContext trace) {
+    AcquireCall acquire = new AcquireCall(core, owner, claims, options, trace);
     validate(claims, options);
     if (!acquire.tryReenter()) {
       acquire.submit();
@@ -132,6 +137,7 @@ public final class AcquireCall implements PendingCall<Hold> {
       core.lock.unlock();
     }
     Op created = Op.acquire(ownerState, claims, options, serverWait(options), owner.parents(session, claims));
+    created.trace = trace;
     lock.lock();
     try {
       if (abortError != null) {

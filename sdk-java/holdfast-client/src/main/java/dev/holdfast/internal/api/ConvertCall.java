@@ -127,6 +127,7 @@ final class ConvertCall implements PendingCall<Void> {
     boolean throughSix = mode != null && before != null && !mode.covers(before) && !before.covers(mode);
     Mode target = throughSix ? Mode.SHARED_INTENTION_EXCLUSIVE : mode;
     Op created = Op.convert(hold, name, target, options, AcquireCall.serverWait(options), parents);
+    created.trace = handle.span.trace();
     created.previousMode = before;
     created.finalMode = throughSix ? mode : null;
     return created;

@@ -33,17 +33,17 @@ final class HandleImpl implements Handle {
   private final ClientCore core;
   private final OwnerImpl owner;
   private final long acquiredAt = System.nanoTime();
-  private final Telemetry.HoldSpan span;
+  final Telemetry.HoldSpan span;
   private final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
   private boolean released; // guarded by the session's lock
 
-  HandleImpl(ClientCore core, Hold hold, OwnerImpl owner) {
+  HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Telemetry.AcquireSpan acquire) {
     this.core = core;
     this.hold = hold;
     this.owner = owner;
     listeners = hold.addListeners();
-    span = core.telemetry.startHold(hold, listeners.loss);
+    span = acquire.startHold(hold, listeners.loss);
     owner.handles.put(sequence, this);
     listeners.loss.thenRun(() -> owner.handles.remove(sequence));
   }
@@ -217,11 +217,12 @@ final class HandleImpl implements Handle {
         }
         op = hold.releaseHandle();
         if (op != null && session.ended == null) {
+          op.trace = span.trace();
           session.batcher.submit(op);
         } else {
           op = null; // no release is due, or the grant ended with the session
         }
-        session.afterUnlock(() -> span.released(System.nanoTime() - acquiredAt));
+        session.afterUnlock(() -> span.onRelease().accept(System.nanoTime() - acquiredAt));
       }
     } finally {
       session.unlock();

@@ -60,11 +60,11 @@ record LockImpl(ClientCore core, List<Claim> claims, AcquireOptions options) imp
     Telemetry.AcquireSpan span = core.telemetry.startAcquire(claims);
     try {
       RunScope run = currentRun(caller);
-      AcquireCall acquire = start(owner, run, o);
+      AcquireCall acquire = start(owner, run, o, span);
       Duration timeout = AcquireCall.clientTimeout(core, o);
       Hold hold = interruptible ? core.await(acquire, label, timeout)
           : core.awaitUninterruptibly(acquire, label, timeout);
-      HandleImpl handle = newHandle(hold, owner, run);
+      HandleImpl handle = newHandle(hold, owner, run, span);
       span.granted(hold.token);
       return handle;
     } catch (HoldfastException e) {
@@ -105,16 +105,16 @@ record LockImpl(ClientCore core, List<Claim> claims, AcquireOptions options) imp
     }
   }
 
-  private AcquireCall start(OwnerImpl owner, RunScope run, AcquireOptions o) {
-    AcquireCall acquire = AcquireCall.start(core, owner, claims, o);
+  private AcquireCall start(OwnerImpl owner, RunScope run, AcquireOptions o, Telemetry.AcquireSpan span) {
+    AcquireCall acquire = AcquireCall.start(core, owner, claims, o, span.trace());
     if (run != null) {
       run.add(acquire);
     }
     return acquire;
   }
 
-  private HandleImpl newHandle(Hold hold, OwnerImpl owner, RunScope run) {
-    HandleImpl handle = new HandleImpl(core, hold, owner);
+  private HandleImpl newHandle(Hold hold, OwnerImpl owner, RunScope run, Telemetry.AcquireSpan span) {
+    HandleImpl handle = new HandleImpl(core, hold, owner, span);
     if (run != null) {
       run.add(handle);
     }
@@ -137,9 +137,9 @@ record LockImpl(ClientCore core, List<Claim> claims, AcquireOptions options) imp
       OwnerImpl caller = o.owner().map(core::owner).orElseGet(() -> new OwnerImpl(core));
       OwnerImpl owner = ownerFor(caller, o);
       RunScope run = currentRun(caller);
-      AcquireCall acquire = core.track(start(owner, run, o));
+      AcquireCall acquire = core.track(start(owner, run, o, span));
       String label = Labels.of(claims);
-      HandleCall call = new HandleCall(acquire, owner, run);
+      HandleCall call = new HandleCall(acquire, owner, run, span);
       acquire.outcome().whenComplete((hold, e) -> {
         if (e == null) {
           span.granted(hold.token);
@@ -165,11 +165,11 @@ record LockImpl(ClientCore core, List<Claim> claims, AcquireOptions options) imp
     private final AcquireCall acquire;
     private final CompletableFuture<Handle> outcome = new CompletableFuture<>();
 
-    HandleCall(AcquireCall acquire, OwnerImpl owner, RunScope run) {
+    HandleCall(AcquireCall acquire, OwnerImpl owner, RunScope run, Telemetry.AcquireSpan span) {
       this.acquire = acquire;
       acquire.outcome().whenComplete((hold, e) -> {
         if (e == null) {
-          outcome.complete(newHandle(hold, owner, run));
+          outcome.complete(newHandle(hold, owner, run, span));
         } else {
           outcome.completeExceptionally(e);
         }

@@ -4,6 +4,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Labels;
+import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import io.opentelemetry.api.GlobalOpenTelemetry;
 import io.opentelemetry.api.OpenTelemetry;
@@ -16,12 +17,17 @@ import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanKind;
 import io.opentelemetry.api.trace.StatusCode;
 import io.opentelemetry.api.trace.Tracer;
+import io.opentelemetry.api.trace.propagation.W3CTraceContextPropagator;
+import io.opentelemetry.context.Context;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletionStage;
 
 /** Reports spans and metrics to OpenTelemetry. This class fails to load if that optional dependency is absent. */
 final class OpenTelemetryHooks implements Telemetry {
   private static final String NAME = "dev.holdfast.client";
+  private static final int MAX_TRACESTATE_BYTES = 512; // the server's limit
   private static final AttributeKey<String> LOCK = AttributeKey.stringKey("holdfast.lock");
   private static final AttributeKey<String> MODE = AttributeKey.stringKey("holdfast.mode");
   private static final AttributeKey<String> OUTCOME = AttributeKey.stringKey("holdfast.outcome");
@@ -30,13 +36,15 @@ final class OpenTelemetryHooks implements Telemetry {
   private static final AttributeKey<Long> TOKEN = AttributeKey.longKey("holdfast.token");
   private static final AttributeKey<Long> GRANT = AttributeKey.longKey("holdfast.grant");
 
+  private final boolean lockNames;
   private final Tracer tracer;
   private final LongCounter acquires;
   private final LongCounter losses;
   private final DoubleHistogram wait;
   private final DoubleHistogram held;
 
-  private OpenTelemetryHooks(OpenTelemetry otel) {
+  private OpenTelemetryHooks(OpenTelemetry otel, boolean lockNames) {
+    this.lockNames = lockNames;
     tracer = otel.getTracer(NAME);
     Meter meter = otel.getMeter(NAME);
     acquires = meter.counterBuilder("holdfast.client.acquires")
@@ -50,19 +58,31 @@ final class OpenTelemetryHooks implements Telemetry {
   }
 
   /** Uses the given OpenTelemetry instance, or the global one if it is null. */
-  static Telemetry of(Object supplied) {
+  static Telemetry of(Object supplied, boolean lockNames) {
     return new OpenTelemetryHooks(
-        supplied == null ? GlobalOpenTelemetry.get() : (OpenTelemetry) supplied);
+        supplied == null ? GlobalOpenTelemetry.get() : (OpenTelemetry) supplied, lockNames);
   }
 
   @Override
   public AcquireSpan startAcquire(List<Claim> claims) {
     long startedAt = System.nanoTime();
+    Context parent = Context.current();
     Span span = tracer.spanBuilder("holdfast acquire").setSpanKind(SpanKind.CLIENT).startSpan();
     if (span.isRecording() && !claims.isEmpty()) {
-      span.setAttribute(LOCK, Labels.of(claims)).setAttribute(MODE, claims.get(0).mode().toString());
+      setLockName(span, Labels.of(claims));
+      span.setAttribute(MODE, claims.get(0).mode().toString());
     }
     return new AcquireSpan() {
+      @Override
+      public TraceContext trace() {
+        return traceContext(span);
+      }
+
+      @Override
+      public HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
+        return holdSpan(parent, hold, loss);
+      }
+
       @Override
       public void granted(long token) {
         span.setAttribute(TOKEN, token);
@@ -84,21 +104,37 @@ final class OpenTelemetryHooks implements Telemetry {
     };
   }
 
-  @Override
-  public HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
-    Span span = tracer.spanBuilder("holdfast hold").setAttribute(LOCK, hold.name)
-        .setAttribute(GRANT, hold.id).startSpan();
+  private HoldSpan holdSpan(Context parent, Hold hold, CompletionStage<LostReason> loss) {
+    Span span = tracer.spanBuilder("holdfast hold").setParent(parent).setAttribute(GRANT, hold.id).startSpan();
     if (span.isRecording()) {
+      setLockName(span, hold.name);
       loss.thenAccept(reason -> {
         span.setAttribute(END, "lost: " + reason);
         span.end();
       });
     }
-    return nanos -> {
+    return new HoldSpan(traceContext(span), nanos -> {
       span.setAttribute(END, "released"); // ignored if a loss has already ended the span
       span.end();
       held.record(seconds(nanos));
-    };
+    });
+  }
+
+  private void setLockName(Span span, String name) {
+    if (lockNames) {
+      span.setAttribute(LOCK, name);
+    }
+  }
+
+  private static TraceContext traceContext(Span span) {
+    if (!span.getSpanContext().isSampled()) {
+      return TraceContext.NONE;
+    }
+    Map<String, String> headers = new HashMap<>();
+    W3CTraceContextPropagator.getInstance().inject(Context.root().with(span), headers, Map::put);
+    String state = headers.getOrDefault("tracestate", "");
+    return new TraceContext(headers.getOrDefault("traceparent", ""),
+        state.length() <= MAX_TRACESTATE_BYTES ? state : "");
   }
 
   @Override

@@ -17,6 +17,7 @@ final class RenewCall implements PendingCall<Void> {
     handle.check();
     RenewCall renewal = new RenewCall();
     Op op = Op.renew(handle.hold);
+    op.trace = handle.span.trace();
     List<Op> ops = new ArrayList<>(List.of(op));
     Session session = handle.hold.session;
     session.lock();

@@ -4,43 +4,42 @@ import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
+import java.util.function.LongConsumer;
 
 /** Instrumentation hooks that isolate the client from the optional OpenTelemetry dependency. */
 interface Telemetry {
-  /** Records the outcome of one acquire. */
+  /** Records the outcome of one acquire. The default methods record nothing. */
   interface AcquireSpan {
-    void granted(long token);
+    AcquireSpan NONE = new AcquireSpan() { };
 
-    void failed(Reason reason);
+    default TraceContext trace() {
+      return TraceContext.NONE;
+    }
+
+    default void granted(long token) {}
+
+    default void failed(Reason reason) {}
+
+    /** Starts a span with the same parent as this one, even if the grant arrives on another thread. */
+    default HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
+      return HoldSpan.NONE;
+    }
   }
 
-  /** Records the release of one handle. */
-  @FunctionalInterface
-  interface HoldSpan {
-    void released(long nanos);
+  /** The trace context of a handle's operations, and a hook that receives its hold time in nanoseconds. */
+  record HoldSpan(TraceContext trace, LongConsumer onRelease) {
+    static final HoldSpan NONE = new HoldSpan(TraceContext.NONE, nanos -> { });
   }
 
   /** A no-op implementation. */
   Telemetry NONE = new Telemetry() {
-    private static final AcquireSpan NOOP = new AcquireSpan() {
-      @Override
-      public void granted(long token) {}
-
-      @Override
-      public void failed(Reason reason) {}
-    };
-
     @Override
     public AcquireSpan startAcquire(List<Claim> claims) {
-      return NOOP;
-    }
-
-    @Override
-    public HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
-      return nanos -> { };
+      return AcquireSpan.NONE;
     }
 
     @Override
@@ -49,14 +48,12 @@ interface Telemetry {
 
   AcquireSpan startAcquire(List<Claim> claims);
 
-  HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss);
-
   void lost(LostReason reason);
 
   /** Returns the OpenTelemetry hooks, or {@link #NONE} if that library is absent. */
   static Telemetry of(Config config) {
     try {
-      return OpenTelemetryHooks.of(config.openTelemetry);
+      return OpenTelemetryHooks.of(config.openTelemetry, config.traceLockNames);
     } catch (NoClassDefFoundError e) {
       return NONE;
     }

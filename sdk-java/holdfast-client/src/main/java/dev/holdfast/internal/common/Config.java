@@ -50,6 +50,7 @@ public final class Config {
   public Executor executor;
   /** An OpenTelemetry instance, or null for the global one. Declared as Object because the dependency is optional. */
   public Object openTelemetry;
+  public boolean traceLockNames = true;
 
   public Clock clock = new SystemClock();
   /** Nanoseconds of silence after which a stream is considered dead. The server sends a message every 10 s. */
@@ -80,6 +81,7 @@ public final class Config {
     c.env = env;
     c.executor = executor;
     c.openTelemetry = openTelemetry;
+    c.traceLockNames = traceLockNames;
     c.clock = clock;
     c.streamIdleTimeout = streamIdleTimeout;
     return c;

@@ -6,6 +6,7 @@ import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.internal.common.Labels;
 import dev.holdfast.internal.common.ProtoConv;
+import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.gen.LockProto.AcquireRequest;
 import dev.holdfast.internal.gen.LockProto.CancelRequest;
 import dev.holdfast.internal.gen.LockProto.ConvertRequest;
@@ -47,6 +48,7 @@ public final class Op {
   Op target; // cancel only
   private AcquireRequest acquireRequest;
   long grantId; // release and renewal only
+  public TraceContext trace = TraceContext.NONE;
 
   long id;
   private Operation message; // built once, so that retries are identical
@@ -144,6 +146,7 @@ public final class Op {
   static Op cancel(Op target) {
     Op op = new Op(Kind.CANCEL, target.ownerState, target.label);
     op.target = target;
+    op.trace = target.trace;
     return op;
   }
 
@@ -195,7 +198,7 @@ public final class Op {
 
   /** Returns an upper bound on the encoded size in bytes. */
   int maxSize() {
-    return switch (kind) {
+    return trace.maxSize() + switch (kind) {
       case ACQUIRE -> maxSize(claims, acquireRequest.getMetadata()) + PARENT_BYTES * parents.size();
       case CONVERT -> BASE_BYTES + 3 * convertRequest.getName().length()
           + PARENT_BYTES * convertRequest.getParentsCount();
@@ -216,7 +219,7 @@ public final class Op {
   }
 
   private Operation build() {
-    Operation.Builder o = Operation.newBuilder();
+    Operation.Builder o = Operation.newBuilder().setTraceparent(trace.parent()).setTracestate(trace.state());
     switch (kind) {
       case ACQUIRE -> o.setAcquire(acquireRequest.toBuilder().setRequestId(id));
       case CONVERT -> o.setConvert(convertRequest.toBuilder().setRequestId(id));

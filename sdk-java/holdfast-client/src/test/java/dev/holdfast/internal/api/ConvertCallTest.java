@@ -15,6 +15,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
+import dev.holdfast.internal.api.Telemetry.AcquireSpan;
 import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
@@ -53,7 +54,7 @@ class ConvertCallTest {
   private final Deque<Runnable> callbacks = new ArrayDeque<>(); // submitted to the executor but not yet run
   private final ClientCore core = env.core(callbacks::add);
   private final Hold hold = env.hold(grant(Mode.SHARED));
-  private final HandleImpl handle = new HandleImpl(core, hold, new OwnerImpl(core));
+  private final HandleImpl handle = new HandleImpl(core, hold, new OwnerImpl(core), AcquireSpan.NONE);
   private final OwnerImpl another = new OwnerImpl(core); // skips local re-entry; the fake server ignores owners
   private final List<Mode> converted = new ArrayList<>();
   private final Map<Long, Integer> held = new HashMap<>(Map.of(1L, 1)); // server-side depth by grant ID
@@ -221,7 +222,8 @@ class ConvertCallTest {
 
   /** Starts another acquire that the fake server attributes to the same owner. */
   private AcquireCall acquire() {
-    AcquireCall acquire = AcquireCall.start(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE);
+    AcquireCall acquire = AcquireCall.start(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
+        AcquireSpan.NONE.trace());
     env.time.advance(10 * MS); // makes the first batch overdue, so that a second is sent
     return acquire;
   }
@@ -272,7 +274,8 @@ class ConvertCallTest {
   @Test
   void acquireDuringUndoAndReleaseIsResubmitted() {
     startUndo();
-    AcquireCall.start(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE);
+    AcquireCall.start(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
+        AcquireSpan.NONE.trace());
     handle.releaseAsync();
     env.time.advance(10 * MS);
     respondToNewest();

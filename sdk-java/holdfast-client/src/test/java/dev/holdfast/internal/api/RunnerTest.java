@@ -12,6 +12,7 @@ import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.api.Telemetry.AcquireSpan;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.session.Fakes;
@@ -48,7 +49,7 @@ class RunnerTest {
   void handleAddedAfterEndIsReleased() {
     RunScope run = new RunScope();
     run.end();
-    HandleImpl handle = new HandleImpl(core, new SessionFixture().hold(), new OwnerImpl(core));
+    HandleImpl handle = new HandleImpl(core, new SessionFixture().hold(), new OwnerImpl(core), AcquireSpan.NONE);
     run.add(handle);
     assertFalse(handle.isHeld());
   }
@@ -72,7 +73,7 @@ class RunnerTest {
     };
     assertThrows(DeadlockVictimException.class, () -> new Runner(core).run(victimTwice));
     assertEquals(1, attempts.get());
-    new HandleImpl(core, outside.hold, core.threadOwner()).releaseAsync();
+    new HandleImpl(core, outside.hold, core.threadOwner(), AcquireSpan.NONE).releaseAsync();
     assertEquals(3, new Runner(core).run(victimTwice));
   }
 
@@ -83,7 +84,7 @@ class RunnerTest {
     Hold hold = new SessionFixture().hold();
     assertThrows(LostException.class, () -> new Runner(core).run(() -> {
       if (attempts.incrementAndGet() == 1) {
-        core.threadOwner().runs.getLast().add(new HandleImpl(core, hold, core.threadOwner()));
+        core.threadOwner().runs.getLast().add(new HandleImpl(core, hold, core.threadOwner(), AcquireSpan.NONE));
         hold.session.lock();
         hold.lose(LostReason.VICTIM, "injected");
         hold.session.unlock();
