@@ -27,7 +27,7 @@ func formatStats(resp *holdfastv1.GetStatsResponse) string {
 	for _, h := range resp.GetWorstBlockers() {
 		rows = append(rows, r.holder(h, "~"+formatDuration(h.GetBlockedTime()), fmt.Sprint("~", h.GetBlockedRequests())))
 	}
-	r.list("Worst blockers", false, rows, "LOCK", "BLOCKED", "REQUESTS", "HELD", "STATE", "GRANT", "HOLDER", "METADATA")
+	r.list("Worst blockers", false, rows, "LOCK", "BLOCKED", "REQUESTS", "HELD", "STATE", "HOLDER", "GRANT")
 	rows = nil
 	for _, s := range resp.GetMostContended() {
 		waited := formatDuration(s.GetWaited())
@@ -41,7 +41,7 @@ func formatStats(resp *holdfastv1.GetStatsResponse) string {
 	for _, h := range resp.GetLongestHolders() {
 		rows = append(rows, r.holder(h))
 	}
-	r.list("Longest holders", resp.GetLongestHoldersExact(), rows, "LOCK", "HELD", "STATE", "GRANT", "HOLDER", "METADATA")
+	r.list("Longest holders", resp.GetLongestHoldersExact(), rows, "LOCK", "HELD", "STATE", "HOLDER", "GRANT")
 	rows = nil
 	for _, s := range resp.GetChildren() {
 		rows = append(rows, r.scope(s))
@@ -122,10 +122,10 @@ func (r *statsReport) holder(h *holdfastv1.HolderStats, blocked ...string) []str
 	if h.GetHolding() {
 		state = "holding"
 	}
-	metadata := slices.DeleteFunc([]string{h.GetSessionMetadata(), h.GetMetadata()}, func(s string) bool { return s == "" })
+	// The description comes before the long ID, because `top` cuts lines at the edge of the terminal.
 	return slices.Concat([]string{r.name(h.GetNamespace(), h.GetName())}, blocked, []string{
-		formatDuration(h.GetHeld()), state, formatID(h.GetGrantId()),
-		withPrincipal(ownerName(h.GetSessionId(), h.GetOwner()), h.GetPrincipal()), strings.Join(slices.Compact(metadata), "; "),
+		formatDuration(h.GetHeld()), state, joinDetails(h.GetPrincipal(), h.GetSessionMetadata(), h.GetMetadata()),
+		grantRef(h.GetGrantId(), h.GetSessionId()),
 	})
 }
 

@@ -15,6 +15,11 @@ const lockColumns: Column<LockStats>[] = [
   { title: "Waiting", right: true, cell: ({ waiters }) => formatCount(waiters) },
 ];
 
+const contendedColumns: Column<LockStats>[] = [
+  ...lockColumns.filter(({ title }) => title !== "Requests"),
+  { title: "Total wait", right: true, cell: ({ waited }) => formatDuration(waited) },
+];
+
 const holderColumn: Column<HolderStats> = {
   title: "Lock and holder",
   cell: (holder) => (
@@ -31,7 +36,7 @@ export function TopLists({ stats }: { stats: GetStatsResponse }) {
   return (
     <SimpleGrid cols={{ base: 1, lg: 2 }}>
       <Panel title="Most contended locks" description={!stats.mostContendedExact && "Approximate"}>
-        <DataTable rows={stats.mostContended} columns={lockColumns} empty={noWaits} />
+        <DataTable rows={stats.mostContended} columns={contendedColumns} empty={noWaits} />
       </Panel>
       <Panel title="Busiest prefixes" description={!stats.childrenExact && "Approximate"}>
         <DataTable rows={stats.children} columns={lockColumns} empty={noLocks} />
