@@ -3241,68 +3241,62 @@ components:
       required: [sessionId, ttl, deadlines, stamp, cluster]
     holdfast.v1.Operation:
       type: object
-      allOf:
-        - properties:
-            traceparent:
-              type: string
-              title: traceparent
-              description: |-
-                W3C `traceparent` of this operation, because a batch combines operations from different traces.
-                 It has no effect on the result or on deduplication, and a malformed value is ignored (HF-22.1).
-                 Default: the context in the request's headers.
-            tracestate:
-              type: string
-              title: tracestate
-              description: W3C `tracestate` that accompanies `traceparent`. It is ignored if it exceeds 512 bytes.
-        - oneOf:
-            - type: object
-              properties:
-                acquire:
-                  title: acquire
-                  description: Acquires one or more locks.
-                  $ref: '#/components/schemas/holdfast.v1.AcquireRequest'
-              title: acquire
-              required:
-                - acquire
-            - type: object
-              properties:
-                cancel:
-                  title: cancel
-                  description: Cancels a queued request.
-                  $ref: '#/components/schemas/holdfast.v1.CancelRequest'
-              title: cancel
-              required:
-                - cancel
-            - type: object
-              properties:
-                convert:
-                  title: convert
-                  description: Changes or drops a claim of a grant.
-                  $ref: '#/components/schemas/holdfast.v1.ConvertRequest'
-              title: convert
-              required:
-                - convert
-            - type: object
-              properties:
-                release:
-                  title: release
-                  description: Releases a grant.
-                  $ref: '#/components/schemas/holdfast.v1.ReleaseRequest'
-              title: release
-              required:
-                - release
-            - type: object
-              properties:
-                renew:
-                  title: renew
-                  description: Renews the lease of a grant.
-                  $ref: '#/components/schemas/holdfast.v1.RenewRequest'
-              title: renew
-              required:
-                - renew
       title: Operation
       additionalProperties: false
       description: Operation is one element of a batch. It wraps the request message of the corresponding RPC.
+      properties:
+        traceparent:
+          type: string
+          title: traceparent
+          description: |-
+            W3C `traceparent` of this operation, because a batch combines operations from different traces.
+             It has no effect on the result or on deduplication, and a malformed value is ignored (HF-22.1).
+             Default: the context in the request's headers.
+        tracestate:
+          type: string
+          title: tracestate
+          description: W3C `tracestate` that accompanies `traceparent`. It is ignored if it exceeds 512 bytes.
+        acquire:
+          title: acquire
+          description: Acquires one or more locks.
+          $ref: '#/components/schemas/holdfast.v1.AcquireRequest'
+        cancel:
+          title: cancel
+          description: Cancels a queued request.
+          $ref: '#/components/schemas/holdfast.v1.CancelRequest'
+        convert:
+          title: convert
+          description: Changes or drops a claim of a grant.
+          $ref: '#/components/schemas/holdfast.v1.ConvertRequest'
+        release:
+          title: release
+          description: Releases a grant.
+          $ref: '#/components/schemas/holdfast.v1.ReleaseRequest'
+        renew:
+          title: renew
+          description: Renews the lease of a grant.
+          $ref: '#/components/schemas/holdfast.v1.RenewRequest'
+      oneOf:
+        - type: object
+          title: acquire
+          required:
+            - acquire
+        - type: object
+          title: cancel
+          required:
+            - cancel
+        - type: object
+          title: convert
+          required:
+            - convert
+        - type: object
+          title: release
+          required:
+            - release
+        - type: object
+          title: renew
+          required:
+            - renew
     holdfast.v1.OperationResult:
       type: object
       title: OperationResult

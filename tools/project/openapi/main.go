@@ -81,6 +81,17 @@ func correct(n *yaml.Node) {
 		set(n, "properties", properties)
 		set(n, "minProperties", scalar("1"))
 		set(n, "maxProperties", scalar("1"))
+	case len(get(n, "allOf").Content) == 2 && get(n, "additionalProperties").Value == "false":
+		// The same problem, in a message that has other fields besides its oneof.
+		parts := get(n, "allOf").Content
+		properties, choices := get(parts[0], "properties"), get(parts[1], "oneOf")
+		for _, choice := range choices.Content {
+			merge(properties, get(choice, "properties"))
+			remove(choice, "properties")
+		}
+		remove(n, "allOf")
+		set(n, "properties", properties)
+		set(n, "oneOf", choices)
 	}
 	for _, child := range n.Content {
 		correct(child)
