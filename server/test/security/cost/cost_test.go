@@ -90,7 +90,8 @@ func (s setup) measure(b *testing.B) map[string]float64 {
 	rates := map[string]float64{}
 	for _, load := range loads {
 		clients, callers, _ := strings.Cut(load, "x")
-		out := run(b, env, "bench", "--clients", clients, "--outstanding", callers, "--duration", "3s", "--output", "json")
+		out := run(b, env, "bench", "--prefix", "bench/run", "--clients", clients, "--outstanding", callers,
+			"--duration", "3s", "--output", "json")
 		var report struct {
 			Rate       float64 `json:"operations_per_second"`
 			FirstError string  `json:"first_error"`
