@@ -16,6 +16,13 @@ cases:
       - A: acquire orders/1 -> granted
       - server sessions -> 1 session ttl_ms=7000 metadata="conformance actor A"
 
+  - name: default metadata identifies the process
+    clauses: [HF-11.19]
+    steps:
+      - A: open default-meta
+      - A: acquire orders/1 -> granted
+      - server sessions -> 1 session metadata-matches=".+, .+, pid [0-9]+|browser, .+|web, unknown host"; no session metadata-matches="conformance actor.*"
+
   - name: default TTL is 30 seconds
     clauses: [HF-2.1]
     steps:

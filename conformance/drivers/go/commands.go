@@ -114,8 +114,10 @@ func handleToProto(h *namedHandle) *pb.Handle {
 }
 
 func (d *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
-	opts := []holdfast.Option{holdfast.Endpoints(o.GetEndpoints()...), holdfast.WithNamespace(o.GetNamespace()),
-		holdfast.WithClientMetadata(o.GetMetadata())}
+	opts := []holdfast.Option{holdfast.Endpoints(o.GetEndpoints()...), holdfast.WithNamespace(o.GetNamespace())}
+	if o.GetMetadata() != "" {
+		opts = append(opts, holdfast.WithClientMetadata(o.GetMetadata()))
+	}
 	if o.TtlMs != nil {
 		opts = append(opts, holdfast.WithTTL(ms(o.GetTtlMs())))
 	}

@@ -116,7 +116,7 @@ def open_client(args: pb.Open) -> None:
         options["auth_token"] = token_callback(args)
     client_class = holdfast.AsyncClient if args.flavor == "async" else holdfast.Client
     clients[args.client] = client_class(
-        *args.endpoints, namespace=args.namespace, metadata=args.metadata, **options
+        *args.endpoints, namespace=args.namespace, metadata=args.metadata or None, **options
     )
 
 

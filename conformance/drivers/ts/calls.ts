@@ -84,7 +84,8 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     driver: { sdk: "ts", version: "dev", flavors: ["async", "web"], features: FEATURES },
   }),
   open: (request) => {
-    const { endpoints, namespace, metadata, authority, identity } = request;
+    const { endpoints, namespace, authority, identity } = request;
+    const metadata = request.metadata === "" ? undefined : request.metadata;
     // Browsers do not accept a custom CA and cannot read files.
     const nodeOnly = authority || request.caFile || request.authTokenFile;
     if (nodeOnly && request.flavor === "web") return { reason: "UNSUPPORTED" };

@@ -99,6 +99,9 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 	}
 	o := &pb.Open{Client: a.client, Flavor: a.variant.Flavor, Endpoints: a.link.URLs(nodes),
 		Namespace: ex.env.Namespace, Metadata: a.metadata()}
+	if s.Opt("default-meta") != "" {
+		o.Metadata = ""
+	}
 	if text := s.Opt("namespace"); text != "" {
 		o.Namespace = text
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -226,6 +227,12 @@ func (ex *execution) matchRow(r *pb.Row, w scenario.Want) (bool, error) {
 	}
 	for name, text := range w.Conds {
 		if isTimeBound(name) {
+			continue
+		}
+		if cell, ok := strings.CutSuffix(name, "-matches"); ok {
+			if matched, err := regexp.MatchString("^(?:"+text+")$", cells[cell]); !matched {
+				return false, err
+			}
 			continue
 		}
 		want, err := ex.resolve(name, text)

@@ -34,8 +34,8 @@ var (
 
 // verbs defines the scenario language. Keep CASES.md in sync with it.
 var verbs = map[string]verb{
-	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=] [auth=] [direct]",
-		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "tls", "scheme", "auth", "direct"},
+	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=] [auth=] [direct] [default-meta]",
+		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "tls", "scheme", "auth", "direct", "default-meta"},
 		hasOutcome: true, outcomeOptional: true, canFail: true, outcomes: []string{"ok"}},
 	"warm-up": {usage: "A: warm-up", actor: true},
 	"close":   {usage: "A: close -> ok", actor: true, hasOutcome: true, canFail: true, outcomes: []string{"ok"}},

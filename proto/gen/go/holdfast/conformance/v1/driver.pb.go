@@ -605,7 +605,7 @@ type Open struct {
 	// Whether the client connects to the leader's advertised address. If unset, the SDK's default
 	// applies.
 	FollowLeader *bool `protobuf:"varint,8,opt,name=follow_leader,json=followLeader,proto3,oneof" json:"follow_leader,omitempty"`
-	// Metadata of the session.
+	// Metadata of the session. If empty, the driver keeps the SDK's default.
 	Metadata string `protobuf:"bytes,9,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// For https endpoints, the only CA certificate that the client trusts, in PEM format.
 	Authority string `protobuf:"bytes,10,opt,name=authority,proto3" json:"authority,omitempty"`

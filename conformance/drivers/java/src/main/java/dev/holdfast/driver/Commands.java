@@ -168,7 +168,8 @@ final class Commands {
 
   private void open(Open o) throws GeneralSecurityException, IOException {
     Holdfast.Builder b = Holdfast.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
-        .namespace(o.getNamespace()).metadata(o.getMetadata());
+        .namespace(o.getNamespace());
+    b = o.getMetadata().isEmpty() ? b : b.metadata(o.getMetadata());
     b = o.hasTtlMs() ? b.ttl(Duration.ofMillis(o.getTtlMs())) : b;
     b = o.hasCallTimeoutMs() ? b.callTimeout(Duration.ofMillis(o.getCallTimeoutMs())) : b;
     b = o.hasSafetyMarginMs() ? b.safetyMargin(Duration.ofMillis(o.getSafetyMarginMs())) : b;
