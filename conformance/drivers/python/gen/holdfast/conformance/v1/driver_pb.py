@@ -151,7 +151,7 @@ class Open(Message[_OpenFields]):
             optional bool follow_leader = 8;
             ```
         metadata:
-            Metadata of the session.
+            Metadata of the session. If empty, the driver keeps the SDK's default.
 
             ```proto
             string metadata = 9;

@@ -255,7 +255,7 @@ export type Open = Message<"holdfast.conformance.v1.Open"> & {
   followLeader?: boolean | undefined;
 
   /**
-   * Metadata of the session.
+   * Metadata of the session. If empty, the driver keeps the SDK's default.
    *
    * @generated from field: string metadata = 9;
    */
