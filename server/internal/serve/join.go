@@ -88,6 +88,9 @@ func (s *Server) checkCluster(ctx context.Context, dir *datadir.Dir) error {
 	if foreign := s.findForeignNodes(ctx); foreign != "" {
 		return dir.Join(foreign) // fails, naming both clusters
 	}
+	if len(s.config.Join) > 0 {
+		return ctx.Err() // an interrupted check may have missed the other cluster
+	}
 	return nil
 }
 

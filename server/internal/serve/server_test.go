@@ -78,7 +78,11 @@ func TestStartErrorsHaveMessageAndHint(t *testing.T) {
 			c.Bootstrap, c.Join = false, []string{running.ClientAddr()}
 		}),
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		timeout := time.Minute
+		if what == "failed to join or bootstrap" { // the only case that waits for its timeout
+			timeout = 300 * time.Millisecond
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		_, err := serve.Start(ctx, c)
 		cancel()
 		if err == nil || !strings.Contains(err.Error(), what) {
@@ -89,5 +93,14 @@ func TestStartErrorsHaveMessageAndHint(t *testing.T) {
 		if !errors.As(err, &hinter) || hinter.Hint() == "" {
 			t.Errorf("no hint: %v", err)
 		}
+	}
+
+	// HF-10.9: the node must not start if it had no time to look for another cluster.
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	other.Bootstrap, other.Join = false, []string{running.PeerAddr()}
+	if node, err := serve.Start(ctx, other); err == nil {
+		node.Kill()
+		t.Error("the node started although its cluster check was interrupted")
 	}
 }
