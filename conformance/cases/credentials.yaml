@@ -135,6 +135,19 @@ cases:
       - trust A cluster
       - await $w -> granted
 
+  - name: new TLS files replace working connections
+    clauses: [HF-11.15]
+    secure: true
+    steps:
+      - A: open auth=file direct
+      - A: acquire orders/1 -> granted
+      - trust A other
+      - wait 1500ms
+      - A: acquire orders/2 -> pending $w
+      - blocked $w during=500ms
+      - trust A cluster
+      - await $w -> granted
+
   - name: empty or missing token file keeps the last token
     clauses: [HF-11.14]
     secure: true
