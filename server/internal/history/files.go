@@ -94,7 +94,7 @@ func (l *Log) write(buf *buffer) (_ *block, err error) {
 	if f.stored, b.sizes, err = l.codec.appendBlock(f.stored[:0], b, [2][]byte{buf.filter.shrink(), f.compressed}); err != nil {
 		return nil, err
 	}
-	if err := l.makeRoom(); err != nil {
+	if err := l.reclaimSpace(); err != nil {
 		return nil, err
 	}
 	file, err := l.openActive()
@@ -144,9 +144,9 @@ func spareSpace(dir string) (int64, error) {
 	return int64(stat.Bavail*unit) - int64(min(reservedBytes, stat.Blocks*unit/4)), nil
 }
 
-// makeRoom deletes the oldest segments if that restores the reserve, so that a small disk keeps the latest
+// reclaimSpace deletes the oldest segments if that restores the reserve, so that a small disk keeps the latest
 // history. If something else has filled the disk, it deletes nothing and fails.
-func (l *Log) makeRoom() error {
+func (l *Log) reclaimSpace() error {
 	spare, err := l.config.spareSpace(filepath.Dir(l.config.Dir))
 	switch {
 	case err != nil || spare >= 0:

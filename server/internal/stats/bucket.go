@@ -151,7 +151,7 @@ type entry interface {
 }
 
 // fit keeps the first entries in the given order that fit a budget in bytes, and at least one. The
-// namespaces take turns, so that a busy one does not displace the others.
+// namespaces are served round-robin, so that a busy one does not displace the others.
 func fit[E entry](entries []E, budget int, order func(a, b E) int) (kept, dropped []E) {
 	type ranked struct{ index, overall, inNamespace int }
 	ranks := make([]ranked, len(entries))

@@ -134,7 +134,7 @@ func (b *openBucket) add(namespace, name string, s *sample) *cell {
 		}
 		child := c.children[segment]
 		if child == nil {
-			if !b.hasRoom(c, depth) && !b.admitsNotable(namespace, name, s) {
+			if !b.hasCapacity(c, depth) && !b.admitsNotable(namespace, name, s) {
 				c.row.lossy, c.row.lostContention = true, c.row.lostContention || own != contention{}
 				return c
 			}
@@ -148,8 +148,8 @@ func (b *openBucket) add(namespace, name string, s *sample) *cell {
 	}
 }
 
-// hasRoom reports whether a scope at the given depth may get a child, whatever its activity.
-func (b *openBucket) hasRoom(parent *cell, depth int) bool {
+// hasCapacity reports whether a scope at the given depth may get a child, whatever its activity.
+func (b *openBucket) hasCapacity(parent *cell, depth int) bool {
 	if depth == 0 || depth == 1 && len(parent.children) < reservedPrefixes {
 		return len(b.cells) < maxShallowCells
 	}
