@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 
 	"connectrpc.com/connect"
@@ -18,8 +19,33 @@ type redirectInterceptor struct{ *Services }
 func (i redirectInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
 		resp, err := next(ctx, req)
+		if err == nil {
+			return resp, nil
+		}
+		switch req.Any().(type) {
+		case *v1.MoveNamespaceRequest, *v1.AbortMoveRequest: // These go to the directory, not to the home.
+			return resp, err
+		}
+		if mayConcernDefaultNamespace(req.Any(), apierror.Detail(err).GetReason()) {
+			err = cmp.Or(i.checkServed(locktable.DefaultNamespace), err)
+		}
 		return resp, i.redirect(err)
 	}
+}
+
+// mayConcernDefaultNamespace reports whether a request without a namespace did not find its session or
+// grant. Clients of the default namespace send such requests, and must be redirected if it has moved.
+func mayConcernDefaultNamespace(req any, reason v1.ErrorReason) bool {
+	if r, ok := req.(interface{ GetNamespace() string }); !ok || r.GetNamespace() != "" {
+		return false
+	}
+	switch req.(type) {
+	case *v1.ReleaseRequest, *v1.RenewRequest, *v1.ConvertRequest, *v1.RevokeSessionRequest:
+		return reason == apierror.SessionNotFound
+	case *v1.RevokeGrantRequest, *v1.RequestReleaseRequest:
+		return reason == apierror.NotHolder
+	}
+	return false
 }
 
 func (redirectInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {

@@ -50,8 +50,12 @@ func newMemberNode(t *testing.T, secure bool) *memberNode {
 	}
 	config.Guard, config.Waiters, n.hub = guard.New(access), immediateWaiters{n}, config.Watch
 	config.Locate = func(namespace string) *v1.NamespaceHome {
-		return map[string]*v1.NamespaceHome{"pay": eastHome, "arriving": {Cluster: "west", Endpoints: []string{"http://west"}}}[namespace]
+		return map[string]*v1.NamespaceHome{
+			"pay": eastHome, "default": {Namespace: "default", Cluster: "east", Endpoints: eastHome.GetEndpoints()},
+			"arriving": {Cluster: "west", Endpoints: []string{"http://west"}},
+		}[namespace]
 	}
+	config.Directory = failingDirectory{}
 	go config.Guard.Run(t.Context())
 	n.apply(&locktable.EnableSharding{Name: "west"}, &locktable.Reconcile{})
 	n.url, n.client = startServer(t, NewHTTPServer(New(config).Handler()), 2)
@@ -96,6 +100,12 @@ func (w immediateWaiters) Await(_ context.Context, call waiters.Call) (waiters.R
 	return waiters.Response{Result: w.node.apply(call.Command).Results[0]}, nil
 }
 
+type failingDirectory struct{ Directory }
+
+func (failingDirectory) Handle(context.Context, string, proto.Message) (proto.Message, error) {
+	return nil, apierror.Wrap(apierror.NotServedBecause("pay", "the target is down"))
+}
+
 func placePay(generation uint64, state locktable.PlacementState) locktable.Command {
 	return &locktable.SetPlacement{Placement: locktable.Placement{Namespace: "pay", Generation: generation, State: state}}
 }
@@ -122,6 +132,33 @@ func TestEveryNamespacedMethodRedirects(t *testing.T) {
 		if got := n.post(t, "", path, body); !strings.Contains(got, "unauthenticated") {
 			t.Errorf("%s without a credential: got %s, want unauthenticated", path, got)
 		}
+	}
+}
+
+// HF-30.10: clients of the default namespace omit its name.
+func TestUnknownGrantIsRedirectedToDefaultNamespace(t *testing.T) {
+	n := newMemberNode(t, false)
+	for method, fields := range map[string]string{
+		"LockService/Release": `"grantId":1`, "LockService/Renew": `"grantId":1`, "LockService/Convert": `"grantId":1,"mode":"MODE_SHARED"`,
+		"AdminService/RevokeGrant": `"grantId":1,"reason":"r"`, "AdminService/RequestRelease": `"grantId":1,"reason":"r"`,
+		"AdminService/RevokeSession": `"reason":"r"`,
+	} {
+		if got := n.post(t, "", method, `{"sessionId":7,`+fields+"}"); !strings.Contains(got, "namespace default is served by cluster east") {
+			t.Errorf("%s: got %s, want a redirect", method, got)
+		}
+	}
+	n.apply(placePay(1, locktable.Serving))
+	_, err := n.locks.Release(t.Context(), &v1.ReleaseRequest{Namespace: "pay", SessionId: 7, GrantId: 1})
+	if got := errorDetail(t, err); got.GetReason() != apierror.SessionNotFound {
+		t.Errorf("in a served namespace: got %v, want SESSION_NOT_FOUND", got)
+	}
+}
+
+// HF-31.5: the home would only redirect the request back to the directory.
+func TestFailedMoveIsNotRedirected(t *testing.T) {
+	got := newMemberNode(t, false).post(t, "", "NamespaceService/MoveNamespace", `{"namespace":"pay","cluster":"north"}`)
+	if !strings.Contains(got, "the target is down") {
+		t.Errorf("got %s, want the cause of the failure", got)
 	}
 }
 
