@@ -37,7 +37,7 @@ type (
 
 const moveReason = "the namespace is moving to another cluster"
 
-var placementStates = []string{"serving", "draining", "revoking", "sealed", "away"}
+var placementStates = []string{"serving", "draining", "lapsed", "revoking", "sealed", "away"}
 
 func (t *Table) placement(namespace string) Placement {
 	if p, ok := t.Placements[namespace]; ok {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -35,6 +36,9 @@ const (
 	phaseCompleted  = v1.MovePhase_MOVE_PHASE_COMPLETED
 	phaseAborting   = v1.MovePhase_MOVE_PHASE_ABORTING
 	phaseAborted    = v1.MovePhase_MOVE_PHASE_ABORTED
+
+	// lapseDelay is how long after a drain's deadline the source waits for the directory's decision.
+	lapseDelay = 2 * time.Second
 
 	maxEntries = 4096
 	// maxDirectoryBytes leaves room for the entries to grow, because a copy must fit in a request of 1 MiB.
@@ -274,6 +278,30 @@ func (n *Node) enforceDeadlines(ctx context.Context, s state) error {
 		if err := n.decide(ctx, action, namespace, ifUnchanged(namespace, seen, change)); err != nil && !errors.Is(err, errConflict) {
 			return err
 		}
+	}
+	return nil
+}
+
+// lapseDrains lets a member grant locks again if the directory has not ended a drain in time (HF-31.6). This
+// is safe at any moment, because it has no effect after a seal, and a seal is refused while a grant exists.
+func (n *Node) lapseDrains(ctx context.Context, s state) error {
+	var due []locktable.Placement
+	n.Local.View(func(t *locktable.Table) {
+		for namespace, entry := range s.dir.GetEntries() {
+			if move := entry.GetMove(); inProgress(move) && n.Now().Sub(move.GetDeadline().AsTime()) >= lapseDelay {
+				if p := t.Placement(namespace); p.State == locktable.Draining && p.Generation+1 == move.GetId() {
+					due = append(due, p)
+				}
+			}
+		}
+	})
+	slices.SortFunc(due, func(a, b locktable.Placement) int { return cmp.Compare(a.Namespace, b.Namespace) })
+	for _, p := range due {
+		p.State = locktable.Lapsed
+		if err := n.submit(ctx, &locktable.SetPlacement{Fence: s.fence(), Placement: p}); err != nil {
+			return err
+		}
+		n.Logger.Warn("stopped draining a namespace, because the directory did not act on the deadline", "namespace", p.Namespace)
 	}
 	return nil
 }

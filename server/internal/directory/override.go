@@ -3,6 +3,7 @@ package directory
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -65,6 +66,22 @@ func (n *Node) checkLost(ctx context.Context, s state, name string) error {
 		return invalidf("cluster", "%s is running; stop it first", name)
 	}
 	return nil
+}
+
+// recheckLoss cancels a declaration if the cluster responds during the grace period. It was only cut off,
+// and still serves its namespaces (HF-31.10).
+func (r *round) recheckLoss(ctx context.Context, seen *dirv1.Cluster) error {
+	report, err := r.node.inspectCluster(ctx, r.state, &dirv1.InspectRequest{Name: r.name})
+	if err != nil || report.GetCluster().GetClusterId() != seen.GetPinned().GetClusterId() {
+		return errors.New("it has been declared lost, and its grace period is running")
+	}
+	return r.node.decide(ctx, "sharding.cancel_loss", r.name, func(d *dirv1.Directory) error {
+		if !proto.Equal(d.GetClusters()[r.name], seen) {
+			return errConflict
+		}
+		d.Clusters[r.name].Loss = nil
+		return nil
+	})
 }
 
 // settleLosses reassigns the namespaces of lost clusters whose grace period has passed. The period is

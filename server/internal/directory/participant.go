@@ -60,6 +60,9 @@ func newReport(t *locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.I
 		Copy: &dirv1.Directory{SurveyedBy: s.dir.GetSurveyedBy(), Version: s.dir.GetVersion(), Clusters: s.dir.GetClusters()},
 	}
 	add := func(p locktable.Placement, count bool) {
+		if p.State == locktable.Lapsed {
+			p.State = locktable.Draining // The coordinator has the same choices in both states.
+		}
 		out := &dirv1.Placement{
 			Namespace: p.Namespace, Generation: p.Generation, Home: p.Home, State: serving + dirv1.State(slices.Index(tableStates, p.State)),
 		}
@@ -72,7 +75,7 @@ func newReport(t *locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.I
 	switch namespace := req.GetNamespace(); {
 	case namespace == "":
 		for _, p := range t.Placements() {
-			add(p, p.State == locktable.Draining || p.State == locktable.Revoking)
+			add(p, p.State > locktable.Serving && p.State < locktable.Sealed)
 		}
 	case len(req.GetCheckSettings()) > 0:
 		if err := t.CheckImport(namespace, req.GetCheckSettings()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 // pollResult is what the coordinator remembers of its last poll of a cluster.
@@ -68,7 +69,7 @@ func (n *Node) lastPoll(name string) pollResult {
 func (r *round) run(ctx context.Context, last pollResult) (err error) {
 	record := r.state.dir.GetClusters()[r.name]
 	if isSettling(record) {
-		return errors.New("it has been declared lost, and its grace period is running")
+		return r.recheckLoss(ctx, record)
 	}
 	if r.report, err = r.node.inspectCluster(ctx, r.state, &dirv1.InspectRequest{Name: r.name}); err != nil {
 		return err
@@ -177,8 +178,25 @@ func (r *round) placeAll(ctx context.Context) error {
 	if !agrees || r.report.GetReconciled() {
 		return nil
 	}
+	if err := r.adoptTokenCounter(ctx); err != nil {
+		return err
+	}
 	r.wait = 0
 	return r.send(ctx, &dirv1.ApplyRequest{Change: &dirv1.ApplyRequest_Reconcile{Reconcile: &dirv1.Reconcile{TokenFloor: r.state.dir.GetTokenFloor()}}})
+}
+
+// adoptTokenCounter raises the directory cluster's token counter to that of a new member. The member may
+// have had clients before it joined, and redirects them there once it is reconciled (HF-31.2).
+func (r *round) adoptTokenCounter(ctx context.Context) error {
+	var own uint64
+	r.node.Local.View(func(t *locktable.Table) { own = t.TokenCounter() })
+	switch {
+	case len(r.report.GetPlacements()) > 0 || r.report.GetTokenCounter() <= own:
+		return nil
+	case !r.state.Reconciled:
+		return errors.New("waiting for the directory cluster to be reconciled")
+	}
+	return r.node.submit(ctx, &locktable.Reconcile{Fence: r.state.fence(), TokenFloor: r.report.GetTokenCounter()})
 }
 
 // placements returns the reported records, followed by the implicit ones of other listed namespaces.

@@ -83,8 +83,11 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 		return err
 	}
 	s := n.load()
-	if err := n.checkSettings(s); err != nil || !s.IsDirectory {
+	if err := n.checkSettings(s); err != nil {
 		return err
+	}
+	if !s.IsDirectory {
+		return n.lapseDrains(ctx, s)
 	}
 	if err := cmp.Or(n.recordClusters(ctx, s), n.settleLosses(ctx, s)); err != nil {
 		return err

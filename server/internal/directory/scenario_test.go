@@ -286,3 +286,58 @@ func TestTokensReachMembers(t *testing.T) {
 	w.restore("west", backup)
 	check(false)
 }
+
+// HF-31.6
+func TestDrainLapsesWhileDirectoryIsDown(t *testing.T) {
+	for revoke, home := range map[bool]string{false: "east", true: "west"} {
+		w, _ := movedWorld(t)
+		req := moveRequest("a", "west")
+		req.Revoke = revoke
+		w.accept(hub, req)
+		w.run(time.Second / 2)
+		w.sites[hub].down = true
+		w.coordinate(w.sites["east"], time.Second)
+		w.wantHome("a", "")
+		w.coordinate(w.sites["east"], 2*time.Second)
+		w.wantHome("a", "east")
+
+		w.sites[hub].down = false
+		w.run(holderTTL + time.Second)
+		w.wantHome("a", home)
+	}
+}
+
+// HF-31.2: the former clients of a new member are redirected to the directory cluster.
+func TestTokensRiseWhenUsedClusterJoins(t *testing.T) {
+	for _, afterSurvey := range []bool{false, true} {
+		w := newWorld(t, 0)
+		directory, west := w.sites[hub], w.sites["west"]
+		directory.apply(&locktable.OpenSession{Namespace: "b", TTL: 60_000})
+		if afterSurvey {
+			delete(directory.node.Clusters, "west")
+			w.run(time.Second)
+			directory.restart()
+		}
+		west.node.Name = ""
+		if !w.acquire(west, "a") {
+			t.Fatal("the unsharded cluster did not grant the lock")
+		}
+		w.release("a")
+		west.restart()
+		w.run(time.Second)
+		w.wantHome("a", hub)
+	}
+}
+
+// HF-31.10
+func TestLossIsCancelledIfClusterResponds(t *testing.T) {
+	w, _ := movedWorld(t)
+	w.sites["east"].down = true
+	w.accept(hub, forgetRequest("east"))
+	w.run(time.Second)
+	w.sites["east"].down = false
+	for range 2 * holderTTL / busyInterval {
+		w.run(busyInterval)
+		w.wantHome("a", "east")
+	}
+}

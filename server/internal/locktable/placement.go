@@ -32,6 +32,7 @@ type PlacementState uint8
 const (
 	Serving  PlacementState = iota
 	Draining                // only holders get new grants (HF-30.4)
+	Lapsed                  // the drain has timed out, so the namespace grants locks again (HF-30.4)
 	Revoking                // the holders' sessions have ended, and nothing is granted (HF-30.5)
 	Sealed                  // no longer served, and ready for export (HF-30.6)
 	Away                    // in another cluster
@@ -41,7 +42,7 @@ func (s PlacementState) String() string {
 	if s > Away {
 		return fmt.Sprintf("state %d", s)
 	}
-	return [...]string{"serving", "draining", "revoking", "sealed", "away"}[s]
+	return [...]string{"serving", "draining", "lapsed", "revoking", "sealed", "away"}[s]
 }
 
 // Placement is this cluster's part in serving one namespace.
@@ -158,7 +159,7 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	t.storePlacement(next, previous)
 	//exhaustive:enforce
 	switch next.State {
-	case Serving:
+	case Serving, Lapsed:
 	case Draining:
 		t.requestReleases(next.Namespace)
 	case Revoking:

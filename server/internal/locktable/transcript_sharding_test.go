@@ -3,8 +3,8 @@ package locktable_test
 import "github.com/holdfast-dev/holdfast/server/internal/locktable"
 
 var placementStates = map[string]locktable.PlacementState{
-	"serving": locktable.Serving, "draining": locktable.Draining, "revoking": locktable.Revoking,
-	"sealed": locktable.Sealed, "away": locktable.Away,
+	"serving": locktable.Serving, "draining": locktable.Draining, "lapsed": locktable.Lapsed,
+	"revoking": locktable.Revoking, "sealed": locktable.Sealed, "away": locktable.Away,
 }
 
 // shardingCommand reads a command of HF-30. It returns nil for other verbs.

@@ -37,7 +37,7 @@ func (g *generator) move() locktable.Command {
 	case len(m.remaining) == 0:
 		m.namespace = pick(g, []string{"default", "default", "other"})
 		for state := locktable.Draining; state <= locktable.Away; state++ {
-			if g.chance(90 - 15*int(state)) {
+			if g.chance(90 - 12*int(state)) {
 				m.remaining = append(m.remaining, state)
 			}
 		}

@@ -2799,7 +2799,7 @@ type SetPlacement struct {
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// New generation.
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	// New state: 0 is serving, 1 is draining, 2 is revoking, 3 is sealed and 4 is away.
+	// New state: 0 is serving, 1 is draining, 2 is lapsed, 3 is revoking, 4 is sealed and 5 is away.
 	State uint32 `protobuf:"varint,4,opt,name=state,proto3" json:"state,omitempty"`
 	// Name of the cluster that has the namespace or is about to receive it.
 	Home string `protobuf:"bytes,5,opt,name=home,proto3" json:"home,omitempty"`
