@@ -86,6 +86,19 @@ cases:
       - await $w -> CANCELLED
       - A: acquire orders/43 -> granted
 
+  - name: nested acquire fails with its revoked scope
+    clauses: [HF-11.31]
+    sharded: true
+    nodes: 1
+    steps:
+      - B: open ttl=300s
+      - B: acquire stock/7 -> granted
+      - A: acquire orders/42 -> granted $a
+      - A: acquire stock/7 parent=$a -> queued $w
+      - move other revoke-after=100ms
+      - A: sees $a -> lost reason=revoked
+      - await $w -> SESSION_EXPIRED|LOST
+
   - name: waiter outlasts a move that exceeds the call timeout
     clauses: [HF-11.31]
     allow: [leaked-sessions] # the short call timeout may cancel an OpenSession that has succeeded

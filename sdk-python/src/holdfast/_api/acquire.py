@@ -82,6 +82,9 @@ async def _acquire_across_moves(
             waiting = moved and isinstance(e, UnavailableError) and time.monotonic() < deadline
             if not ended_by_move(e) and not waiting:
                 raise
+            # Work under a lock must fail with that lock instead of continuing in a new session.
+            if any(s.hold.lost is not None and not s.released for s in owner._enclosing):
+                raise
         moved = True
 
 

@@ -34,6 +34,7 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   private final ClientCore core;
   private final OwnerImpl owner;
+  private final HandleImpl enclosing; // null unless the caller works under a lock
   private final List<Claim> claims;
   private final AcquireOptions options;
   private final TraceContext trace;
@@ -52,6 +53,7 @@ public final class AcquireCall implements PendingCall<Hold> {
     this.claims = claims;
     this.options = options;
     this.trace = trace;
+    enclosing = owner.enclosing();
     startedAt = options.waitLimit().isPresent() ? core.config.clock.now() : 0;
   }
 
@@ -190,7 +192,8 @@ public final class AcquireCall implements PendingCall<Hold> {
   /** Fails the call, unless its namespace is moving. It then continues at the new home (HF-11.31). */
   private void fail(Throwable e) {
     boolean waiting = moved && e instanceof UnavailableException && remainingWait().compareTo(MIN_WAIT) > 0;
-    if (!endedByMove(e) && !waiting) {
+    // Work under a lock must fail with that lock instead of continuing in a new session.
+    if (!endedByMove(e) && !waiting || enclosing != null && enclosing.isScopeOpen()) {
       outcome.completeExceptionally(e);
       return;
     }

@@ -37,7 +37,7 @@ final class HandleImpl implements Handle {
   final Telemetry.HoldSpan span;
   private final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
-  private boolean released; // guarded by the session's lock
+  private volatile boolean released; // written under the session's lock
 
   HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Telemetry.AcquireSpan acquire) {
     this.core = core;
@@ -47,6 +47,11 @@ final class HandleImpl implements Handle {
     span = acquire.startHold(hold, listeners.loss);
     owner.handles.put(sequence, this);
     listeners.loss.thenRun(() -> owner.handles.remove(sequence));
+  }
+
+  /** Reports whether this handle or one of its parents has not been released. It takes no lock. */
+  boolean isScopeOpen() {
+    return !released || owner.parent != null && owner.parent.isScopeOpen();
   }
 
   @Override

@@ -57,6 +57,12 @@ final class OwnerImpl implements Owner {
     return new OwnerImpl(core, null, root);
   }
 
+  /** Returns a handle that encloses a new acquire: the owner's oldest, or else its parent. Null if there is none. */
+  HandleImpl enclosing() {
+    var oldest = handles.firstEntry();
+    return oldest == null ? parent : oldest.getValue();
+  }
+
   /** Returns the held grants of the enclosing scopes, to be listed as the parents of a request (HF-11.5). */
   List<Hold> parents(Session session, List<Claim> request) {
     Set<Hold> innermostFirst = new LinkedHashSet<>();
