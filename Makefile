@@ -116,8 +116,8 @@ fuzz: go-fuzz ## Run each fuzz test. FUZZTIME=1m.
 soak: $(SOAK_TESTS) model chaos chaos-moves fuzz ## Run model, chaos, chaos-moves, fuzz and the tests in tools/make/soak.mk (hours).
 
 .PHONY: bench
-bench: build .bin/bench ## Run the benchmarks and update docs/benchmarks.
-	.bin/bench run
+bench: $(BENCH_NEEDS) ## Run the benchmarks and update docs/benchmarks. SECTIONS=names, AGAINST=revision, SMOKE=1.
+	.bin/bench $(if $(SMOKE),-smoke) $(if $(AGAINST),-against '$(AGAINST)') $(BENCH_FLAGS) $(SECTIONS)
 
 .PHONY: help
 help:

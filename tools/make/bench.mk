@@ -1,17 +1,27 @@
-# Benchmarks. docs/benchmarks/README.md describes the method and the results.
+# Benchmarks. conformance/bench/README.md describes `make bench`.
 
 BENCH := GOWORK=off go -C conformance/bench
 COUNT ?= 6
 
-# Print the main results relative to the Raft and RPC baselines (2 minutes).
-.PHONY: bench-quick
-bench-quick: build .bin/bench
-	.bin/bench run -quick
+SECTIONS ?= callers clients contended saturation latency failover durability memory sessions sdks shards $(if $(AGAINST),revision)
 
-# Measure the effect of leader failures and transfers (7 minutes).
-.PHONY: bench-leaders
-bench-leaders: build .bin/bench
-	.bin/bench run -only leaders
+# Only what the selected sections need is built or installed.
+BENCH_NEEDS := .bin/bench $(if $(SECTIONS),build) \
+	$(if $(filter callers clients contended failover memory,$(SECTIONS)),bench-programs) \
+	$(if $(filter sdks,$(SECTIONS)),python-setup java-driver ts-setup) \
+	$(if $(filter revision,$(SECTIONS)),.bin/holdfast-against)
+
+.PHONY: bench-programs
+bench-programs: .bin/etcd
+	@$(REQUIRE) redis-server debian redis-server
+	@$(REQUIRE) /usr/share/zookeeper/bin/zkServer.sh debian zookeeper
+
+.PHONY: .bin/holdfast-against
+.bin/holdfast-against:
+	$(if $(AGAINST),,$(error the revision section requires AGAINST=REVISION))
+	source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; \
+	git archive '$(AGAINST)' | tar -x -C "$$source"; \
+	go -C "$$source/server" build -o $(ROOT)/$@ ./cmd/holdfast
 
 # Measure how soon each SDK and the CLI resume after the leader freezes. Fails above 1.5 s.
 .PHONY: bench-failover
@@ -35,21 +45,10 @@ bench-observability:
 	$(GO_TEST) -run '^$$' -bench Throughput -benchtime 5x ./server/test/stats
 	$(GO_TEST) -run '^$$' -bench Memory -benchtime 2x ./server/test/stats
 
-# Compare with etcd, ZooKeeper and Redis. Installs the last two with apt-get (19 minutes).
-.PHONY: bench-peers
-bench-peers: build .bin/bench .bin/etcd
-	conformance/bench/install-peers.sh
-	.bin/bench peers
-
 # Run the Go benchmarks that match ONLY, COUNT times. AGAINST=REVISION alternates with that revision.
 .PHONY: bench-go
 bench-go: .bin/benchstat
 	@conformance/bench/go-benchmarks.sh '$(COUNT)' '$(ONLY)' '$(AGAINST)'
-
-# Measure the gain from batching in the Go SDK.
-.PHONY: go-bench
-go-bench:
-	go -C sdk-go/integration test . -run '^$$' -bench Batching -benchtime 1x
 
 # Test and lint the benchmark module, which is outside the Go workspace.
 .PHONY: bench-check
@@ -62,6 +61,6 @@ bench-check: .bin/golangci-lint
 .bin/bench:
 	$(BENCH) build -o $(ROOT)/$@ .
 
-# etcd has a separate module so that its dependencies do not affect the baseline's versions.
+# etcd has a separate module so that its dependencies do not affect those of the clients.
 .bin/etcd: conformance/bench/etcd/go.mod conformance/bench/etcd/go.sum
 	GOWORK=off go -C conformance/bench/etcd build -o $(ROOT)/$@ go.etcd.io/etcd/server/v3

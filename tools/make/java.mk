@@ -40,8 +40,3 @@ java-lint:
 .PHONY: java-docs
 java-docs:
 	$(MVN) compile javadoc:javadoc
-
-# Measure the gain from batching and the cost of holding many locks, with the default JVM options.
-.PHONY: java-bench
-java-bench: build
-	$(MVN) test -Dtest=Bench -Dtest.jvm.options= -Dmaven.test.redirectTestOutputToFile=false

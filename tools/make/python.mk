@@ -38,11 +38,6 @@ python-docs: python-setup
 	cd sdk-python && rm -rf .docs && \
 	.venv/bin/python -W error -m pdoc -o .docs holdfast holdfast.fence holdfast.testing
 
-# Measure the gain from batching and the cost of holding many locks.
-.PHONY: python-bench
-python-bench: build python-setup
-	cd sdk-python && HOLDFAST_BIN=$(ROOT)/bin/holdfast .venv/bin/python bench.py
-
 PYTHONS ?= 3.10 3.11 3.12 3.13 3.14
 
 # Check types and dependencies for each of PYTHONS, and run the tests on the installed versions.

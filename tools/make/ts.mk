@@ -42,8 +42,3 @@ ts-driver: ts-setup
 .PHONY: ts-docs
 ts-docs: ts-setup
 	cd sdk-ts && npm run --silent docs
-
-# Measure the gain from batching and the cost of holding many locks.
-.PHONY: ts-bench
-ts-bench: build ts-setup
-	cd sdk-ts && HOLDFAST_BIN=$(ROOT)/bin/holdfast npm run --silent bench

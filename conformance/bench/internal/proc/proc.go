@@ -21,7 +21,6 @@ type Command struct {
 	Path    string
 	Args    []string
 	Env     []string // added to the parent's environment
-	Dir     string   // working directory (default: the parent's)
 	LogFile string   // receives stderr, and stdout unless Pipes is set
 	Pipes   bool     // connect Process.Stdin and Process.Stdout
 }
@@ -61,7 +60,7 @@ func Start(c Command) (*Process, error) {
 	}
 	defer func() { _ = log.Close() }() // The child has its own descriptor.
 	p := &Process{Name: c.Name, logFile: c.LogFile, cmd: exec.Command(c.Path, c.Args...), exited: make(chan struct{})}
-	p.cmd.Dir, p.cmd.Env = c.Dir, append(os.Environ(), c.Env...)
+	p.cmd.Env = append(os.Environ(), c.Env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Keep Ctrl-C from reaching the child.
 	dieWithParent(p.cmd.SysProcAttr)
@@ -96,17 +95,8 @@ func Start(c Command) (*Process, error) {
 // PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Exited returns a channel that is closed when the process exits.
-func (p *Process) Exited() <-chan struct{} { return p.exited }
-
-// WhilePaused suspends the process with SIGSTOP, calls fn and resumes the process.
-func (p *Process) WhilePaused(fn func()) error {
-	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		return err
-	}
-	fn()
-	return p.cmd.Process.Signal(syscall.SIGCONT)
-}
+// Freeze suspends the process with SIGSTOP. Its connections stay open.
+func (p *Process) Freeze() error { return p.cmd.Process.Signal(syscall.SIGSTOP) }
 
 // Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
@@ -139,34 +129,4 @@ func (p *Process) LogTail() string {
 	}
 	all := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return "  " + strings.Join(all[max(0, len(all)-lines):], "\n  ")
-}
-
-// Group is a set of processes that are stopped together. It is safe for concurrent use.
-type Group struct {
-	mu        sync.Mutex
-	processes []*Process
-}
-
-// Start starts a process and adds it to the group.
-func (g *Group) Start(c Command) (*Process, error) {
-	p, err := Start(c)
-	if err != nil {
-		return nil, err
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.processes = append(g.processes, p)
-	return p, nil
-}
-
-// Stop stops all processes concurrently and empties the group.
-func (g *Group) Stop(timeout time.Duration) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var wg sync.WaitGroup
-	for _, p := range g.processes {
-		wg.Go(func() { p.Stop(timeout) })
-	}
-	wg.Wait()
-	g.processes = nil
 }

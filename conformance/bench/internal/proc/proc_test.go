@@ -25,8 +25,7 @@ func TestStatusBytes(t *testing.T) {
 }
 
 func TestProcessLifecycle(t *testing.T) {
-	g := &Group{}
-	p, err := g.Start(Command{Name: "cat", Path: "cat", Pipes: true, LogFile: t.TempDir() + "/log"})
+	p, err := Start(Command{Name: "cat", Path: "cat", Pipes: true, LogFile: t.TempDir() + "/log"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +42,7 @@ func TestProcessLifecycle(t *testing.T) {
 	if rss, peak, err := p.Memory(); err != nil || rss == 0 || peak < rss {
 		t.Errorf("RSS %d, peak %d, %v", rss, peak, err)
 	}
-	g.Stop(time.Minute)
+	p.Stop(time.Minute)
 	if !strings.Contains(p.ExitSummary(), "cat exited") {
 		t.Errorf("unexpected exit summary: %s", p.ExitSummary())
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -66,15 +67,9 @@ func statusBytes(status []byte, key string) (int64, error) {
 	return 0, fmt.Errorf("%s not found in process status", key)
 }
 
-// TotalCPU returns the combined CPU time of the processes.
-func TotalCPU(processes ...*Process) (time.Duration, error) {
-	var sum time.Duration
-	for _, p := range processes {
-		cpu, err := p.CPU()
-		if err != nil {
-			return 0, err
-		}
-		sum += cpu
-	}
-	return sum, nil
+// OwnCPU returns the user and system CPU time that the calling process has used.
+func OwnCPU() (time.Duration, error) {
+	var usage syscall.Rusage
+	err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()), err
 }

@@ -1,9 +1,7 @@
 package report
 
 import (
-	"encoding/xml"
-	"errors"
-	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,130 +10,81 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
 
-func benchRun(values ...float64) *results.Run {
-	r := &results.Run{Kind: "bench", Scale: 1, Machine: results.Machine{CPU: "CPU A", Cores: 2},
-		Figures: []results.Figure{{Name: "fdatasync", Value: 4000, Unit: "/s"}}}
-	for i, v := range values {
-		r.Add(results.Measurement{Benchmark: []string{"serial", "unary"}[i], Name: "a | ratio", Unit: "x", Value: v,
-			Command: "holdfast bench one"})
-	}
-	r.Plots = []results.Plot{
-		{Name: "bars", Title: "a < b", Bars: true, LogY: true, Series: []results.Series{
-			{Name: "one", Labels: []string{"x", "y"}, Y: []float64{1, 1000}}, {Name: "two", Y: []float64{0, 5}}}},
-		{Name: "lines", X: "s", Y: "ms", Series: []results.Series{{Name: "one", X: []float64{1, 2, 3}, Y: []float64{3, 3, 3}}}},
-		{Name: "empty", Bars: true},
-	}
-	r.Measurements[0].Baseline = &results.Baseline{Value: 1.05, Description: "Raft only"}
-	return r
-}
-
-func peerRun() *results.Run {
-	r := &results.Run{Kind: "peers", Scale: 1, Machine: results.Machine{CPU: "CPU B", Cores: 4},
-		Phases: []results.Phase{{Name: "start etcd"}, {Name: "start Redis", Error: "no such file"}},
-	}
-	for i, name := range []string{results.Holdfast, "etcd"} {
-		r.Peers = append(r.Peers, results.Peer{Name: name, Version: "1", Durability: "disk",
-			Pairs:    []results.PeerResult{{Callers: 1, PerSecond: 100, P50: 1}, {Callers: 64, PerSecond: 10_000 / float64(1+i)}},
-			HandOffs: []results.PeerResult{{Callers: 2, PerSecond: 50}}})
-	}
-	r.Peers[1].Peak = &results.Comparison{Subject: 9_000, Reference: 6_000, Ratio: 1.5, Margin: 0.1}
-	r.Version, r.Caveat = "abc1234", "The machine was busy."
-	r.Peers = append(r.Peers, results.Peer{Name: "Redis", Error: "not installed"})
-	return r
-}
-
-func TestWritePage(t *testing.T) {
-	dir := t.TempDir()
-	run := benchRun(1.1)
-	run.Add(results.Measurement{Benchmark: "unary", Name: "calls", Error: "timed out"})
-	if err := WritePage(dir, run, peerRun()); err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(filepath.Join(dir, "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"2 cores of CPU A", "4 cores of CPU B", "commit `abc1234`", "> The machine was busy.",
-		"| fdatasync | 4,000 /s |", `| a \| ratio | 1.10× | Baseline: 1.05× (Raft only) |`,
-		"| calls | not measured | timed out |", "(`serial`)", "| etcd 1 | disk | 64 |",
-		"not measured: not installed", "not at equal concurrency", "](bars.svg)", "](peers-pairs.svg)",
-		`**Phase "start Redis" failed:** no such file`,
-	} {
-		if !strings.Contains(string(text), want) {
-			t.Errorf("page does not contain %q", want)
-		}
-	}
-	charts, err := filepath.Glob(filepath.Join(dir, "*.svg"))
-	if err != nil || len(charts) != 5 {
-		t.Fatalf("got charts %v, %v, want 5", charts, err)
-	}
-	for _, p := range charts {
-		checkWellFormed(t, p)
-	}
-}
-
-// The table must show the interleaved values (6,000 and 9,000) for etcd. The values from the sweep
-// (5,000 and 10,000) were measured minutes apart.
-func TestPeakTableUsesInterleavedValues(t *testing.T) {
-	var out strings.Builder
-	if err := WritePeakTable(&out, peerRun()); err != nil {
-		t.Fatal(err)
-	}
-	const want = `| Holdfast 1 | disk | 64 | 0 / 0 ms | 10,000 | |
-| etcd 1 | disk | 64 | 0 / 0 ms | 6,000 | 9,000 |
-| Redis  |  | not measured: not installed | | | |
-`
-	if !strings.HasSuffix(out.String(), want) {
-		t.Errorf("got\n%s\nwant suffix\n%s", out.String(), want)
-	}
-}
-
-func checkWellFormed(t *testing.T, file string) {
+func read(t *testing.T, dir, name string) string {
 	t.Helper()
-	f, err := os.Open(file)
+	text, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = f.Close() }()
-	for d := xml.NewDecoder(f); ; {
-		if _, err := d.Token(); errors.Is(err, io.EOF) {
-			return
-		} else if err != nil {
-			t.Fatalf("%s: %v", file, err)
+	return string(text)
+}
+
+func TestPageDerivesRatiosModelAndVerdicts(t *testing.T) {
+	const secured = results.HoldfastSecured
+	dir := t.TempDir()
+	var callers, saturation, shards, latency, failover results.Section
+	for series, rate := range map[string]float64{results.Holdfast: 900, secured: 600, results.Etcd: 450, results.EtcdSecured: 200} {
+		for _, noise := range []float64{5000, 0, -100} {
+			callers.Add(series, 1, results.Values{results.Throughput: rate + noise, results.AcquireP99: 1})
 		}
 	}
-}
-
-func TestWritePageWithoutResults(t *testing.T) {
-	if err := WritePage(t.TempDir(), nil, nil); err != nil {
-		t.Error(err)
+	saturation.Add(results.Holdfast, results.Saturation, results.Values{results.Throughput: 120_000, results.Failed: 2})
+	saturation.Add(secured, results.Saturation, results.Values{results.Throughput: 100_000, results.LeaderCPU: 6, results.FollowerCPU: 2})
+	for i, rate := range []float64{25_000, 50_000, 60_000} {
+		shards.Add(secured, i+1, results.Values{results.Throughput: rate, results.Quota: 0.3})
+	}
+	latency.Add(secured, 1000, results.Values{results.Throughput: 1000, results.AcquireP99: 8, results.AcquireP95: 6})
+	latency.Add(secured, 5000, results.Values{results.Throughput: 3000, results.AcquireP99: 9})
+	for _, silence := range []float64{700, 800, 1100} {
+		failover.Add(results.Holdfast, 0, results.Values{results.AfterKill: 90, results.AfterSilence: silence})
+	}
+	failover.Busy = 0.5
+	for name, s := range map[string]results.Section{
+		"callers": callers, "saturation": saturation, "shards": shards, "latency": latency, "failover": failover,
+	} {
+		if err := s.Save(dir, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := Write(dir); err != nil {
+		t.Fatal(err)
+	}
+	text := read(t, dir, "README.md")
+	for _, want := range []string{
+		"| Relative to etcd | 2× |", "| Relative to etcd, secured | 3× |",
+		"| 4×1,024 | 2 | 233,000 |", "| 4×1,024 | 8 | 350,000 |", "| 90,000 | 0.667 | 0.8 |",
+		"ops/s, open | **Missed** |", "ops/s, secured | Met |", "N clusters) | **Missed** |",
+		"10 ms (P99) | Met up to 1,000 ops/s,", "5 ms (P95) | **Missed** |",
+		"leader killed | Met |", "leader silent | **Missed** |", "| Durability | Not measured |",
+		"busy with other work (failover)", "2 operations failed",
+	} {
+		if !strings.Contains(text, want) {
+			t.Fatalf("the page lacks %q:\n%s", want, text)
+		}
+	}
+	if svg := read(t, dir, "throughput.svg"); !strings.Contains(svg, results.EtcdSecured) || strings.Contains(svg, "NaN") {
+		t.Errorf("want a plot of %s without NaN, got:\n%s", results.EtcdSecured, svg)
 	}
 }
 
-func TestCompare(t *testing.T) {
-	var out strings.Builder
-	if !Compare(&out, []*results.Run{benchRun(1, 2), benchRun(1.1, 2), benchRun(1.05, 2)}) {
-		t.Errorf("runs 10%% apart should agree:\n%s", out.String())
+func TestPublishedPageMatchesItsData(t *testing.T) {
+	const published = "../../../../docs/benchmarks"
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(published)); err != nil {
+		t.Fatal(err)
 	}
-	if want := "| serial | a | ratio | x | 1.00 | 1.10 | 1.05 | 10 % | agree |"; !strings.Contains(out.String(), want) {
-		t.Errorf("output does not contain %q:\n%s", want, out.String())
+	if err := Write(dir); err != nil {
+		t.Fatal(err)
 	}
-	if Compare(&out, []*results.Run{benchRun(1), benchRun(1.3)}) {
-		t.Error("runs with ratios 1 and 1.3 should not agree")
+	if read(t, dir, "README.md") != read(t, published, "README.md") {
+		t.Error("docs/benchmarks/README.md is out of date; run make bench SECTIONS=")
 	}
-	high := benchRun(1.3)
-	high.Measurements[0].Margin = 0.2
-	out.Reset()
-	if Compare(&out, []*results.Run{high, high, benchRun(1)}) || strings.Contains(out.String(), "within noise") {
-		t.Errorf("noise should not explain the difference when one run has no margin:\n%s", out.String())
-	}
-	low := benchRun(1)
-	low.Measurements[0].Margin = 0.2
-	if Compare(&out, []*results.Run{high, low}) || !strings.Contains(out.String(), "within noise") {
-		t.Errorf("noise should explain the difference when all margins are wide:\n%s", out.String())
-	}
-	if Compare(&out, []*results.Run{benchRun(1, 2), benchRun(1)}) {
-		t.Error("runs should not agree when a metric is missing")
+}
+
+func TestNumber(t *testing.T) {
+	for v, want := range map[float64]string{0.05123: "0.051", 17.54: "17.5", 119_869: "120,000", math.NaN(): "n/a"} {
+		if got := number(v); got != want {
+			t.Errorf("number(%v) = %q, want %q", v, got, want)
+		}
 	}
 }

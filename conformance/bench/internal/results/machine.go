@@ -9,6 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Machine describes where a section was measured.
+type Machine struct {
+	CPU        string `json:"cpu"`
+	Cores      int    `json:"cores"`
+	MemoryMiB  int64  `json:"memory_mib"`
+	Kernel     string `json:"kernel"`
+	Filesystem string `json:"filesystem"`
+	Go         string `json:"go"`
+}
+
 // ThisMachine describes the local machine and the file system that contains dir.
 func ThisMachine(dir string) Machine {
 	m := Machine{CPU: field("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(), Filesystem: filesystem(dir),

@@ -1,4 +1,4 @@
-// Package results defines the JSON format of benchmark results and the statistics behind them.
+// Package results defines the data files from which the benchmark page is generated.
 package results
 
 import (
@@ -8,190 +8,161 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
+	"strings"
 )
 
-// Run holds the results of one invocation of `bench run` or `bench peers`.
-type Run struct {
-	Kind         string        `json:"kind"` // "bench" or "peers"
-	Started      time.Time     `json:"started"`
-	Seconds      float64       `json:"seconds"`
-	Version      string        `json:"version"`          // the Holdfast commit that was measured
-	Scale        float64       `json:"scale"`            // the -scale flag; 1 for a full-length run
-	Only         []string      `json:"only,omitempty"`   // the -only flag
-	Caveat       string        `json:"caveat,omitempty"` // Markdown shown at the top of the report
-	Machine      Machine       `json:"machine"`
-	Stolen       float64       `json:"stolen"` // CPU steal time as a fraction of the total
-	Figures      []Figure      `json:"figures,omitempty"`
-	Measurements []Measurement `json:"measurements"`
-	Peers        []Peer        `json:"peers,omitempty"` // only for kind "peers"
-	Plots        []Plot        `json:"plots,omitempty"`
-	Phases       []Phase       `json:"phases"`
+// Names of the series that the page looks up.
+const (
+	Holdfast        = "Holdfast"
+	HoldfastSecured = Holdfast + Secured
+	Etcd            = "etcd"
+	EtcdSecured     = Etcd + Secured
+	ZooKeeper       = "ZooKeeper"
+	Redis           = "Redis"
+	RedisFsync      = "Redis, fsync"
+
+	Secured = ", secured" // the suffix of any secured series
+)
+
+// Loads that both the measurements and the capacity model refer to.
+const (
+	SaturationClients = 4
+	SaturationCallers = 1024 // per client
+	Saturation        = SaturationClients * SaturationCallers
+	ManyClients       = 256 // with one caller each
+)
+
+// Metric names a measured quantity and its unit.
+type Metric string
+
+// The metrics. An operation is one acquire or one release.
+const (
+	Throughput   Metric = "ops_per_second"
+	Failed       Metric = "failed_ops"
+	AcquireP50   Metric = "acquire_p50_ms"
+	AcquireP95   Metric = "acquire_p95_ms"
+	AcquireP99   Metric = "acquire_p99_ms"
+	AcquireMax   Metric = "acquire_max_ms"
+	ReleaseP99   Metric = "release_p99_ms"
+	LeaderCPU    Metric = "leader_us_per_op"
+	FollowerCPU  Metric = "follower_us_per_op" // of one follower
+	ClientCPU    Metric = "client_us_per_op"
+	ClusterCores Metric = "cores_per_cluster"
+	Quota        Metric = "quota_cores"
+	Checked      Metric = "checked_grants"
+	AfterKill    Metric = "after_kill_ms"
+	AfterSilence Metric = "after_silence_ms"
+	Surviving    Metric = "surviving_locks"
+	PeakRSS      Metric = "peak_rss_mib"
+)
+
+// Values are the results of one measurement.
+type Values map[Metric]float64
+
+// Sample is one round of one point.
+type Sample struct {
+	Series string `json:"series"`
+	X      int    `json:"x"` // what the section varies, such as the number of callers
+	Values Values `json:"values"`
 }
 
-// Machine describes the benchmark host. It omits the host name because results are published.
-type Machine struct {
-	CPU        string `json:"cpu"`
-	Cores      int    `json:"cores"`
-	MemoryMiB  int64  `json:"memory_mib"`
-	Kernel     string `json:"kernel"`
-	Filesystem string `json:"filesystem"`
-	Go         string `json:"go"`
+// Section is one data file. Sections can be measured separately, so each records its own conditions.
+type Section struct {
+	Commit   string            `json:"commit"`
+	Date     string            `json:"date"`
+	Machine  Machine           `json:"machine"`
+	Versions map[string]string `json:"versions,omitempty"` // of the other systems
+	Smoke    bool              `json:"smoke,omitempty"`
+	Rounds   int               `json:"rounds"`
+	Window   float64           `json:"window_seconds"`
+	Busy     float64           `json:"busy_before"` // share of all CPU time in use just before the section
+	Stolen   float64           `json:"stolen"`      // share that the hypervisor took during the section
+	Samples  []Sample          `json:"samples"`
 }
 
-// Figure is a supporting value, such as the disk's fsync rate. It is not compared between runs.
-type Figure struct {
-	Name  string  `json:"name"`
-	Value float64 `json:"value"`
-	Unit  string  `json:"unit"`
-}
-
-// Measurement is the value of one metric. Benchmark and Name identify it within a run.
-type Measurement struct {
-	Benchmark string    `json:"benchmark"` // a scenario name, or "peers"
-	Name      string    `json:"name"`
-	Value     float64   `json:"value"`
-	Unit      string    `json:"unit"`             // "x" for ratios
-	Margin    float64   `json:"margin,omitempty"` // see Comparison.Margin
-	Note      string    `json:"note,omitempty"`
-	Error     string    `json:"error,omitempty"` // if set, the metric was not measured
-	Baseline  *Baseline `json:"baseline,omitempty"`
-	Command   string    `json:"command"` // how to reproduce the load
-}
-
-// Baseline is the value of a metric under the same load but without lock logic.
-type Baseline struct {
-	Value       float64 `json:"value"`
-	Description string  `json:"description"`
-}
-
-// Peer holds the results of one system in the peer comparison.
-type Peer struct {
-	Name       string       `json:"name"`
-	Version    string       `json:"version"`
-	Durability string       `json:"durability"`
-	Pairs      []PeerResult `json:"pairs"`          // uncontended acquire/release pairs
-	HandOffs   []PeerResult `json:"handoffs"`       // all callers contend for one lock
-	Peak       *Comparison  `json:"peak,omitempty"` // pairs/s against Holdfast, each at its best caller count
-	Error      string       `json:"error,omitempty"`
-}
-
-// PairsPerSecond returns the peak throughput, preferring the value interleaved with Holdfast.
-func (p Peer) PairsPerSecond() float64 {
-	if p.Peak != nil {
-		return p.Peak.Reference
+// Add records a sample, rounded to three decimals.
+func (s *Section) Add(series string, x int, values Values) {
+	for metric, v := range values {
+		values[metric] = math.Round(v*1000) / 1000
 	}
-	return Best(p.Pairs).PerSecond
+	s.Samples = append(s.Samples, Sample{series, x, values})
 }
 
-// PeerResult holds the medians over all rounds at one caller count.
-type PeerResult struct {
-	Callers    int     `json:"callers"`
-	PerSecond  float64 `json:"per_second"` // pairs or hand-offs
-	P50        float64 `json:"p50_ms"`     // acquire latency
-	P99        float64 `json:"p99_ms"`
-	Rounds     int     `json:"rounds"`
-	Spread     float64 `json:"spread"` // (max - min) / median of the rounds' throughput
-	Violations int     `json:"violations"`
-	Failed     int     `json:"failed"`
-}
-
-// Best returns the result with the highest throughput.
-func Best(all []PeerResult) PeerResult {
-	best := PeerResult{}
-	for _, r := range all {
-		if r.PerSecond > best.PerSecond {
-			best = r
+// Series returns the names of the series in the order of their first samples.
+func (s Section) Series() (names []string) {
+	for _, sample := range s.Samples {
+		if !slices.Contains(names, sample.Series) {
+			names = append(names, sample.Series)
 		}
 	}
-	return best
+	return names
 }
 
-// Phase records the duration and outcome of one step of a run.
-type Phase struct {
-	Name    string  `json:"name"`
-	Seconds float64 `json:"seconds"`
-	Error   string  `json:"error,omitempty"`
-}
-
-// Plot holds the data for one chart.
-type Plot struct {
-	Name   string   `json:"name"` // file name without .svg
-	Title  string   `json:"title"`
-	X      string   `json:"x"`
-	Y      string   `json:"y"`
-	Bars   bool     `json:"bars,omitempty"` // draw a bar chart instead of lines
-	LogY   bool     `json:"log_y,omitempty"`
-	LogX   bool     `json:"log_x,omitempty"`
-	Series []Series `json:"series"`
-}
-
-// Series is one data series. Line charts use X, and bar charts use Labels.
-type Series struct {
-	Name   string    `json:"name"`
-	X      []float64 `json:"x,omitempty"`
-	Y      []float64 `json:"y"`
-	Labels []string  `json:"labels,omitempty"`
-}
-
-// Add records measurements, replacing earlier values of the same metrics. NaN and infinite values
-// are recorded as errors, because JSON cannot represent them.
-func (r *Run) Add(measurements ...Measurement) {
-	for _, m := range measurements {
-		if math.IsNaN(m.Value) || math.IsInf(m.Value, 0) {
-			m.Value, m.Error = 0, "value is not finite"
-		}
-		same := func(earlier Measurement) bool { return earlier.Benchmark == m.Benchmark && earlier.Name == m.Name }
-		if i := slices.IndexFunc(r.Measurements, same); i >= 0 {
-			r.Measurements[i] = m
-			continue
-		}
-		r.Measurements = append(r.Measurements, m)
+// Xs returns the X values of all series in ascending order.
+func (s Section) Xs() (xs []int) {
+	for _, sample := range s.Samples {
+		xs = append(xs, sample.X)
 	}
+	slices.Sort(xs)
+	return slices.Compact(xs)
 }
 
-// AddPlots records plots, replacing earlier ones with the same name.
-func (r *Run) AddPlots(plots ...Plot) {
-	for _, p := range plots {
-		r.Plots = append(slices.DeleteFunc(r.Plots, func(earlier Plot) bool { return earlier.Name == p.Name }), p)
+// Total sums a metric over all samples.
+func (s Section) Total(metric Metric) (sum float64) {
+	for _, sample := range s.Samples {
+		sum += sample.Values[metric]
 	}
+	return sum
 }
 
-// Missing returns the number of metrics that could not be measured.
-func (r *Run) Missing() int {
-	n := 0
-	for _, m := range r.Measurements {
-		if m.Error != "" {
-			n++
+// Summary describes the rounds of a point. All fields are NaN if it was not measured.
+type Summary struct{ Min, Median, Max float64 }
+
+// At summarizes one point.
+func (s Section) At(series string, x int, metric Metric) Summary {
+	var rounds []float64
+	for _, sample := range s.Samples {
+		if v, ok := sample.Values[metric]; ok && sample.Series == series && sample.X == x {
+			rounds = append(rounds, v)
 		}
 	}
-	return n
+	n := len(rounds)
+	if n == 0 {
+		return Summary{math.NaN(), math.NaN(), math.NaN()}
+	}
+	slices.Sort(rounds)
+	return Summary{rounds[0], (rounds[(n-1)/2] + rounds[n/2]) / 2, rounds[n-1]}
 }
 
-// Write saves the run as JSON, creating the directory if necessary.
-func (r *Run) Write(file string) error {
-	text, err := json.MarshalIndent(r, "", " ")
+// Save writes the section to dir/data/NAME.json.
+func (s Section) Save(dir, name string) error {
+	data, err := json.MarshalIndent(s, "", " ")
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(file, append(text, '\n'), 0o644)
+	return os.WriteFile(filepath.Join(dir, "data", name+".json"), append(data, '\n'), 0o644)
 }
 
-// Read loads a run saved by Write.
-func Read(file string) (*Run, error) {
-	text, err := os.ReadFile(file)
+// Load returns the sections that were saved in dir, by name.
+func Load(dir string) (map[string]Section, error) {
+	files, err := filepath.Glob(filepath.Join(dir, "data", "*.json"))
 	if err != nil {
 		return nil, err
 	}
-	r := &Run{}
-	if err := json.Unmarshal(text, r); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+	sections := map[string]Section{}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		var s Section
+		if err := json.Unmarshal(data, &s); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		sections[strings.TrimSuffix(filepath.Base(file), ".json")] = s
 	}
-	return r, nil
+	return sections, nil
 }
-
-// Holdfast is the value of Peer.Name for Holdfast itself.
-const Holdfast = "Holdfast"

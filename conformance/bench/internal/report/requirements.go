@@ -1,0 +1,140 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
+)
+
+const (
+	met       = "Met"
+	missed    = "**Missed**"
+	projected = "Projected"
+)
+
+// A judge returns a requirement's status and the evidence for it.
+type judge func(results.Section) (status, evidence string)
+
+var requirements = []struct {
+	text, section string
+	judge         judge
+}{
+	{"100,000 ops/s, open", "saturation", throughput(results.Holdfast)},
+	{"100,000 ops/s, secured", "saturation", throughput(results.HoldfastSecured)},
+	{"Acquire in under 10 ms (P99)", "latency", latency(results.AcquireP99, 10)},
+	{"Acquire in under 5 ms (P95)", "latency", latency(results.AcquireP95, 5)},
+	{"Release in under 5 ms (P99)", "latency", latency(results.ReleaseP99, 5)},
+	{"1,000,000 held locks", "memory", heldLocks},
+	{"10,000 clients per cluster", "sessions", sessions},
+	{"Failover in under 1 s, leader killed", "failover", failover(results.AfterKill)},
+	{"Failover in under 1 s, leader silent", "failover", failover(results.AfterSilence)},
+	{"99.99% availability", "failover", availability},
+	{"Strong consistency", "latency", consistency},
+	{"Durability", "durability", durability},
+	{"Horizontal scaling (0.85 N with N clusters)", "shards", scaling},
+}
+
+// Requirements returns the table of non-functional requirements.
+func (p page) Requirements() string {
+	var rows [][]string
+	for _, r := range requirements {
+		status, evidence := "Not measured", ""
+		if p.Has(r.section) {
+			status, evidence = r.judge(p.sections[r.section])
+		}
+		rows = append(rows, []string{r.text, status, evidence})
+	}
+	rows = append(rows, []string{"Regional scaling", projected, "Locking involves only a namespace's home cluster. No wide-area network was measured"})
+	return table(rows, "Requirement", "Status", "Evidence")
+}
+
+func verdict(ok bool) string {
+	if ok {
+		return met
+	}
+	return missed
+}
+
+func failed(s results.Section, series string, x int) bool {
+	return s.At(series, x, results.Failed).Max > 0
+}
+
+func throughput(series string) judge {
+	return func(s results.Section) (string, string) {
+		rate := s.At(series, results.Saturation, results.Throughput)
+		return verdict(rate.Median >= 100_000 && !failed(s, series, results.Saturation)),
+			fmt.Sprintf("%s from %d clients with %s callers each", withRange(rate), results.SaturationClients, exact(results.SaturationCallers))
+	}
+}
+
+// latency finds the rate up to which a secured cluster keeps up and stays below the limit.
+func latency(metric results.Metric, limitMillis float64) judge {
+	const series, minAchieved = results.HoldfastSecured, 0.95
+	return func(s results.Section) (string, string) {
+		rates := s.Xs()
+		describe := func(i int) string {
+			return fmt.Sprintf("%s ms at %s ops/s", number(s.At(series, rates[i], metric).Median), exact(rates[i]))
+		}
+		firstMiss := slices.IndexFunc(rates, func(x int) bool {
+			return !(s.At(series, x, metric).Median < limitMillis) || failed(s, series, x) ||
+				s.At(series, x, results.Throughput).Median < minAchieved*float64(x)
+		})
+		switch firstMiss {
+		case -1:
+			return met, describe(len(rates)-1) + ", secured"
+		case 0:
+			return missed, describe(0) + ", secured"
+		}
+		return fmt.Sprintf("%s up to %s ops/s, %s above", met, exact(rates[firstMiss-1]), strings.ToLower(missed)),
+			describe(firstMiss-1) + " and " + describe(firstMiss) + ", secured"
+	}
+}
+
+func heldLocks(s results.Section) (string, string) {
+	locks := slices.Max(s.Xs())
+	rss := s.At(results.Holdfast, locks, results.PeakRSS).Median
+	return verdict(locks >= 1_000_000 && rss > 0), fmt.Sprintf("%s locks took up to %s MiB per node", exact(locks), number(rss))
+}
+
+func sessions(s results.Section) (string, string) {
+	clients, v := s.Samples[0].X, s.Samples[0].Values
+	return verdict(clients >= 10_000 && v[results.Failed] == 0),
+		fmt.Sprintf("%s active clients, ten per connection pool, open, with a TTL of 2 min: %s ops/s, acquire P99 %s ms, %s failures",
+			exact(clients), number(v[results.Throughput]), number(v[results.AcquireP99]), exact(v[results.Failed]))
+}
+
+// failover requires every trial to meet the limit.
+func failover(fault results.Metric) judge {
+	return func(s results.Section) (string, string) {
+		outage := s.At(results.Holdfast, 0, fault)
+		return verdict(outage.Max < 1000), fmt.Sprintf("Median %s ms, slowest trial %s ms", number(outage.Median), number(outage.Max))
+	}
+}
+
+func availability(s results.Section) (string, string) {
+	const yearlyBudgetMillis = 0.0001 * 365 * 24 * 3600 * 1000
+	worst := max(s.At(results.Holdfast, 0, results.AfterKill).Max, s.At(results.Holdfast, 0, results.AfterSilence).Max)
+	return projected, fmt.Sprintf("53 minutes a year cover %s of the slowest failover. There is no production record", number(yearlyBudgetMillis/worst))
+}
+
+// consistency relies on the section failing if the load generator finds a violation.
+func consistency(s results.Section) (string, string) {
+	grants := s.Total(results.Checked)
+	return verdict(grants > 0),
+		fmt.Sprintf("No overlap or falling token in %s uncontended grants. `make chaos` tests contention and faults", exact(grants))
+}
+
+func durability(s results.Section) (string, string) {
+	locks, surviving := float64(s.Samples[0].X), s.Samples[0].Values[results.Surviving]
+	return verdict(surviving == locks),
+		fmt.Sprintf("%s of %s locks survived killing all three nodes. This does not simulate a power loss", exact(surviving), exact(locks))
+}
+
+func scaling(s results.Section) (string, string) {
+	rate := func(n int) float64 { return s.At(results.HoldfastSecured, n, results.Throughput).Median }
+	two, three := rate(2)/rate(1), rate(3)/rate(1)
+	return verdict(min(two/2, three/3) >= 0.85 && s.Total(results.Failed) == 0),
+		fmt.Sprintf("%s× with two clusters and %s× with three. More are only projected", number(two), number(three))
+}
