@@ -225,7 +225,7 @@ func (h *Holdfast) CountHeld(ctx context.Context) (held int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if len(lock.Holders) > 0 {
+		if len(lock.Holders) > 0 && strings.HasPrefix(lock.Name, Prefix) { // The list includes their common parent.
 			held++
 		}
 	}
