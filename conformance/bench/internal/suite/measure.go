@@ -31,7 +31,9 @@ func connect(ctx context.Context, cluster system.System, node, clients, callers 
 	each, slots := make([]system.Client, clients), make(chan struct{}, maxConnecting)
 	err := load.Each(clients, func(i int) (err error) {
 		slots <- struct{}{}
-		each[i], err = cluster.Connect(ctx, node, callers)
+		if each[i], err = cluster.Connect(ctx, node, callers); err == nil {
+			err = each[i].Callers[0].Once(ctx, fmt.Sprint(system.Prefix, "connect-", i)) // Some clients connect lazily.
+		}
 		<-slots
 		return err
 	})
