@@ -77,6 +77,6 @@ func (s *Suite) warmZooKeeper(ctx context.Context) error {
 	if err := s.zookeeper.Start(ctx, dir); err != nil {
 		return err
 	}
-	_, err = s.measure(ctx, workload{clients: 16, callers: 16, window: sized(s, zookeeperWarmUp, time.Second)}, s.zookeeper)
+	_, err = s.measure(ctx, workload{clients: 16, callers: 16, window: sized(s, zookeeperWarmUp, 5*time.Second)}, s.zookeeper)
 	return err
 }
