@@ -193,6 +193,7 @@ func (spec panel) addBars(p *plot.Plot, s results.Section) error {
 		labels = append(labels, plot.Tick{Value: y, Label: series + ": " + number(value.Median)})
 	}
 	p.Y.Tick.Marker, p.Y.Min, p.Y.Max = labels, p.Y.Min-0.5, p.Y.Max+0.5
+	p.Y.Tick.Width, p.Y.Width, p.Y.Padding = 0, 0, 2*margin // leaves room for a wider fallback font
 	return nil
 }
 
