@@ -137,7 +137,7 @@ func (a *app) dev(ctx context.Context, config devcluster.GroupConfig, temporary,
 		if ctx.Err() != nil {
 			return nil
 		}
-		return exitErrorf(exitFailed, "choose other ports with --client-port, or another directory", "%v", err)
+		return nodeError(err, "choose other ports with --client-port, or another directory")
 	}
 	if a.format == outputJSON {
 		a.printNodesJSON(group)
@@ -160,9 +160,14 @@ func (a *app) dev(ctx context.Context, config devcluster.GroupConfig, temporary,
 	stopDemo()
 	group.Stop(stopCtx)
 	if err != nil {
-		return exitErrorf(exitFailed, "", "%v", err)
+		return nodeError(err, "")
 	}
 	return nil
+}
+
+// nodeError reports the failure of a node, which includes the last lines of its log.
+func nodeError(err error, hint string) error {
+	return &exitError{code: exitFailed, message: err.Error(), hint: hint, multiline: true}
 }
 
 // startDemo runs the sample workload. The function that it returns stops it and closes its sessions.

@@ -55,6 +55,7 @@ type exitError struct {
 	silent  bool   // exit without printing anything
 	detail  *holdfastv1.Error
 
+	multiline bool   // the line breaks in message are printed instead of being escaped
 	blockedOn string // lock that prevented an acquire; may be empty
 }
 
@@ -174,7 +175,14 @@ func reportError(w io.Writer, format outputFormat, err error) int {
 		writeErrorJSON(w, e)
 		return e.code
 	}
-	fmt.Fprintf(w, "error: %s\n", printable(e.message))
+	lines := []string{e.message}
+	if e.multiline {
+		lines = strings.Split(e.message, "\n")
+	}
+	fmt.Fprintf(w, "error: %s\n", printable(lines[0]))
+	for _, line := range lines[1:] {
+		fmt.Fprintln(w, printable(line))
+	}
 	if e.hint != "" {
 		fmt.Fprintf(w, "hint: %s\n", printable(e.hint))
 	}
