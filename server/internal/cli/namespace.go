@@ -108,7 +108,7 @@ func newForgetClusterCommand(a *app) *cobra.Command {
 	var grace time.Duration
 	var confirmed bool
 	cmd := &cobra.Command{
-		Use: "forget-cluster CLUSTER --yes", Short: "Take over the namespaces of a cluster that is lost for good", Args: cobra.ExactArgs(1),
+		Use: "forget-cluster CLUSTER --grace DURATION --yes", Short: "Take over the namespaces of a cluster that is lost for good", Args: cobra.ExactArgs(1),
 		Long: `Give the namespaces of a permanently lost cluster to the directory cluster, which serves
 them after --grace. To replace a lost directory cluster, start an empty one with the same
 settings, and give this command its name.
@@ -134,7 +134,8 @@ from a backup instead if you can, which also brings back its roles and quotas.`,
 			return a.printResult(res, "forgot cluster %s; after %s, the directory cluster takes over its namespaces%s", args[0], grace, names)
 		},
 	}
-	cmd.Flags().DurationVar(&grace, "grace", 30*time.Second, "time without grants; use the longest session TTL plus lock delay")
+	cmd.Flags().DurationVar(&grace, "grace", 0, "time without grants; use the longest session TTL plus lock delay (required)")
+	_ = cmd.MarkFlagRequired("grace") // fails only for an unknown flag
 	cmd.Flags().BoolVar(&confirmed, "yes", false, "confirm that the cluster is stopped and will never start again")
 	return cmd
 }
