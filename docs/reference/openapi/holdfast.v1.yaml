@@ -1778,7 +1778,7 @@ components:
         namespace:
           type: string
           title: namespace
-          description: 'Namespace of `name`. Default: `default`.'
+          description: 'Namespace of `name` or of the session. Default: `default`.'
         stale:
           type: boolean
           title: stale

@@ -143,11 +143,14 @@ func (n *Node) preflight(ctx context.Context, s state, source string, req *v1.Mo
 	if req.GetCreate() && findPlacement(export, namespace).GetGrants() > 0 {
 		return invalidf("namespace", "%s has locks in cluster %s; move it instead", namespace, source)
 	}
-	_, err = n.inspectReady(ctx, s, &dirv1.InspectRequest{Name: req.GetCluster(), Namespace: namespace, CheckSettings: export.GetSettings()})
+	target, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{Name: req.GetCluster(), Namespace: namespace, CheckSettings: export.GetSettings()})
 	if isRefusal(err) {
 		return invalidf("cluster", "%s: %v", req.GetCluster(), err)
 	} else if err != nil {
 		return unavailablef(namespace, "cluster %s: %v", req.GetCluster(), err)
+	}
+	if export.GetAuthenticates() && !target.GetAuthenticates() {
+		return invalidf("cluster", "%s does not authenticate its clients, so the move would open %s to everyone", req.GetCluster(), namespace)
 	}
 	return nil
 }

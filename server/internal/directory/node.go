@@ -48,6 +48,8 @@ type Config struct {
 	Clusters  map[string][]string // endpoints by cluster name; set only in the directory cluster
 	Directory []string            // endpoints of the directory cluster; set only in a member
 
+	Authenticates bool // whether this node authenticates its clients
+
 	Local     Local
 	Transport Transport
 	Logger    *slog.Logger
@@ -88,6 +90,8 @@ func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) 
 	switch req := req.(type) {
 	case *dirv1.IdentifyRequest:
 		return &dirv1.IdentifyResponse{}, n.identify(req)
+	case *dirv1.CheckMembershipRequest:
+		return n.listTakenOver(req)
 	case *dirv1.InspectRequest:
 		return n.inspect(req)
 	case *dirv1.ApplyRequest:

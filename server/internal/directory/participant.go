@@ -42,7 +42,7 @@ func (n *Node) inspect(req *dirv1.InspectRequest) (report *dirv1.InspectResponse
 		case t.ClusterID() == req.GetPinned().GetClusterId() && t.Epoch() < req.GetPinned().GetEpoch():
 			err = refusef("the endpoint is in epoch %d, but the cluster was recovered in epoch %d", t.Epoch(), req.GetPinned().GetEpoch())
 		default:
-			report, err = newReport(t, s, req)
+			report, err = n.newReport(t, s, req)
 		}
 	})
 	n.mu.Lock()
@@ -53,10 +53,10 @@ func (n *Node) inspect(req *dirv1.InspectRequest) (report *dirv1.InspectResponse
 	return report, err
 }
 
-func newReport(t *locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
+func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
 	report := &dirv1.InspectResponse{
 		Cluster: s.self, Directory: s.attachedTo(), Reconciled: s.Reconciled,
-		GraceMs: t.GraceRemaining(), TokenCounter: t.TokenCounter(),
+		GraceMs: t.GraceRemaining(), TokenCounter: t.TokenCounter(), Authenticates: n.Authenticates,
 		Copy: &dirv1.Directory{SurveyedBy: s.dir.GetSurveyedBy(), Version: s.dir.GetVersion(), Clusters: s.dir.GetClusters()},
 	}
 	add := func(p locktable.Placement, count bool) {

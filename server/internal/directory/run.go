@@ -29,6 +29,9 @@ func (n *Node) Run(ctx context.Context) {
 	}
 	var workers sync.WaitGroup
 	defer workers.Wait()
+	if len(n.Directory) > 0 {
+		workers.Go(func() { n.repeat(ctx, func() time.Duration { return n.checkMembership(ctx) }) })
+	}
 	started := map[string]bool{}
 	n.repeat(ctx, func() time.Duration {
 		err := n.supervise(ctx)

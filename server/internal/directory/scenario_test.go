@@ -341,3 +341,36 @@ func TestLossIsCancelledIfClusterResponds(t *testing.T) {
 		w.wantHome("a", "east")
 	}
 }
+
+// HF-31.10: the directory no longer polls the member, and may have been recovered in the meantime.
+func TestForgottenMemberStopsServingWhenItReturns(t *testing.T) {
+	for _, recovered := range []bool{false, true} {
+		w, _ := movedWorld(t)
+		east := w.sites["east"]
+		east.restart()
+		east.node.checkMembership(t.Context())
+		w.wantHome("a", "east")
+
+		east.down = true
+		w.accept(hub, forgetRequest("east"))
+		delete(w.sites[hub].node.Clusters, "east")
+		w.run(2 * holderTTL)
+		if recovered {
+			w.restore(hub, w.sites[hub].backup())
+			delete(w.sites[hub].node.Clusters, "east")
+			w.run(2 * holderTTL)
+		}
+		east.down = false
+		east.node.checkMembership(t.Context())
+		w.wantHome("a", hub)
+	}
+}
+
+// HF-31.5
+func TestMoveDoesNotDropAuthentication(t *testing.T) {
+	w, _ := movedWorld(t)
+	w.sites["east"].node.Authenticates = true
+	w.refuse(hub, moveRequest("a", "west"), "west does not authenticate")
+	w.sites["west"].node.Authenticates = true
+	w.accept(hub, moveRequest("a", "west"))
+}

@@ -184,6 +184,8 @@ func (s *simulation) failOver(name string) {
 	s.stale[name] = s.newCluster(name, must(locktable.Restore(bytes.NewReader(s.sites[name].backup()))))
 	s.stale[name].down = true
 	s.sites[name].restart()
+	node := s.sites[name].node
+	s.spawn(func() { node.checkMembership(s.t.Context()) })
 }
 
 func (s *simulation) disaster(name string) {

@@ -108,6 +108,8 @@ func (t *HTTPTransport) callEndpoint(ctx context.Context, endpoint string, req p
 	switch req := req.(type) {
 	case *dirv1.IdentifyRequest:
 		return client.Identify(ctx, req)
+	case *dirv1.CheckMembershipRequest:
+		return client.CheckMembership(ctx, req)
 	case *dirv1.InspectRequest:
 		return client.Inspect(ctx, req)
 	case *dirv1.ApplyRequest:

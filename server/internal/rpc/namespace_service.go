@@ -56,6 +56,10 @@ func (s directoryService) Identify(ctx context.Context, req *dirv1.IdentifyReque
 	return callDirectory[*dirv1.IdentifyResponse](ctx, s.Services, req, s.admitRead(ctx, guard.Requirement{}))
 }
 
+func (s directoryService) CheckMembership(ctx context.Context, req *dirv1.CheckMembershipRequest) (*dirv1.CheckMembershipResponse, error) {
+	return callDirectory[*dirv1.CheckMembershipResponse](ctx, s.Services, req, s.admitRead(ctx, guard.Requirement{}))
+}
+
 func (s directoryService) Inspect(ctx context.Context, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
 	_, invalid := protoconv.ParseNamespace(req.GetNamespace())
 	return callDirectory[*dirv1.InspectResponse](ctx, s.Services, req, invalid)

@@ -93,9 +93,10 @@ var permissions = map[string]permission{
 	api.NamespaceServiceForgetClusterProcedure:  {action: policy.Admin},
 	api.NamespaceServiceForceReconcileProcedure: {action: policy.Admin},
 
-	directoryv1connect.DirectoryServiceIdentifyProcedure: {}, // reveals no more than GetStatus
-	directoryv1connect.DirectoryServiceInspectProcedure:  {action: policy.Admin},
-	directoryv1connect.DirectoryServiceApplyProcedure:    {action: policy.Admin},
+	directoryv1connect.DirectoryServiceIdentifyProcedure:        {}, // reveals no more than GetStatus
+	directoryv1connect.DirectoryServiceCheckMembershipProcedure: {}, // reveals no more than a redirect
+	directoryv1connect.DirectoryServiceInspectProcedure:         {action: policy.Admin},
+	directoryv1connect.DirectoryServiceApplyProcedure:           {action: policy.Admin},
 
 	api.HistoryServiceGetHistoryProcedure: checkedByHandler,
 

@@ -22,7 +22,7 @@ func newSharding(s *Server) *sharding {
 	settings := s.config.Sharding
 	sh := &sharding{server: s, transport: directory.NewHTTPTransport(settings)}
 	sh.Node = directory.New(directory.Config{
-		Name: settings.Name, Clusters: settings.Endpoints(), Directory: settings.Directory,
+		Name: settings.Name, Clusters: settings.Endpoints(), Directory: settings.Directory, Authenticates: s.config.Authenticate,
 		Local: sh, Transport: sh.transport, Logger: s.log, Now: time.Now,
 	})
 	return sh

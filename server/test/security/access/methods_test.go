@@ -105,14 +105,15 @@ var methodCases = map[string]methodCase{
 	"BackupService/SaveBackup": {allowed: "admin"},
 
 	// The cluster is not sharded.
-	"NamespaceService/GetDirectory":   {allowed: "monitor operate"},
-	"NamespaceService/MoveNamespace":  {allowed: "admin", request: `{"namespace":"default","cluster":"west"}`, fails: connect.CodeInvalidArgument},
-	"NamespaceService/AbortMove":      {allowed: "admin", request: `{"namespace":"default"}`, fails: connect.CodeInvalidArgument},
-	"NamespaceService/ForgetCluster":  {allowed: "admin", request: `{"cluster":"west"}`, fails: connect.CodeInvalidArgument},
-	"NamespaceService/ForceReconcile": {allowed: "admin", request: `{"cluster":"west"}`, fails: connect.CodeInvalidArgument},
-	"DirectoryService/Identify":       {allowed: anyone, fails: connect.CodeInvalidArgument},
-	"DirectoryService/Inspect":        {allowed: "admin", fails: connect.CodeInvalidArgument},
-	"DirectoryService/Apply":          {allowed: "admin", request: `{"directory":{"clusterId":"d"},"attach":{}}`, fails: connect.CodeInvalidArgument},
+	"NamespaceService/GetDirectory":    {allowed: "monitor operate"},
+	"NamespaceService/MoveNamespace":   {allowed: "admin", request: `{"namespace":"default","cluster":"west"}`, fails: connect.CodeInvalidArgument},
+	"NamespaceService/AbortMove":       {allowed: "admin", request: `{"namespace":"default"}`, fails: connect.CodeInvalidArgument},
+	"NamespaceService/ForgetCluster":   {allowed: "admin", request: `{"cluster":"west"}`, fails: connect.CodeInvalidArgument},
+	"NamespaceService/ForceReconcile":  {allowed: "admin", request: `{"cluster":"west"}`, fails: connect.CodeInvalidArgument},
+	"DirectoryService/CheckMembership": {allowed: anyone, fails: connect.CodeInvalidArgument},
+	"DirectoryService/Identify":        {allowed: anyone, fails: connect.CodeInvalidArgument},
+	"DirectoryService/Inspect":         {allowed: "admin", fails: connect.CodeInvalidArgument},
+	"DirectoryService/Apply":           {allowed: "admin", request: `{"directory":{"clusterId":"d"},"attach":{}}`, fails: connect.CodeInvalidArgument},
 
 	// Reflection rejects the empty request.
 	"ServerReflection/ServerReflectionInfo": {allowed: anyone, fails: connect.CodeInvalidArgument},

@@ -2944,7 +2944,7 @@ type ExplainWaitRequest struct {
 	RequestId uint64 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Name of a lock. Selects the last waiter in that lock's queue.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Namespace of `name`. Default: `default`.
+	// Namespace of `name` or of the session. Default: `default`.
 	Namespace string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// If true, the node responds immediately from its local state, which may be out of date. This
 	// works without a quorum. By default the read is linearizable (HF-9.1).

@@ -331,6 +331,125 @@ func (*IdentifyResponse) Descriptor() ([]byte, []int) {
 	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{4}
 }
 
+// CheckMembershipRequest describes a member that the directory has not polled recently.
+type CheckMembershipRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the member.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its incarnation.
+	Cluster *Incarnation `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The directory that it follows. The call fails in another cluster or in an earlier epoch.
+	Directory *Incarnation `protobuf:"bytes,3,opt,name=directory,proto3" json:"directory,omitempty"`
+	// The namespaces that it serves, with their generations.
+	Serving       []*Placement `protobuf:"bytes,4,rep,name=serving,proto3" json:"serving,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckMembershipRequest) Reset() {
+	*x = CheckMembershipRequest{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckMembershipRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckMembershipRequest) ProtoMessage() {}
+
+func (x *CheckMembershipRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckMembershipRequest.ProtoReflect.Descriptor instead.
+func (*CheckMembershipRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CheckMembershipRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CheckMembershipRequest) GetCluster() *Incarnation {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+func (x *CheckMembershipRequest) GetDirectory() *Incarnation {
+	if x != nil {
+		return x.Directory
+	}
+	return nil
+}
+
+func (x *CheckMembershipRequest) GetServing() []*Placement {
+	if x != nil {
+		return x.Serving
+	}
+	return nil
+}
+
+// CheckMembershipResponse is empty if the caller is still a member.
+type CheckMembershipResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The namespaces that the caller must stop serving, with their current generations and homes.
+	TakenOver     []*Placement `protobuf:"bytes,1,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckMembershipResponse) Reset() {
+	*x = CheckMembershipResponse{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckMembershipResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckMembershipResponse) ProtoMessage() {}
+
+func (x *CheckMembershipResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckMembershipResponse.ProtoReflect.Descriptor instead.
+func (*CheckMembershipResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CheckMembershipResponse) GetTakenOver() []*Placement {
+	if x != nil {
+		return x.TakenOver
+	}
+	return nil
+}
+
 // InspectRequest selects what to report.
 type InspectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -348,7 +467,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[5]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -360,7 +479,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[5]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -373,7 +492,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *InspectRequest) GetName() string {
@@ -422,14 +541,16 @@ type InspectResponse struct {
 	// Exported settings of the requested namespace.
 	Settings []byte `protobuf:"bytes,7,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The cluster's copy of the directory, without its entries.
-	Copy          *Directory `protobuf:"bytes,8,opt,name=copy,proto3" json:"copy,omitempty"`
+	Copy *Directory `protobuf:"bytes,8,opt,name=copy,proto3" json:"copy,omitempty"`
+	// Whether the responding node authenticates its clients.
+	Authenticates bool `protobuf:"varint,9,opt,name=authenticates,proto3" json:"authenticates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[6]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +562,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[6]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +575,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InspectResponse) GetCluster() *Incarnation {
@@ -513,6 +634,13 @@ func (x *InspectResponse) GetCopy() *Directory {
 	return nil
 }
 
+func (x *InspectResponse) GetAuthenticates() bool {
+	if x != nil {
+		return x.Authenticates
+	}
+	return false
+}
+
 // Placement is a cluster's own record of a namespace.
 type Placement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -534,7 +662,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[7]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +674,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[7]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +687,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Placement) GetNamespace() string {
@@ -627,7 +755,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +767,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +780,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ApplyRequest) GetCluster() *Incarnation {
@@ -771,7 +899,7 @@ type Attach struct {
 
 func (x *Attach) Reset() {
 	*x = Attach{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +911,7 @@ func (x *Attach) String() string {
 func (*Attach) ProtoMessage() {}
 
 func (x *Attach) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +924,7 @@ func (x *Attach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attach.ProtoReflect.Descriptor instead.
 func (*Attach) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Attach) GetReplace() bool {
@@ -821,7 +949,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -833,7 +961,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -846,7 +974,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Place) GetPlacement() *Placement {
@@ -881,7 +1009,7 @@ type Reconcile struct {
 
 func (x *Reconcile) Reset() {
 	*x = Reconcile{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +1021,7 @@ func (x *Reconcile) String() string {
 func (*Reconcile) ProtoMessage() {}
 
 func (x *Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +1034,7 @@ func (x *Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile.ProtoReflect.Descriptor instead.
 func (*Reconcile) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Reconcile) GetTokenFloor() uint64 {
@@ -925,7 +1053,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1065,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1078,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{14}
 }
 
 // Directory is the replicated map from namespaces to clusters.
@@ -978,7 +1106,7 @@ type Directory struct {
 
 func (x *Directory) Reset() {
 	*x = Directory{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1118,7 @@ func (x *Directory) String() string {
 func (*Directory) ProtoMessage() {}
 
 func (x *Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1131,7 @@ func (x *Directory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Directory.ProtoReflect.Descriptor instead.
 func (*Directory) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Directory) GetName() string {
@@ -1077,7 +1205,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1217,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1230,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Cluster) GetEndpoints() []string {
@@ -1143,7 +1271,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1283,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1296,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Loss) GetEpoch() uint32 {
@@ -1216,7 +1344,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1356,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1369,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Entry) GetHome() string {
@@ -1288,12 +1416,20 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\"S\n" +
 	"\x0fIdentifyRequest\x12@\n" +
 	"\tdirectory\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\"\x12\n" +
-	"\x10IdentifyResponse\"\xa5\x01\n" +
+	"\x10IdentifyResponse\"\xe8\x01\n" +
+	"\x16CheckMembershipRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
+	"\acluster\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
+	"\tdirectory\x18\x03 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x12:\n" +
+	"\aserving\x18\x04 \x03(\v2 .holdfast.directory.v1.PlacementR\aserving\"Z\n" +
+	"\x17CheckMembershipResponse\x12?\n" +
+	"\n" +
+	"taken_over\x18\x01 \x03(\v2 .holdfast.directory.v1.PlacementR\ttakenOver\"\xa5\x01\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12:\n" +
 	"\x06pinned\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\x06pinned\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12%\n" +
-	"\x0echeck_settings\x18\x04 \x01(\fR\rcheckSettings\"\x85\x03\n" +
+	"\x0echeck_settings\x18\x04 \x01(\fR\rcheckSettings\"\xab\x03\n" +
 	"\x0fInspectResponse\x12<\n" +
 	"\acluster\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
 	"\tdirectory\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x12\x1e\n" +
@@ -1306,7 +1442,8 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"placements\x18\x06 \x03(\v2 .holdfast.directory.v1.PlacementR\n" +
 	"placements\x12\x1a\n" +
 	"\bsettings\x18\a \x01(\fR\bsettings\x124\n" +
-	"\x04copy\x18\b \x01(\v2 .holdfast.directory.v1.DirectoryR\x04copy\"\xc9\x01\n" +
+	"\x04copy\x18\b \x01(\v2 .holdfast.directory.v1.DirectoryR\x04copy\x12$\n" +
+	"\rauthenticates\x18\t \x01(\bR\rauthenticates\"\xc9\x01\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -1378,9 +1515,10 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x0eSTATE_REVOKING\x10\x03\x12\x10\n" +
 	"\fSTATE_SEALED\x10\x04\x12\x0e\n" +
 	"\n" +
-	"STATE_AWAY\x10\x052\x9d\x02\n" +
+	"STATE_AWAY\x10\x052\x8f\x03\n" +
 	"\x10DirectoryService\x12[\n" +
-	"\bIdentify\x12&.holdfast.directory.v1.IdentifyRequest\x1a'.holdfast.directory.v1.IdentifyResponse\x12X\n" +
+	"\bIdentify\x12&.holdfast.directory.v1.IdentifyRequest\x1a'.holdfast.directory.v1.IdentifyResponse\x12p\n" +
+	"\x0fCheckMembership\x12-.holdfast.directory.v1.CheckMembershipRequest\x1a..holdfast.directory.v1.CheckMembershipResponse\x12X\n" +
 	"\aInspect\x12%.holdfast.directory.v1.InspectRequest\x1a&.holdfast.directory.v1.InspectResponse\x12R\n" +
 	"\x05Apply\x12#.holdfast.directory.v1.ApplyRequest\x1a$.holdfast.directory.v1.ApplyResponse2i\n" +
 	"\rLeaderService\x12X\n" +
@@ -1399,71 +1537,79 @@ func file_holdfast_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_holdfast_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_holdfast_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_holdfast_directory_v1_directory_proto_goTypes = []any{
-	(State)(0),                  // 0: holdfast.directory.v1.State
-	(*ForwardRequest)(nil),      // 1: holdfast.directory.v1.ForwardRequest
-	(*ForwardResponse)(nil),     // 2: holdfast.directory.v1.ForwardResponse
-	(*Incarnation)(nil),         // 3: holdfast.directory.v1.Incarnation
-	(*IdentifyRequest)(nil),     // 4: holdfast.directory.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),    // 5: holdfast.directory.v1.IdentifyResponse
-	(*InspectRequest)(nil),      // 6: holdfast.directory.v1.InspectRequest
-	(*InspectResponse)(nil),     // 7: holdfast.directory.v1.InspectResponse
-	(*Placement)(nil),           // 8: holdfast.directory.v1.Placement
-	(*ApplyRequest)(nil),        // 9: holdfast.directory.v1.ApplyRequest
-	(*Attach)(nil),              // 10: holdfast.directory.v1.Attach
-	(*Place)(nil),               // 11: holdfast.directory.v1.Place
-	(*Reconcile)(nil),           // 12: holdfast.directory.v1.Reconcile
-	(*ApplyResponse)(nil),       // 13: holdfast.directory.v1.ApplyResponse
-	(*Directory)(nil),           // 14: holdfast.directory.v1.Directory
-	(*Cluster)(nil),             // 15: holdfast.directory.v1.Cluster
-	(*Loss)(nil),                // 16: holdfast.directory.v1.Loss
-	(*Entry)(nil),               // 17: holdfast.directory.v1.Entry
-	nil,                         // 18: holdfast.directory.v1.Directory.ClustersEntry
-	nil,                         // 19: holdfast.directory.v1.Directory.EntriesEntry
-	(*anypb.Any)(nil),           // 20: google.protobuf.Any
-	(*durationpb.Duration)(nil), // 21: google.protobuf.Duration
-	(*v1.NamespaceMove)(nil),    // 22: holdfast.v1.NamespaceMove
+	(State)(0),                      // 0: holdfast.directory.v1.State
+	(*ForwardRequest)(nil),          // 1: holdfast.directory.v1.ForwardRequest
+	(*ForwardResponse)(nil),         // 2: holdfast.directory.v1.ForwardResponse
+	(*Incarnation)(nil),             // 3: holdfast.directory.v1.Incarnation
+	(*IdentifyRequest)(nil),         // 4: holdfast.directory.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),        // 5: holdfast.directory.v1.IdentifyResponse
+	(*CheckMembershipRequest)(nil),  // 6: holdfast.directory.v1.CheckMembershipRequest
+	(*CheckMembershipResponse)(nil), // 7: holdfast.directory.v1.CheckMembershipResponse
+	(*InspectRequest)(nil),          // 8: holdfast.directory.v1.InspectRequest
+	(*InspectResponse)(nil),         // 9: holdfast.directory.v1.InspectResponse
+	(*Placement)(nil),               // 10: holdfast.directory.v1.Placement
+	(*ApplyRequest)(nil),            // 11: holdfast.directory.v1.ApplyRequest
+	(*Attach)(nil),                  // 12: holdfast.directory.v1.Attach
+	(*Place)(nil),                   // 13: holdfast.directory.v1.Place
+	(*Reconcile)(nil),               // 14: holdfast.directory.v1.Reconcile
+	(*ApplyResponse)(nil),           // 15: holdfast.directory.v1.ApplyResponse
+	(*Directory)(nil),               // 16: holdfast.directory.v1.Directory
+	(*Cluster)(nil),                 // 17: holdfast.directory.v1.Cluster
+	(*Loss)(nil),                    // 18: holdfast.directory.v1.Loss
+	(*Entry)(nil),                   // 19: holdfast.directory.v1.Entry
+	nil,                             // 20: holdfast.directory.v1.Directory.ClustersEntry
+	nil,                             // 21: holdfast.directory.v1.Directory.EntriesEntry
+	(*anypb.Any)(nil),               // 22: google.protobuf.Any
+	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
+	(*v1.NamespaceMove)(nil),        // 24: holdfast.v1.NamespaceMove
 }
 var file_holdfast_directory_v1_directory_proto_depIdxs = []int32{
-	20, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
-	20, // 1: holdfast.directory.v1.ForwardResponse.response:type_name -> google.protobuf.Any
+	22, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
+	22, // 1: holdfast.directory.v1.ForwardResponse.response:type_name -> google.protobuf.Any
 	3,  // 2: holdfast.directory.v1.IdentifyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 3: holdfast.directory.v1.InspectRequest.pinned:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 4: holdfast.directory.v1.InspectResponse.cluster:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 5: holdfast.directory.v1.InspectResponse.directory:type_name -> holdfast.directory.v1.Incarnation
-	8,  // 6: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
-	14, // 7: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
-	0,  // 8: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
-	3,  // 9: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 10: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	10, // 11: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
-	11, // 12: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
-	12, // 13: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
-	14, // 14: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
-	8,  // 15: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
-	3,  // 16: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
-	18, // 17: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
-	19, // 18: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
-	3,  // 19: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
-	16, // 20: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
-	21, // 21: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
-	22, // 22: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
-	15, // 23: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
-	17, // 24: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
-	4,  // 25: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
-	6,  // 26: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
-	9,  // 27: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
-	1,  // 28: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
-	5,  // 29: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
-	7,  // 30: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
-	13, // 31: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
-	2,  // 32: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
-	29, // [29:33] is the sub-list for method output_type
-	25, // [25:29] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	3,  // 3: holdfast.directory.v1.CheckMembershipRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
+	3,  // 4: holdfast.directory.v1.CheckMembershipRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	10, // 5: holdfast.directory.v1.CheckMembershipRequest.serving:type_name -> holdfast.directory.v1.Placement
+	10, // 6: holdfast.directory.v1.CheckMembershipResponse.taken_over:type_name -> holdfast.directory.v1.Placement
+	3,  // 7: holdfast.directory.v1.InspectRequest.pinned:type_name -> holdfast.directory.v1.Incarnation
+	3,  // 8: holdfast.directory.v1.InspectResponse.cluster:type_name -> holdfast.directory.v1.Incarnation
+	3,  // 9: holdfast.directory.v1.InspectResponse.directory:type_name -> holdfast.directory.v1.Incarnation
+	10, // 10: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
+	16, // 11: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
+	0,  // 12: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
+	3,  // 13: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
+	3,  // 14: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	12, // 15: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
+	13, // 16: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
+	14, // 17: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
+	16, // 18: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
+	10, // 19: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
+	3,  // 20: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
+	20, // 21: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
+	21, // 22: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
+	3,  // 23: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
+	18, // 24: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
+	23, // 25: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
+	24, // 26: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
+	17, // 27: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
+	19, // 28: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
+	4,  // 29: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
+	6,  // 30: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
+	8,  // 31: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
+	11, // 32: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
+	1,  // 33: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
+	5,  // 34: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
+	7,  // 35: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
+	9,  // 36: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
+	15, // 37: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
+	2,  // 38: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
+	34, // [34:39] is the sub-list for method output_type
+	29, // [29:34] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_directory_v1_directory_proto_init() }
@@ -1471,7 +1617,7 @@ func file_holdfast_directory_v1_directory_proto_init() {
 	if File_holdfast_directory_v1_directory_proto != nil {
 		return
 	}
-	file_holdfast_directory_v1_directory_proto_msgTypes[8].OneofWrappers = []any{
+	file_holdfast_directory_v1_directory_proto_msgTypes[10].OneofWrappers = []any{
 		(*ApplyRequest_Attach)(nil),
 		(*ApplyRequest_Place)(nil),
 		(*ApplyRequest_Reconcile)(nil),
@@ -1484,7 +1630,7 @@ func file_holdfast_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_directory_v1_directory_proto_rawDesc), len(file_holdfast_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

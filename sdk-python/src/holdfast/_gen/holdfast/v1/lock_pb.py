@@ -2165,7 +2165,7 @@ class ExplainWaitRequest(Message[_ExplainWaitRequestFields]):
             string name = 3;
             ```
         namespace:
-            Namespace of `name`. Default: `default`.
+            Namespace of `name` or of the session. Default: `default`.
 
             ```proto
             string namespace = 4;

@@ -1807,7 +1807,7 @@ export type ExplainWaitRequest = Message<"holdfast.v1.ExplainWaitRequest"> & {
   name: string;
 
   /**
-   * Namespace of `name`. Default: `default`.
+   * Namespace of `name` or of the session. Default: `default`.
    *
    * @generated from field: string namespace = 4;
    */

@@ -40,6 +40,9 @@ const (
 	// DirectoryServiceIdentifyProcedure is the fully-qualified name of the DirectoryService's Identify
 	// RPC.
 	DirectoryServiceIdentifyProcedure = "/holdfast.directory.v1.DirectoryService/Identify"
+	// DirectoryServiceCheckMembershipProcedure is the fully-qualified name of the DirectoryService's
+	// CheckMembership RPC.
+	DirectoryServiceCheckMembershipProcedure = "/holdfast.directory.v1.DirectoryService/CheckMembership"
 	// DirectoryServiceInspectProcedure is the fully-qualified name of the DirectoryService's Inspect
 	// RPC.
 	DirectoryServiceInspectProcedure = "/holdfast.directory.v1.DirectoryService/Inspect"
@@ -54,6 +57,9 @@ type DirectoryServiceClient interface {
 	// Identify succeeds if the responding cluster is the given incarnation of a directory. Any
 	// authenticated caller may use it.
 	Identify(context.Context, *v1.IdentifyRequest) (*v1.IdentifyResponse, error)
+	// CheckMembership tells a cluster that was declared lost which of its namespaces have been taken over.
+	// Any authenticated caller may use it.
+	CheckMembership(context.Context, *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error)
 	// Inspect reports a cluster's state. It requires the `admin` action.
 	Inspect(context.Context, *v1.InspectRequest) (*v1.InspectResponse, error)
 	// Apply makes one change to a cluster. It requires the `admin` action.
@@ -77,6 +83,12 @@ func NewDirectoryServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(directoryServiceMethods.ByName("Identify")),
 			connect.WithClientOptions(opts...),
 		),
+		checkMembership: connect.NewClient[v1.CheckMembershipRequest, v1.CheckMembershipResponse](
+			httpClient,
+			baseURL+DirectoryServiceCheckMembershipProcedure,
+			connect.WithSchema(directoryServiceMethods.ByName("CheckMembership")),
+			connect.WithClientOptions(opts...),
+		),
 		inspect: connect.NewClient[v1.InspectRequest, v1.InspectResponse](
 			httpClient,
 			baseURL+DirectoryServiceInspectProcedure,
@@ -94,14 +106,24 @@ func NewDirectoryServiceClient(httpClient connect.HTTPClient, baseURL string, op
 
 // directoryServiceClient implements DirectoryServiceClient.
 type directoryServiceClient struct {
-	identify *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
-	inspect  *connect.Client[v1.InspectRequest, v1.InspectResponse]
-	apply    *connect.Client[v1.ApplyRequest, v1.ApplyResponse]
+	identify        *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
+	checkMembership *connect.Client[v1.CheckMembershipRequest, v1.CheckMembershipResponse]
+	inspect         *connect.Client[v1.InspectRequest, v1.InspectResponse]
+	apply           *connect.Client[v1.ApplyRequest, v1.ApplyResponse]
 }
 
 // Identify calls holdfast.directory.v1.DirectoryService.Identify.
 func (c *directoryServiceClient) Identify(ctx context.Context, req *v1.IdentifyRequest) (*v1.IdentifyResponse, error) {
 	response, err := c.identify.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// CheckMembership calls holdfast.directory.v1.DirectoryService.CheckMembership.
+func (c *directoryServiceClient) CheckMembership(ctx context.Context, req *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error) {
+	response, err := c.checkMembership.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -132,6 +154,9 @@ type DirectoryServiceHandler interface {
 	// Identify succeeds if the responding cluster is the given incarnation of a directory. Any
 	// authenticated caller may use it.
 	Identify(context.Context, *v1.IdentifyRequest) (*v1.IdentifyResponse, error)
+	// CheckMembership tells a cluster that was declared lost which of its namespaces have been taken over.
+	// Any authenticated caller may use it.
+	CheckMembership(context.Context, *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error)
 	// Inspect reports a cluster's state. It requires the `admin` action.
 	Inspect(context.Context, *v1.InspectRequest) (*v1.InspectResponse, error)
 	// Apply makes one change to a cluster. It requires the `admin` action.
@@ -151,6 +176,12 @@ func NewDirectoryServiceHandler(svc DirectoryServiceHandler, opts ...connect.Han
 		connect.WithSchema(directoryServiceMethods.ByName("Identify")),
 		connect.WithHandlerOptions(opts...),
 	)
+	directoryServiceCheckMembershipHandler := connect.NewUnaryHandlerSimple(
+		DirectoryServiceCheckMembershipProcedure,
+		svc.CheckMembership,
+		connect.WithSchema(directoryServiceMethods.ByName("CheckMembership")),
+		connect.WithHandlerOptions(opts...),
+	)
 	directoryServiceInspectHandler := connect.NewUnaryHandlerSimple(
 		DirectoryServiceInspectProcedure,
 		svc.Inspect,
@@ -167,6 +198,8 @@ func NewDirectoryServiceHandler(svc DirectoryServiceHandler, opts ...connect.Han
 		switch r.URL.Path {
 		case DirectoryServiceIdentifyProcedure:
 			directoryServiceIdentifyHandler.ServeHTTP(w, r)
+		case DirectoryServiceCheckMembershipProcedure:
+			directoryServiceCheckMembershipHandler.ServeHTTP(w, r)
 		case DirectoryServiceInspectProcedure:
 			directoryServiceInspectHandler.ServeHTTP(w, r)
 		case DirectoryServiceApplyProcedure:
@@ -182,6 +215,10 @@ type UnimplementedDirectoryServiceHandler struct{}
 
 func (UnimplementedDirectoryServiceHandler) Identify(context.Context, *v1.IdentifyRequest) (*v1.IdentifyResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.DirectoryService.Identify is not implemented"))
+}
+
+func (UnimplementedDirectoryServiceHandler) CheckMembership(context.Context, *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.DirectoryService.CheckMembership is not implemented"))
 }
 
 func (UnimplementedDirectoryServiceHandler) Inspect(context.Context, *v1.InspectRequest) (*v1.InspectResponse, error) {

@@ -1,0 +1,68 @@
+package directory
+
+import (
+	"context"
+	"time"
+
+	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// This file limits the damage when a cluster returns after an operator has declared it lost (HF-31.10).
+// The directory may no longer have its endpoints, so the member has to ask.
+
+// maxPollGap is how long a member goes without a poll before it checks its membership.
+const maxPollGap = 2 * idleInterval
+
+// checkMembership makes a member give up the namespaces that the directory has taken over. It returns
+// the time until the next check.
+func (n *Node) checkMembership(ctx context.Context) time.Duration {
+	n.mu.Lock()
+	polled := n.Now().Sub(n.lastContact) < maxPollGap
+	n.mu.Unlock()
+	s := n.load()
+	if polled || s.IsDirectory || !s.Reconciled {
+		return idleInterval
+	}
+	req := &dirv1.CheckMembershipRequest{Name: s.Name, Cluster: s.self, Directory: s.attachedTo()}
+	n.Local.View(func(t *locktable.Table) {
+		for _, p := range t.Placements() {
+			if p.State < locktable.Sealed {
+				req.Serving = append(req.Serving, &dirv1.Placement{Namespace: p.Namespace, Generation: p.Generation})
+			}
+		}
+	})
+	if len(req.GetServing()) == 0 {
+		return idleInterval
+	}
+	// An error changes nothing, because a member keeps serving while the directory is down.
+	reply, _ := n.Transport.Call(ctx, n.Directory, req)
+	resp, _ := reply.(*dirv1.CheckMembershipResponse)
+	for _, p := range resp.GetTakenOver() {
+		n.Logger.Error("this cluster was declared lost, and must stop serving a namespace", "namespace", p.GetNamespace(), "home", p.GetHome())
+		change := &dirv1.Place{Placement: &dirv1.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: away, Home: p.GetHome()}}
+		err := n.apply(ctx, "", &dirv1.ApplyRequest{Cluster: s.self, Directory: s.attachedTo(), Change: &dirv1.ApplyRequest_Place{Place: change}})
+		if err != nil {
+			return retryInterval
+		}
+	}
+	return idleInterval
+}
+
+// listTakenOver responds to checkMembership. A stale directory may not know the member yet, but then it
+// has no later generation of the member's namespaces either.
+func (n *Node) listTakenOver(req *dirv1.CheckMembershipRequest) (*dirv1.CheckMembershipResponse, error) {
+	s, resp := n.load(), &dirv1.CheckMembershipResponse{}
+	if !s.surveyed() || s.self.GetClusterId() != req.GetDirectory().GetClusterId() || s.self.GetEpoch() < req.GetDirectory().GetEpoch() {
+		return nil, refusef("the endpoint does not belong to the caller's directory")
+	}
+	if s.dir.GetClusters()[req.GetName()].GetPinned().GetClusterId() == req.GetCluster().GetClusterId() {
+		return resp, nil
+	}
+	for _, p := range req.GetServing() {
+		if entry := entryOf(s.dir, p.GetNamespace()); entry.GetGeneration() > p.GetGeneration() {
+			resp.TakenOver = append(resp.TakenOver, &dirv1.Placement{Namespace: p.GetNamespace(), Generation: entry.GetGeneration(), Home: entry.GetHome()})
+		}
+	}
+	return resp, nil
+}
