@@ -11,17 +11,42 @@ import (
 // This file limits the damage when a cluster returns after an operator has declared it lost (HF-31.10).
 // The directory may no longer have its endpoints, so the member has to ask.
 
-// maxPollGap is how long a member goes without a poll before it checks its membership.
-const maxPollGap = 2 * idleInterval
+const (
+	// maxPollGap is how long a member goes without a poll before it checks its membership.
+	maxPollGap = 2 * idleInterval
+	// A node that becomes a member's leader within startupPeriod of its start delays the commands of clients
+	// until its first check, but for at most startupTimeout. Later failovers are not delayed.
+	startupPeriod  = 30 * time.Second
+	startupTimeout = time.Second
+)
+
+// Admit returns when the leader may propose a client's command.
+func (n *Node) Admit(ctx context.Context) error {
+	if len(n.Directory) > 0 && n.startup.Err() == nil {
+		select {
+		case <-n.startup.Done():
+		case <-time.After(startupTimeout):
+			n.endStartup()
+		}
+	}
+	return n.enable(ctx)
+}
+
+// watchMembership runs checkMembership whenever this node is the leader, until ctx is done.
+func (n *Node) watchMembership(ctx context.Context) {
+	defer time.AfterFunc(startupPeriod, n.endStartup).Stop()
+	n.repeat(ctx, func() time.Duration { return n.checkMembership(ctx) })
+}
 
 // checkMembership makes a member give up the namespaces that the directory has taken over. It returns
 // the time until the next check.
 func (n *Node) checkMembership(ctx context.Context) time.Duration {
+	defer n.endStartup()
 	n.mu.Lock()
 	polled := n.Now().Sub(n.lastContact) < maxPollGap
 	n.mu.Unlock()
 	s := n.load()
-	if polled || s.IsDirectory || !s.Reconciled {
+	if polled && n.startup.Err() != nil || s.IsDirectory || !s.Reconciled {
 		return idleInterval
 	}
 	req := &dirv1.CheckMembershipRequest{Name: s.Name, Cluster: s.self, Directory: s.attachedTo()}
@@ -56,11 +81,13 @@ func (n *Node) listTakenOver(req *dirv1.CheckMembershipRequest) (*dirv1.CheckMem
 	if !s.surveyed() || s.self.GetClusterId() != req.GetDirectory().GetClusterId() || s.self.GetEpoch() < req.GetDirectory().GetEpoch() {
 		return nil, refusef("the endpoint does not belong to the caller's directory")
 	}
-	if s.dir.GetClusters()[req.GetName()].GetPinned().GetClusterId() == req.GetCluster().GetClusterId() {
-		return resp, nil
-	}
+	isMember := s.dir.GetClusters()[req.GetName()].GetPinned().GetClusterId() == req.GetCluster().GetClusterId()
 	for _, p := range req.GetServing() {
-		if entry := entryOf(s.dir, p.GetNamespace()); entry.GetGeneration() > p.GetGeneration() {
+		entry := entryOf(s.dir, p.GetNamespace())
+		if isMember && (entry.GetHome() == req.GetName() || inProgress(entry.GetMove())) {
+			continue // The coordinator sends the next placement.
+		}
+		if entry.GetGeneration() > p.GetGeneration() {
 			resp.TakenOver = append(resp.TakenOver, &dirv1.Placement{Namespace: p.GetNamespace(), Generation: entry.GetGeneration(), Home: entry.GetHome()})
 		}
 	}

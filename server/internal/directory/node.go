@@ -64,6 +64,9 @@ type Node struct {
 	tokens  atomic.Pointer[tokenExport]
 	moves   *prometheus.CounterVec
 
+	startup    context.Context // done once Admit no longer waits for a membership check
+	endStartup context.CancelFunc
+
 	// mu guards the fields below, which any failover may lose. It is never held during a call.
 	mu          sync.Mutex
 	changed     chan struct{}         // closed and replaced when this node changes the directory
@@ -75,8 +78,9 @@ type Node struct {
 
 // New returns a Node. The caller must also call Run.
 func New(config Config) *Node {
+	startup, endStartup := context.WithCancel(context.Background())
 	return &Node{
-		Config: config, moves: newMoveCounter(),
+		Config: config, moves: newMoveCounter(), startup: startup, endStartup: endStartup,
 		changed: make(chan struct{}), polls: map[string]pollResult{}, lossSeen: map[uint64]time.Time{},
 	}
 }
@@ -84,7 +88,7 @@ func New(config Config) *Node {
 // Handle executes a request of NamespaceService or DirectoryService on the leader. The caller must have
 // validated and authorized it.
 func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) (proto.Message, error) {
-	if err := n.Enable(ctx); err != nil {
+	if err := n.enable(ctx); err != nil {
 		return nil, err
 	}
 	switch req := req.(type) {
@@ -110,10 +114,10 @@ func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) 
 	return nil, apierror.Wrap(apierror.Unsupported("request", proto.MessageName(req)))
 }
 
-// Enable marks the cluster as sharded if the settings say so. The leader must call it before it proposes
+// enable marks the cluster as sharded if the settings say so. The leader must call it before it proposes
 // a client's command, because a restored table may predate the sharding (HF-31.2). A cluster that
 // contradicts the settings keeps working as before, and GetDirectory reports the conflict.
-func (n *Node) Enable(ctx context.Context) error {
+func (n *Node) enable(ctx context.Context) error {
 	if n.Name == "" || n.enabled.Load() {
 		return nil
 	}

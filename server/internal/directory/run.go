@@ -30,7 +30,7 @@ func (n *Node) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	if len(n.Directory) > 0 {
-		workers.Go(func() { n.repeat(ctx, func() time.Duration { return n.checkMembership(ctx) }) })
+		workers.Go(func() { n.watchMembership(ctx) })
 	}
 	started := map[string]bool{}
 	n.repeat(ctx, func() time.Duration {
@@ -82,7 +82,7 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 		}
 		n.problem = errorText(err)
 	}()
-	if err := n.Enable(ctx); err != nil {
+	if err := n.enable(ctx); err != nil {
 		return err
 	}
 	s := n.load()

@@ -277,7 +277,7 @@ func (w *world) advance(d time.Duration) {
 
 // acquire tries to take a namespace's lock, and checks mutual exclusion and the order of tokens.
 func (w *world) acquire(c *cluster, namespace string) bool {
-	must(0, c.node.Enable(w.t.Context()))
+	must(0, c.node.enable(w.t.Context()))
 	w.serial++
 	result := c.apply(&locktable.Acquire{
 		Namespace: namespace, TTL: holderTTL.Milliseconds(), Nonce: strconv.Itoa(w.serial), Claims: []locktable.Claim{{Name: "lock", Mode: locktable.X}},

@@ -23,7 +23,8 @@ func (e *exam) sharding() bool {
 	case d.GetError() != "":
 		e.report(Warning, reconnect, "%s", d.GetError())
 	case !isDirectory && (d.GetLastContact() == nil || d.GetLastContact().AsDuration() > maxDirectorySilence):
-		e.report(Warning, reconnect, "the directory is out of contact, so token revocations do not arrive and redirects may be stale")
+		e.report(Warning, reconnect+"; if this cluster was declared lost, stop it",
+			"the directory is out of contact, so token revocations do not arrive and redirects may be stale")
 	}
 	for _, c := range d.GetClusters() {
 		if isDirectory && !c.GetReady() && !c.GetForgotten() && c.GetName() != d.GetCluster() {

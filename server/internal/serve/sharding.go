@@ -63,14 +63,14 @@ func (s *Server) clientProposer() router.Proposer {
 	return shardedProposer{s.tracedProposer(), s.sharding.Node}
 }
 
-// shardedProposer proposes nothing until the lock table knows that it is sharded (HF-31.2).
+// shardedProposer proposes nothing until the lock table knows what it may serve (HF-31.2, HF-31.10).
 type shardedProposer struct {
 	router.Proposer
 	node *directory.Node
 }
 
 func (p shardedProposer) Submit(ctx context.Context, batch proposer.Batch) (proposer.Response, error) {
-	if err := p.node.Enable(ctx); err != nil {
+	if err := p.node.Admit(ctx); err != nil {
 		return proposer.Response{}, err
 	}
 	return p.Proposer.Submit(ctx, batch)

@@ -180,7 +180,11 @@ func TestLostClustersAreForgotten(t *testing.T) {
 	b.awaitRefusal(directory, "billing", v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER)
 	useBoth()
 
-	b.destroy(member)
+	kill(member)
 	b.cli(directory, "namespace", "forget-cluster", "c2", "--grace", "1s", "--yes")
 	useBoth()
+
+	// The member is started by mistake, and must not grant even its first request.
+	b.must(member.Nodes[0].Start())
+	b.awaitRefusal(member, "billing", v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER)
 }

@@ -404,7 +404,7 @@ func (x *CheckMembershipRequest) GetServing() []*Placement {
 	return nil
 }
 
-// CheckMembershipResponse is empty if the caller is still a member.
+// CheckMembershipResponse is empty unless the caller has lost namespaces.
 type CheckMembershipResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The namespaces that the caller must stop serving, with their current generations and homes.
