@@ -34,6 +34,16 @@ type TokenSource interface {
 	Refresh(ctx context.Context, rejected string) (string, error)
 }
 
+// MayBlock reports whether calls to source need a timeout. It is false for the sources that Static and File
+// return, which ignore their context.
+func MayBlock(source TokenSource) bool {
+	switch source.(type) {
+	case staticToken, fileToken:
+		return false
+	}
+	return true
+}
+
 // Static returns a source of a fixed token. It returns an error if the token is malformed.
 func Static(token string) (TokenSource, error) {
 	token, err := parseToken(token)

@@ -70,8 +70,11 @@ func (t *Transport) credential(ctx context.Context, opts CallOptions, rejected *
 	if c.tls = t.tlsConfig(); t.cfg.Token == nil {
 		return c, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(cmp.Or(opts.MaxTimeout, maxTokenWait), maxTokenWait))
-	defer cancel()
+	if credentials.MayBlock(t.cfg.Token) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(cmp.Or(opts.MaxTimeout, maxTokenWait), maxTokenWait))
+		defer cancel()
+	}
 	if rejected == nil {
 		c.token, err = t.cfg.Token.Token(ctx)
 	} else {
