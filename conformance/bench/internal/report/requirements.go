@@ -27,7 +27,8 @@ var requirements = []struct {
 	{"Acquire in under 5 ms (P95)", "latency", latency(results.AcquireP95, 5)},
 	{"Release in under 5 ms (P99)", "latency", latency(results.ReleaseP99, 5)},
 	{"1,000,000 held locks", "memory", heldLocks},
-	{"10,000 clients per cluster", "sessions", sessions},
+	{"10,000 clients, each locking every 20 s", "sessions", sessions(results.Paced)},
+	{"10,000 clients that never pause", "sessions", sessions(results.Unpaced)},
 	{"Failover in under 1 s, leader killed", "failover", failover(results.AfterKill)},
 	{"Failover in under 1 s, leader silent", "failover", failover(results.AfterSilence)},
 	{"99.99% availability", "failover", availability},
@@ -98,11 +99,17 @@ func heldLocks(s results.Section) (string, string) {
 	return verdict(locks >= 1_000_000 && rss > 0), fmt.Sprintf("%s locks took up to %s MiB per node", exact(locks), number(rss))
 }
 
-func sessions(s results.Section) (string, string) {
-	clients, v := s.Samples[0].X, s.Samples[0].Values
-	return verdict(clients >= 10_000 && v[results.Failed] == 0),
-		fmt.Sprintf("%s active clients, ten per connection pool, open, with a TTL of 2 min: %s ops/s, acquire P99 %s ms, %s failures",
-			exact(clients), number(v[results.Throughput]), number(v[results.AcquireP99]), exact(v[results.Failed]))
+func sessions(series string) judge {
+	return func(s results.Section) (string, string) {
+		clients := slices.Max(s.Xs())
+		rate, failures := s.At(series, clients, results.Throughput).Median, "no"
+		if failed(s, series, clients) {
+			failures = exact(s.At(series, clients, results.Failed).Max)
+		}
+		return verdict(clients >= 10_000 && rate > 0 && !failed(s, series, clients)),
+			fmt.Sprintf("%s ops/s, acquire P99 %s ms and %s failures. Open, with a TTL of 2 min and ten clients per connection pool",
+				number(rate), number(s.At(series, clients, results.AcquireP99).Median), failures)
+	}
 }
 
 // failover requires every trial to meet the limit.

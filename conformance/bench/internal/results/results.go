@@ -21,6 +21,9 @@ const (
 	Redis           = "Redis"
 	RedisFsync      = "Redis, fsync"
 
+	Paced   = "Paced clients"
+	Unpaced = "Clients that never pause"
+
 	Secured = ", secured" // the suffix of any secured series
 )
 

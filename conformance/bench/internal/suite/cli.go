@@ -82,16 +82,21 @@ func (s *Suite) latency(ctx context.Context) error {
 	})
 }
 
-// sessions measures X active clients. Ten of them share a connection pool, to stay within 20,000 open files.
+// sessions measures X clients that each use a lock every 20 s, and then X clients that never pause. Ten of
+// them share a connection pool, to stay within 20,000 open files.
 func (s *Suite) sessions(ctx context.Context) error {
-	h, clients := &system.Holdfast{}, sized(s, 10_000, 100)
-	return s.with(ctx, h, func() error {
-		args := fmt.Sprintf("sessions --clients %d --connections %d --ttl 2m", clients, clients/10)
-		values, err := runCLI(ctx, system.HoldfastBinary, h.ClientEnv(), 5*s.Window, args)
-		if err == nil {
-			s.record(results.Holdfast, clients, values)
-		}
-		return err
+	clients := sized(s, 10_000, 100)
+	rates := map[string]int{results.Paced: clients / 10}
+	return alternate(1, []string{results.Paced, results.Unpaced}, func(series string) error {
+		h := &system.Holdfast{}
+		return s.with(ctx, h, func() error {
+			args := fmt.Sprintf("sessions --clients %d --connections %d --outstanding 1 --rate %d --ttl 2m", clients, clients/10, rates[series])
+			values, err := runCLI(ctx, system.HoldfastBinary, h.ClientEnv(), 10*s.Window, args)
+			if err == nil {
+				s.record(series, clients, values)
+			}
+			return err
+		})
 	})
 }
 
