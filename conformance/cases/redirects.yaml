@@ -92,10 +92,11 @@ cases:
     nodes: 1
     steps:
       - B: open ttl=300s
-      - B: acquire stock/7 -> granted
+      - B: acquire stock/7 -> granted $b
       - A: acquire orders/42 -> granted $a
       - A: acquire stock/7 parent=$a -> queued $w
       - move other revoke-after=100ms
+      - B: sees $b -> lost reason=revoked
       - A: sees $a -> lost reason=revoked
       - await $w -> SESSION_EXPIRED|LOST
 
