@@ -74,7 +74,7 @@ func (p page) Warnings() []string {
 		}
 		for _, sample := range s.Samples {
 			if n := sample.Values[results.Failed]; n > 0 {
-				notes = append(notes, fmt.Sprintf("%s: %s operations failed in a sample at %s", sample.Series, exact(n), exact(sample.X)))
+				notes = append(notes, fmt.Sprintf("%s: %s operations failed with a load of %s", sample.Series, exact(n), exact(sample.X)))
 			}
 		}
 		return notes

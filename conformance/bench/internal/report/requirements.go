@@ -12,6 +12,7 @@ const (
 	met       = "Met"
 	missed    = "**Missed**"
 	projected = "Projected"
+	tested    = "[Tested](../design/testing.md)"
 )
 
 // A judge returns a requirement's status and the evidence for it.
@@ -32,7 +33,6 @@ var requirements = []struct {
 	{"Failover in under 1 s, leader killed", "failover", failover(results.AfterKill)},
 	{"Failover in under 1 s, leader silent", "failover", failover(results.AfterSilence)},
 	{"99.99% availability", "failover", availability},
-	{"Strong consistency", "latency", consistency},
 	{"Durability", "durability", durability},
 	{"Horizontal scaling (0.85 N with N clusters)", "shards", scaling},
 }
@@ -48,6 +48,9 @@ func (p page) Requirements() string {
 		rows = append(rows, []string{r.text, status, evidence})
 	}
 	rows = append(rows, []string{"Regional scaling", projected, "Locking involves only a namespace's home cluster. No wide-area network was measured"})
+	rows = append(rows,
+		[]string{"Strong consistency, identical replicas, no split brain", tested, "`make chaos` and `make chaos-moves` inject crashes and partitions"},
+		[]string{"Deadlock detection, fairness, lease expiry", tested, "`make model` compares the lock table with a reference model"})
 	return table(rows, "Requirement", "Status", "Evidence")
 }
 
@@ -76,7 +79,7 @@ func latency(metric results.Metric, limitMillis float64) judge {
 	return func(s results.Section) (string, string) {
 		rates := s.Xs()
 		describe := func(i int) string {
-			return fmt.Sprintf("%s ms at %s ops/s", number(s.At(series, rates[i], metric).Median), exact(rates[i]))
+			return fmt.Sprintf("%s ms at %s ops/s", withRange(s.At(series, rates[i], metric)), exact(rates[i]))
 		}
 		firstMiss := slices.IndexFunc(rates, func(x int) bool {
 			return !(s.At(series, x, metric).Median < limitMillis) || failed(s, series, x) ||
@@ -88,7 +91,7 @@ func latency(metric results.Metric, limitMillis float64) judge {
 		case 0:
 			return missed, describe(0) + ", secured"
 		}
-		return fmt.Sprintf("%s up to %s ops/s, %s above", met, exact(rates[firstMiss-1]), strings.ToLower(missed)),
+		return fmt.Sprintf("%s up to %s ops/s, %s at %s", met, exact(rates[firstMiss-1]), strings.ToLower(missed), exact(rates[firstMiss])),
 			describe(firstMiss-1) + " and " + describe(firstMiss) + ", secured"
 	}
 }
@@ -96,7 +99,7 @@ func latency(metric results.Metric, limitMillis float64) judge {
 func heldLocks(s results.Section) (string, string) {
 	locks := slices.Max(s.Xs())
 	rss := s.At(results.Holdfast, locks, results.PeakRSS).Median
-	return verdict(locks >= 1_000_000 && rss > 0), fmt.Sprintf("%s locks took up to %s MiB per node", exact(locks), number(rss))
+	return verdict(locks >= 1_000_000 && rss > 0), fmt.Sprintf("%s locks took up to %s MiB per node, or [more under load](../guides/sizing.md)", exact(locks), number(rss))
 }
 
 func sessions(series string) judge {
@@ -107,7 +110,7 @@ func sessions(series string) judge {
 			failures = exact(s.At(series, clients, results.Failed).Max)
 		}
 		return verdict(clients >= 10_000 && rate > 0 && !failed(s, series, clients)),
-			fmt.Sprintf("%s ops/s, acquire P99 %s ms and %s failures. Open, with a TTL of 2 min and ten clients per connection pool",
+			fmt.Sprintf("%s ops/s, acquire P99 %s ms and %s failures, in one short sample without security or renewals",
 				number(rate), number(s.At(series, clients, results.AcquireP99).Median), failures)
 	}
 }
@@ -116,21 +119,14 @@ func sessions(series string) judge {
 func failover(fault results.Metric) judge {
 	return func(s results.Section) (string, string) {
 		outage := s.At(results.Holdfast, 0, fault)
-		return verdict(outage.Max < 1000), fmt.Sprintf("Median %s ms, slowest trial %s ms", number(outage.Median), number(outage.Max))
+		return verdict(outage.Max < 1000), fmt.Sprintf("Median %s ms, slowest trial %s ms, under light load", number(outage.Median), number(outage.Max))
 	}
 }
 
 func availability(s results.Section) (string, string) {
 	const yearlyBudgetMillis = 0.0001 * 365 * 24 * 3600 * 1000
 	worst := max(s.At(results.Holdfast, 0, results.AfterKill).Max, s.At(results.Holdfast, 0, results.AfterSilence).Max)
-	return projected, fmt.Sprintf("53 minutes a year cover %s of the slowest failover. There is no production record", number(yearlyBudgetMillis/worst))
-}
-
-// consistency relies on the section failing if the load generator finds a violation.
-func consistency(s results.Section) (string, string) {
-	grants := s.Total(results.Checked)
-	return verdict(grants > 0),
-		fmt.Sprintf("No overlap or falling token in %s uncontended grants. `make chaos` tests contention and faults", exact(grants))
+	return projected, fmt.Sprintf("This allows 53 minutes of downtime a year, or %s such failovers. There is no production record", number(yearlyBudgetMillis/worst))
 }
 
 func durability(s results.Section) (string, string) {
