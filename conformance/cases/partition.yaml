@@ -86,7 +86,7 @@ cases:
       - B: acquire orders/43 -> pending $other
       - A: release $a deadline=40s -> ok within=40s
       - await $other -> granted within=40s
-      - await $w -> granted within=3s
+      - await $w -> granted within=6s # counts from the acquire, so it includes the attempt timeout of 3 s
       - resume nodes
 
   - name: event stream leaves a paused leader after a renewal
@@ -100,5 +100,5 @@ cases:
       - B: acquire orders/42 -> queued $w
       - pause leader
       - A: release $a deadline=40s -> ok within=40s
-      - await $w -> granted within=5s
+      - await $w -> granted within=7s # counts from the acquire, so it includes one renewal and its timeout
       - resume nodes
