@@ -48,6 +48,9 @@ func ReadLog(ctx context.Context, dir string, key encryption.KeySource, visit fu
 	if errors.Is(err, bbolterrors.ErrTimeout) {
 		return &datadir.StartError{Failure: datadir.InUse, Dir: dir, Problem: "is in use by another process"}
 	}
+	if datadir.IsCorruption(err) {
+		return fmt.Errorf("%s is corrupt: %w", path, err)
+	}
 	if err != nil {
 		return &datadir.StartError{Failure: datadir.Inaccessible, Dir: dir, Problem: "has a log that cannot be opened", Err: err}
 	}
@@ -59,6 +62,9 @@ func ReadLog(ctx context.Context, dir string, key encryption.KeySource, visit fu
 	})
 }
 
+// maxMissingEntries ends a scan whose last index is corrupt, and may therefore be near 2^64.
+const maxMissingEntries = 100_000
+
 func readLog(store raft.LogStore, cipher encryption.Cipher, snapshotIndex uint64, visit func(LogRecord) error) error {
 	first, err := store.FirstIndex()
 	if err != nil {
@@ -68,10 +74,16 @@ func readLog(store raft.LogStore, cipher encryption.Cipher, snapshotIndex uint64
 	if err != nil || last == 0 {
 		return err
 	}
+	missing := 0
 	for i := first; i <= last; i++ {
 		record := readRecord(store, cipher, i)
-		if i <= snapshotIndex && errors.Is(record.Err, raft.ErrLogNotFound) {
-			continue
+		if errors.Is(record.Err, raft.ErrLogNotFound) {
+			if i <= snapshotIndex {
+				continue
+			}
+			if missing++; missing > maxMissingEntries {
+				return datadir.Corruptionf("more than %d entries are missing before the last index, %d", maxMissingEntries, last)
+			}
 		}
 		if err := visit(record); err != nil {
 			return err

@@ -34,10 +34,9 @@ func OpenDatabase(dir string, readOnly bool) (s *raftboltdb.BoltStore, err error
 	path := filepath.Join(dir, datadir.DatabaseFile)
 	warmPageCache(path)
 	err = datadir.Guard("open the log", func() error {
-		if !readOnly { // offline tools read as much of a corrupt database as they can
-			if err := checkPages(path); err != nil {
-				return err
-			}
+		// Offline tools read as much of a corrupt database as they can.
+		if err := checkPages(path, readOnly); err != nil {
+			return err
 		}
 		s, err = raftboltdb.New(raftboltdb.Options{
 			Path: path,

@@ -31,7 +31,10 @@ const (
 // checkPages verifies that the database's pages form a valid B+tree. bbolt's own check is not
 // enough: it panics on a goroutine that we cannot recover, trusts page lengths of terabytes, and
 // ignores key and value sizes until it rewrites them.
-func checkPages(path string) error {
+//
+// With linksOnly, it verifies only that the branch pages form a tree. That is enough for reading: a
+// corrupt leaf causes an error or a recoverable panic, but bbolt follows a cycle until memory runs out.
+func checkPages(path string, linksOnly bool) error {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil // a new database
 	}
@@ -47,8 +50,8 @@ func checkPages(path string) error {
 	defer func() { _ = file.Close() }()
 	return db.View(func(tx *bbolt.Tx) error {
 		size := uint64(db.Info().PageSize)
-		c := pageChecker{file: file, pageSize: size, seen: make([]bool, uint64(tx.Size())/size)}
-		if err := c.checkMetas(); err != nil {
+		c := pageChecker{file: file, linksOnly: linksOnly, pageSize: size, seen: make([]bool, uint64(tx.Size())/size)}
+		if err := c.checkMetas(); err != nil && !linksOnly {
 			return err
 		}
 		return c.check(uint64(tx.Cursor().Bucket().Root()), nil, nil, new([]byte))
@@ -57,9 +60,10 @@ func checkPages(path string) error {
 
 // pageChecker holds the state of one walk over the tree.
 type pageChecker struct {
-	file     *os.File
-	pageSize uint64
-	seen     []bool // indexed by page ID
+	file      *os.File
+	linksOnly bool
+	pageSize  uint64
+	seen      []bool // indexed by page ID
 }
 
 // checkMetas requires both meta pages to be valid. bbolt would fall back to the other one, silently
@@ -109,6 +113,9 @@ func (c pageChecker) check(id uint64, low, high []byte, buf *[]byte) error {
 		return err
 	}
 	elements, ok := parseElements(page)
+	if !ok && c.linksOnly && binary.NativeEndian.Uint16(page[8:]) == leafPage {
+		return nil
+	}
 	if !ok || binary.NativeEndian.Uint64(page) != id {
 		return datadir.Corruptionf("database page %d is malformed", id)
 	}
@@ -119,7 +126,7 @@ func (c pageChecker) check(id uint64, low, high []byte, buf *[]byte) error {
 			next = elements[i+1].key
 		}
 		switch {
-		case bytes.Compare(e.key, low) < 0 || next != nil && bytes.Compare(e.key, next) >= 0:
+		case !c.linksOnly && (bytes.Compare(e.key, low) < 0 || next != nil && bytes.Compare(e.key, next) >= 0):
 			err = datadir.Corruptionf("database page %d has keys out of order", id)
 		case e.branch:
 			err = c.check(e.child, e.key, next, &childBuf)

@@ -99,6 +99,29 @@ func TestCorruptMetaPageDoesNotRollBackDatabase(t *testing.T) {
 	}
 }
 
+// A torn write can zero a child pointer. bbolt would follow it, like any cycle, until memory runs out.
+func TestReadOnlyOpenRejectsCycles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store := mustOpenSmall(t, dir)
+	s := testStores{LogStore: newTestLogStore(store)}
+	s.append(t, 1, 100, 1)
+	if err := errors.Join(store.Sync(), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	path, data := filepath.Join(dir, datadir.DatabaseFile), readFile(t, dir, datadir.DatabaseFile)
+	_, branch, _ := rootPages(t, path)
+	for _, child := range []int{0, branch / os.Getpagesize()} {
+		binary.NativeEndian.PutUint64(data[branch+pageHeaderSize+8:], uint64(child))
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := OpenDatabase(dir, true); !datadir.IsCorruption(err) {
+			t.Errorf("child page %d: got %v, want a corruption error", child, err)
+		}
+	}
+}
+
 func newTestLogStore(s wal.Store) *LogStore {
 	watchdog := &datadir.Watchdog{SlowAfter: time.Hour, StuckAfter: time.Hour}
 	return New(s, encryption.None, datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), nil), watchdog, nopHooks{})
@@ -178,7 +201,7 @@ func TestCheckPagesAcceptsValidDatabases(t *testing.T) {
 			logs, next = append(logs, &raft.Log{Index: next, Data: make([]byte, step.size)}), next+1
 		}
 		err = errors.Join(database.StoreLogs(logs), database.DeleteRange(0, next-1-step.keep), database.Close())
-		if err := errors.Join(err, checkPages(filepath.Join(dir, datadir.DatabaseFile))); err != nil {
+		if err := errors.Join(err, checkPages(filepath.Join(dir, datadir.DatabaseFile), false)); err != nil {
 			t.Fatalf("after %+v: %v", step, err)
 		}
 	}
