@@ -308,13 +308,6 @@ func TestChaosControlIsCaught(t *testing.T) {
 	}
 
 	b.cli(member, "namespace", "force-reconcile", "c2", "--yes")
-	// On a busy machine, the workload's short holds are too far apart to overlap by chance. A hold that is
-	// never released lasts for its TTL, like those of the silent holders in TestChaosMoves.
-	load.repeat(func(lock string) {
-		if g := load.acquireRaw(member, "red", lock, maxTTL); g != nil {
-			load.record(g.hold)
-		}
-	})
 	b.eventually(func(context.Context) error {
 		found := load.violations()
 		summary := fmt.Sprintf("%d double grants and %d falling tokens", len(found[doubleGrant]), len(found[fallingToken]))

@@ -46,8 +46,9 @@ type call struct {
 	url     string
 	header  http.Header
 	body    []byte
-	apply   directoryv1.ApplyRequest   // empty for another method
-	inspect directoryv1.InspectRequest // likewise
+	apply   directoryv1.ApplyRequest           // empty for another method
+	inspect directoryv1.InspectRequest         // likewise
+	check   directoryv1.CheckMembershipRequest // likewise
 }
 
 // trap stops the first call that matches, so that a fault hits an exact step of a move.
@@ -113,6 +114,8 @@ func (n *network) clientProxy(c *devcluster.Cluster, node *devcluster.Node) http
 			err = proto.Unmarshal(body, &call.inspect)
 		case directoryv1connect.DirectoryServiceApplyProcedure:
 			err = proto.Unmarshal(body, &call.apply)
+		case directoryv1connect.DirectoryServiceCheckMembershipProcedure:
+			err = proto.Unmarshal(body, &call.check)
 		}
 		if err != nil {
 			n.bed.Errorf("decode %s: %v", r.URL.Path, err)
@@ -123,10 +126,16 @@ func (n *network) clientProxy(c *devcluster.Cluster, node *devcluster.Node) http
 
 // relay delivers a call even if its sender has died or given up meanwhile.
 func (n *network) relay(w http.ResponseWriter, c *call) {
+	from := n.bed.clusters[0]
+	for _, member := range n.bed.clusters {
+		if member.Name == c.check.GetName() {
+			from = member
+		}
+	}
 	n.checkTrap(c, false)
 	n.gate.RLock()
-	n.gate.RUnlock()                                                  //nolint:staticcheck // only waits for the gate to open
-	n.awaitHealing("calls between clusters", c.to, n.bed.clusters[0]) // the directory takes part in every call
+	n.gate.RUnlock() //nolint:staticcheck // only waits for the gate to open
+	n.awaitHealing("calls between clusters", c.to, from)
 	status, header, body := n.deliver(c)
 	if status == http.StatusOK && n.checkTrap(c, true) {
 		w.WriteHeader(http.StatusBadGateway)
