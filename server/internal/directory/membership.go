@@ -15,7 +15,8 @@ const (
 	// maxPollGap is how long a member goes without a poll before it checks its membership.
 	maxPollGap = 2 * idleInterval
 	// A node that becomes a member's leader within startupPeriod of its start delays the commands of clients
-	// until its first check, but for at most startupTimeout. Later failovers are not delayed.
+	// until its first check has finished. They wait at most startupTimeout for the directory's response.
+	// Later failovers are not delayed.
 	startupPeriod  = 30 * time.Second
 	startupTimeout = time.Second
 )
@@ -26,7 +27,10 @@ func (n *Node) Admit(ctx context.Context) error {
 		select {
 		case <-n.startup.Done():
 		case <-time.After(startupTimeout):
-			n.endStartup()
+			if !n.takenOver.Load() {
+				n.endStartup()
+			}
+			<-n.startup.Done() // The commands of checkMembership have their own timeouts.
 		}
 	}
 	return n.enable(ctx)
@@ -63,6 +67,7 @@ func (n *Node) checkMembership(ctx context.Context) time.Duration {
 	// An error changes nothing, because a member keeps serving while the directory is down.
 	reply, _ := n.Transport.Call(ctx, n.Directory, req)
 	resp, _ := reply.(*dirv1.CheckMembershipResponse)
+	n.takenOver.Store(len(resp.GetTakenOver()) > 0)
 	for _, p := range resp.GetTakenOver() {
 		n.Logger.Error("this cluster was declared lost, and must stop serving a namespace", "namespace", p.GetNamespace(), "home", p.GetHome())
 		change := &dirv1.Place{Placement: &dirv1.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: away, Home: p.GetHome()}}

@@ -66,6 +66,7 @@ type Node struct {
 
 	startup    context.Context // done once Admit no longer waits for a membership check
 	endStartup context.CancelFunc
+	takenOver  atomic.Bool // the last membership check found namespaces to give up
 
 	// mu guards the fields below, which any failover may lose. It is never held during a call.
 	mu          sync.Mutex

@@ -153,17 +153,18 @@ func TestRegionalNamespaceAvoidsRemoteDirectory(t *testing.T) {
 	b.cycle(b.sdk("billing", b.clusters[1].Endpoints(), user), token)
 }
 
-// HF-31.10: the procedures of "A cluster that is lost for good" in docs/guides/sharding.md.
+// HF-31.10: the procedures of "A cluster that is lost for good" in docs/guides/sharding.md. The clusters are
+// secured, because they then commit an audit record before each change of a placement.
 func TestLostClustersAreForgotten(t *testing.T) {
 	t.Parallel()
-	b := newTestbed(t, devcluster.GroupConfig{Clusters: 3, Config: devcluster.Config{Nodes: 1}}).start()
+	b := newTestbed(t, devcluster.GroupConfig{Clusters: 3, Config: devcluster.Config{Nodes: 1, Secure: true}}).start()
 	directory, member := b.clusters[0], b.clusters[1]
 	b.cli(directory, "namespace", "create", "billing", "--cluster", "c2")
 	tokens := map[string]int64{}
 	useBoth := func() {
 		t.Helper()
 		for _, namespace := range []string{"billing", "unlisted"} {
-			client := b.sdk(namespace, directory.Endpoints())
+			client := b.sdk(namespace, directory.Endpoints(), holdfast.WithAuthToken(directory.Credentials.AdminToken))
 			for range 5 {
 				tokens[namespace] = b.cycle(client, tokens[namespace])
 			}
