@@ -56,6 +56,9 @@ func (s authService) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest
 	if err != nil {
 		return nil, err
 	}
+	if !action.IsCluster() && !state.Serves(namespace) { // Its roles are in its home's policy.
+		return nil, apierror.ToConnect(apierror.NotServed(namespace))
+	}
 	role := state.Policy.For(principal, groups).AllowedBy(action, namespace, req.GetName())
 	return &v1.CheckAccessResponse{Allowed: role != "", Role: role}, nil
 }

@@ -119,9 +119,10 @@ func TestEveryNamespacedMethodRedirects(t *testing.T) {
 		"Release": session + grant, "Renew": session + grant, "Convert": session + grant + `,"mode":"MODE_SHARED"`,
 		"RevokeGrant": session + grant + reason, "RequestRelease": session + grant + reason, "RevokeSession": session + reason,
 		"GetSession": session, "PreviewRevoke": session, "Freeze": reason, "SearchLocks": `,"query":"a"`,
+		"CheckAccess": `,"action":"lock"`,
 	}
 	for path, method := range apiMethods() {
-		concernsCluster := permissions["/holdfast.v1."+path].action != 0 || method.Parent().Name() == "NamespaceService" || method.Name() == "CheckAccess"
+		concernsCluster := permissions["/holdfast.v1."+path].action != 0 || method.Parent().Name() == "NamespaceService"
 		if method.Input().Fields().ByName("namespace") == nil || method.IsStreamingServer() || concernsCluster {
 			continue
 		}
@@ -132,6 +133,13 @@ func TestEveryNamespacedMethodRedirects(t *testing.T) {
 		if got := n.post(t, "", path, body); !strings.Contains(got, "unauthenticated") {
 			t.Errorf("%s without a credential: got %s, want unauthenticated", path, got)
 		}
+	}
+}
+
+// HF-30.10
+func TestAccessCheckOfClusterActionIsNotRedirected(t *testing.T) {
+	if got := newMemberNode(t, false).post(t, "", "AuthService/CheckAccess", `{"action":"operate"}`); !strings.Contains(got, `"allowed":true`) {
+		t.Errorf("got %s, want this cluster's decision", got)
 	}
 }
 
