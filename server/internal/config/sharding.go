@@ -50,6 +50,7 @@ func (c *Config) validateSharding() error {
 	case (s.CertFile == "") != (s.KeyFile == ""):
 		return Errorf(shardingHint, "--sharding-cert-file and --sharding-key-file must be set together")
 	}
+	names := map[string]string{} // by endpoint
 	for _, item := range s.Clusters {
 		name, endpoint, _ := strings.Cut(item, "=")
 		if !nodeNamePattern.MatchString(name) {
@@ -58,6 +59,11 @@ func (c *Config) validateSharding() error {
 		if err := c.checkClusterURL("--sharding-clusters", endpoint); err != nil {
 			return err
 		}
+		endpoint = strings.TrimSuffix(endpoint, "/")
+		if other, ok := names[endpoint]; ok && other != name {
+			return Errorf("each cluster needs its own URLs", "--sharding-clusters: %s is listed for both %s and %s", endpoint, other, name)
+		}
+		names[endpoint] = name
 	}
 	for _, endpoint := range s.Directory {
 		if err := c.checkClusterURL("--sharding-directory", endpoint); err != nil {

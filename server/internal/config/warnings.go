@@ -12,6 +12,9 @@ func (c *Config) Warnings(readFiles bool) (warnings []string) {
 	if c.AuthEnabled() && !c.Auth.HasAdmin() {
 		warnings = append(warnings, "neither --admin-token-file nor --auth-admins is set, so only roles in an existing policy give access")
 	}
+	if c.AuthEnabled() && c.Sharding.Name != "" && c.Sharding.TokenFile+c.Sharding.CertFile == "" {
+		warnings = append(warnings, "neither --sharding-token-file nor --sharding-cert-file is set, so secured clusters will reject this cluster's calls")
+	}
 	if !readFiles || !c.TLS.Enabled() {
 		return warnings
 	}
