@@ -73,6 +73,11 @@ func (r *Router) failed(at *Transport, err error) error {
 		r.lookingUp = true
 		r.seed.spawn(func(ctx context.Context) { r.lookUp(ctx, at) })
 	}
+	if at != r.seed && e.Unreachable() && e.Hint == "" { // the user may never have seen these addresses
+		explained := *e
+		explained.Hint = "the request was redirected to " + strings.Join(at.cfg.Endpoints, ", ") + "; check that cluster"
+		return &explained
+	}
 	return err
 }
 

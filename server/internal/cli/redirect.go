@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
@@ -21,6 +22,7 @@ type redirectState struct {
 	away         bool                             // rpcClient.nodes are not those of --endpoints
 	fallback     []*nodeClient                    // those of --endpoints if away, and otherwise of the last home
 	incarnations map[string]*failover.Incarnation // by cluster ID
+	home         []string                         // endpoints of the last redirect that was followed
 	hops         int                              // redirects followed so far
 }
 
@@ -60,6 +62,7 @@ func (c *rpcClient) followRedirect(from *nodeClient, home *holdfastv1.NamespaceH
 		}
 		first := state.hops / 2 % len(nodes) // if two clusters name each other, try another node each time
 		c.nodes = slices.Concat(nodes[first:], nodes[:first])
+		state.home = home.GetEndpoints()
 		state.hops++
 	case state.away: // --endpoints may lead to the same home under another address
 		c.useFallback()
@@ -68,6 +71,20 @@ func (c *rpcClient) followRedirect(from *nodeClient, home *holdfastv1.NamespaceH
 			"namespace %s is in cluster %s, but %v (REDIRECT_REFUSED)", home.GetNamespace(), home.GetCluster(), refusal)}
 	}
 	return nil
+}
+
+// addRedirectHint explains a failure to reach a cluster that --endpoints does not name.
+func (a *app) addRedirectHint(err error) error {
+	e := asExitError(err)
+	if a.rpc == nil || a.rpc.redirects.home == nil || e.code != exitUnavailable || e.detail != nil {
+		return err
+	}
+	hint := "the request was redirected to " + strings.Join(a.rpc.redirects.home, ", ")
+	if e.hint == unreachableHint || e.hint == "" {
+		e.hint = "check that cluster"
+	}
+	e.hint = hint + "; " + e.hint
+	return e
 }
 
 // useFallback alternates between the last home and --endpoints, either of which may be down. It does

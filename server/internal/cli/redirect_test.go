@@ -44,6 +44,17 @@ func TestCommandsFollowRedirects(t *testing.T) {
 	}
 }
 
+func TestUnreachableHomeIsNamed(t *testing.T) {
+	const home = "http://127.0.0.1:1"
+	endpoint := redirectingServer(t, func() string { return home })
+	for _, line := range []string{"get orders --timeout 2s", "bench --timeout 2s"} {
+		out, code := runAt(t, endpoint, line)
+		if code != exitUnavailable || !strings.Contains(out, "redirected to "+home) || strings.Contains(out, "--endpoints") {
+			t.Errorf("%s: exit code %d, output %q; want an error that names the redirect", line, code, out)
+		}
+	}
+}
+
 // HF-11.32
 func TestTokenReachesOnlyTrustedHosts(t *testing.T) {
 	t.Setenv("HOLDFAST_AUTH_TOKEN", "secret")

@@ -71,7 +71,7 @@ func run(ctx context.Context, version string, args []string, stdin io.Reader, st
 	if isCobraUsage(err) {
 		err = usageError(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
 	}
-	return reportError(stderr, a.format, a.improveAuthHint(a.tls.improveHint(a.addLockHint(err))))
+	return reportError(stderr, a.format, a.addRedirectHint(a.improveAuthHint(a.tls.improveHint(a.addLockHint(err)))))
 }
 
 func newRootCommand(a *app) *cobra.Command {
