@@ -74,7 +74,7 @@ func (p page) Warnings() []string {
 		}
 		for _, sample := range s.Samples {
 			if n := sample.Values[results.Failed]; n > 0 {
-				notes = append(notes, fmt.Sprintf("%s: %s operations failed with a load of %s", sample.Series, exact(n), exact(sample.X)))
+				notes = append(notes, fmt.Sprintf("%s operations failed while measuring %q at a load of %s", exact(n), sample.Series, exact(sample.X)))
 			}
 		}
 		return notes
