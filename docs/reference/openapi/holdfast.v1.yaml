@@ -2581,6 +2581,7 @@ components:
         - HISTORY_GAP_REASON_CORRUPTION
         - HISTORY_GAP_REASON_DROPPED
         - HISTORY_GAP_REASON_NOT_APPLIED
+        - HISTORY_GAP_REASON_MOVED
       description: HistoryGapReason is the reason why a node has no records of a period.
     holdfast.v1.HistoryInterval:
       type: object

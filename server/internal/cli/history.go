@@ -170,6 +170,7 @@ var gapExplanations = map[holdfastv1.HistoryGapReason]string{
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_CORRUPTION:  "they are corrupt; another node may have them",
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_DROPPED:     "its disk was full, failing or too slow; another node may have them",
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_NOT_APPLIED: "it has applied nothing later",
+	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_MOVED:       "the namespace has moved here from another cluster",
 }
 
 // printGaps writes to stdout, because gaps are part of the answer.

@@ -16,6 +16,7 @@ const (
 	Corruption
 	Dropped
 	NotApplied
+	Moved
 )
 
 const maxReportedGaps = 100
@@ -87,6 +88,19 @@ func (v view) gapsAffecting(since, until int64) []Gap {
 		return []Gap{before[len(before)-1], after[0]}
 	}
 	return within
+}
+
+// latestWallAt returns an upper bound on the wall time of a log entry. Only blocks have times, so it
+// is the end of the block or gap that contains the entry.
+func (v view) latestWallAt(index uint64) int64 {
+	for _, b := range v.blocks {
+		if b.From.Pos >= endOfEntry(index) {
+			return b.From.Wall
+		} else if b.To.Pos >= endOfEntry(index) {
+			return b.MaxWall
+		}
+	}
+	return v.newest().Wall
 }
 
 func toTime(wall int64) time.Time {

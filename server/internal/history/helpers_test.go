@@ -179,7 +179,7 @@ func (n *node) describe(p Page) (lines []string) {
 		lines = append(lines, strings.TrimSpace(fmt.Sprintln(span, in.SessionMetadata, verb, in.Claims, in.Result, in.RevokedBy, in.Reason)))
 	}
 	for _, g := range p.Gaps {
-		causes := [...]string{Retention: "retention", "snapshot", "corruption", "dropped", "not applied"}
+		causes := [...]string{Retention: "retention", "snapshot", "corruption", "dropped", "not applied", "moved"}
 		lines = append(lines, n.span(g.Start, g.End)+" "+causes[g.Cause])
 	}
 	return lines

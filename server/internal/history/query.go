@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
@@ -33,12 +34,13 @@ type Live struct {
 	Index     uint64
 	tenures   []locktable.Tenure
 	truncated bool
+	arrivedAt uint64 // index at which the namespace moved to this cluster, or 0
 }
 
 // Live copies what the query needs from the lock table.
 func (q *Query) Live(t *locktable.Table) Live {
 	tenures, truncated := t.Tenures(q.Namespace, q.Name, q.Subtree)
-	return Live{t.Index(), tenures, truncated}
+	return Live{t.Index(), tenures, truncated, t.AuthState().ArrivedAt(q.Namespace)}
 }
 
 // Interval is a hold or a wait. The fields are documented on holdfast.v1.HistoryInterval.
@@ -137,6 +139,11 @@ func (s *search) page() Page {
 	p := Page{
 		Intervals: s.found, Next: s.floor, Gaps: s.gapsAffecting(s.since, s.until),
 		OpenTruncated: s.live.truncated && len(s.gaps) > 0, Oldest: toTime(s.blocks[0].From.Wall), Newest: toTime(newest),
+	}
+	if s.live.arrivedAt != 0 {
+		if arrival := s.latestWallAt(s.live.arrivedAt); s.since <= arrival {
+			p.Gaps = slices.Insert(p.Gaps, 0, Gap{Cause: Moved, End: toTime(arrival)})
+		}
 	}
 	if s.since > newest || s.query.Stale && s.until > newest {
 		p.Gaps = append(p.Gaps, Gap{Cause: NotApplied, Start: p.Newest})

@@ -245,3 +245,16 @@ func (n *node) matchesState(q Query, state map[string]lt.Tenure, where string) (
 	}
 	return len(page.Gaps) == 0
 }
+
+// HF-20.4, HF-30.7
+func TestTimeBeforeMoveIsGap(t *testing.T) {
+	n := newNode(t)
+	n.apply(&lt.EnableSharding{Name: "west"}, &lt.Reconcile{})
+	n.apply(&lt.SetPlacement{Placement: lt.Placement{Namespace: namespace, Generation: 1, State: lt.Serving}}) // entry 3
+	n.flush()
+	n.cycle(n.session("a"), "job", 1)
+
+	n.want(Query{Name: "job"}, "5-6 a holds [job:X] released", "-3 moved")
+	n.want(n.instant("job", 2), "-3 moved")
+	n.want(n.instant("job", 4))
+}

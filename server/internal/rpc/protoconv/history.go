@@ -20,6 +20,7 @@ var gapReasons = map[history.Cause]v1.HistoryGapReason{
 	history.Corruption: v1.HistoryGapReason_HISTORY_GAP_REASON_CORRUPTION,
 	history.Dropped:    v1.HistoryGapReason_HISTORY_GAP_REASON_DROPPED,
 	history.NotApplied: v1.HistoryGapReason_HISTORY_GAP_REASON_NOT_APPLIED,
+	history.Moved:      v1.HistoryGapReason_HISTORY_GAP_REASON_MOVED,
 }
 
 // ParseHistoryQuery validates a GetHistory request.

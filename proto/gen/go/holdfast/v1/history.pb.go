@@ -94,6 +94,9 @@ const (
 	// The period follows the last entry that the node has applied: the read was stale, or asked about
 	// the future.
 	HistoryGapReason_HISTORY_GAP_REASON_NOT_APPLIED HistoryGapReason = 5
+	// The namespace has moved to this cluster, and history does not move with it (HF-30.7). The gap has
+	// no start, and can end up to 30 s after the move. No node of this cluster has the missing records.
+	HistoryGapReason_HISTORY_GAP_REASON_MOVED HistoryGapReason = 6
 )
 
 // Enum value maps for HistoryGapReason.
@@ -105,6 +108,7 @@ var (
 		3: "HISTORY_GAP_REASON_CORRUPTION",
 		4: "HISTORY_GAP_REASON_DROPPED",
 		5: "HISTORY_GAP_REASON_NOT_APPLIED",
+		6: "HISTORY_GAP_REASON_MOVED",
 	}
 	HistoryGapReason_value = map[string]int32{
 		"HISTORY_GAP_REASON_UNSPECIFIED": 0,
@@ -113,6 +117,7 @@ var (
 		"HISTORY_GAP_REASON_CORRUPTION":  3,
 		"HISTORY_GAP_REASON_DROPPED":     4,
 		"HISTORY_GAP_REASON_NOT_APPLIED": 5,
+		"HISTORY_GAP_REASON_MOVED":       6,
 	}
 )
 
@@ -675,14 +680,15 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\x13HistoryIntervalKind\x12%\n" +
 	"!HISTORY_INTERVAL_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aHISTORY_INTERVAL_KIND_HOLD\x10\x01\x12\x1e\n" +
-	"\x1aHISTORY_INTERVAL_KIND_WAIT\x10\x02*\xe0\x01\n" +
+	"\x1aHISTORY_INTERVAL_KIND_WAIT\x10\x02*\xfe\x01\n" +
 	"\x10HistoryGapReason\x12\"\n" +
 	"\x1eHISTORY_GAP_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cHISTORY_GAP_REASON_RETENTION\x10\x01\x12\x1f\n" +
 	"\x1bHISTORY_GAP_REASON_SNAPSHOT\x10\x02\x12!\n" +
 	"\x1dHISTORY_GAP_REASON_CORRUPTION\x10\x03\x12\x1e\n" +
 	"\x1aHISTORY_GAP_REASON_DROPPED\x10\x04\x12\"\n" +
-	"\x1eHISTORY_GAP_REASON_NOT_APPLIED\x10\x052_\n" +
+	"\x1eHISTORY_GAP_REASON_NOT_APPLIED\x10\x05\x12\x1c\n" +
+	"\x18HISTORY_GAP_REASON_MOVED\x10\x062_\n" +
 	"\x0eHistoryService\x12M\n" +
 	"\n" +
 	"GetHistory\x12\x1e.holdfast.v1.GetHistoryRequest\x1a\x1f.holdfast.v1.GetHistoryResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
