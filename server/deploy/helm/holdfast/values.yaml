@@ -182,7 +182,8 @@ priorityClassName: ""
 podLabels: {}
 podAnnotations: {}
 
-# These apply to servers, gateways, the restore check and recovery.
+# These apply to servers, gateways, the restore check and recovery. The check that precedes an upgrade does
+# not see them, so put settings in config, and only secrets here.
 extraEnv: []
 extraEnvFrom: []
 extraVolumes: []

@@ -43,6 +43,9 @@
 {{- if and $limit (gt (float64 (include "holdfast.quantity" $request)) (float64 (include "holdfast.quantity" $limit))) }}
 {{- fail (printf "%s.requests.%s must not exceed its limit (%v)" $field $resource $limit) }}
 {{- end }}
+{{- if and $limit (eq $resource "memory") (lt (float64 (include "holdfast.quantity" $limit)) (float64 (include "holdfast.quantity" "256Mi"))) }}
+{{- fail (printf "%s.limits.memory must be at least 256Mi" $field) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if gt (int .gateways.autoscaling.minReplicas) (int .gateways.autoscaling.maxReplicas) }}
@@ -50,6 +53,14 @@
 {{- end }}
 {{- if and .gateways.autoscaling.enabled (not (and .gateways.enabled (dig "resources" "requests" "cpu" "" .gateways))) }}
 {{- fail "gateways.autoscaling requires gateways.enabled and gateways.resources.requests.cpu" }}
+{{- end }}
+
+{{- $admitsAddresses := not .networkPolicy.enabled }}
+{{- range .networkPolicy.clients }}
+{{- $admitsAddresses = or $admitsAddresses (hasKey . "ipBlock") }}
+{{- end }}
+{{- if and (not $admitsAddresses) (or (ne .service.type "ClusterIP") (and .gateways.enabled (ne .gateways.service.type "ClusterIP"))) }}
+{{- fail "the network policy would block the clients of a LoadBalancer or NodePort Service: add an ipBlock to networkPolicy.clients" }}
 {{- end }}
 
 {{- if .metrics.serviceMonitor.enabled }}
@@ -61,15 +72,23 @@
 {{- end }}
 {{- end }}
 
-{{- range list "dir" "name" "zone" "gateway" "standby" "bootstrap" "bootstrap_expect" "join" "rejoin" "listen" "client_port" "advertise" "insecure" "encryption" }}
-{{- if hasKey $config . }}
-{{- fail (printf "config.%s is managed by the chart; see values.yaml" .) }}
+{{- $variables := list }}
+{{- range .extraEnv }}
+{{- $variables = append $variables .name }}
 {{- end }}
-{{- end }}
-{{- range list "client.listen" "peer.listen" "peer.advertise" "admin.listen" "tls.dir" "auth.enabled" "auth.admin_token" "auth.admin_token_file" "backup.url" }}
+{{- $managed := list "dir" "name" "zone" "gateway" "standby" "bootstrap" "bootstrap_expect" "join" "rejoin" "listen" "client_port" "advertise" "insecure" "encryption" }}
+{{- range concat $managed (list "client.listen" "peer.listen" "peer.advertise" "admin.listen" "tls.dir" "auth.enabled" "auth.admin_token" "auth.admin_token_file" "backup.url") }}
 {{- $path := splitList "." . }}
-{{- if hasKey (get $config (first $path) | default dict) (last $path) }}
+{{- $section := $config }}
+{{- range initial $path }}
+{{- $section = get $section . | default dict }}
+{{- end }}
+{{- if hasKey $section (last $path) }}
 {{- fail (printf "config.%s is managed by the chart; see values.yaml" .) }}
+{{- end }}
+{{- $variable := printf "HOLDFAST_%s" (upper (join "_" $path)) }}
+{{- if has $variable $variables }}
+{{- fail (printf "extraEnv: %s is managed by the chart; see values.yaml" $variable) }}
 {{- end }}
 {{- end }}
 
