@@ -12,13 +12,18 @@ resource "aws_network_interface" "node" {
   }
 }
 
+locals {
+  default_volume = { size = 32, iops = 3000, throughput = 125 }
+  volume         = merge(local.default_volume, var.volume)
+}
+
 resource "aws_ebs_volume" "data" {
   for_each          = local.nodes
   availability_zone = each.value.availability_zone
   type              = "gp3"
-  size              = var.volume.size
-  iops              = var.volume.iops
-  throughput        = var.volume.throughput
+  size              = local.volume.size
+  iops              = local.volume.iops
+  throughput        = local.volume.throughput
   encrypted         = true
   kms_key_id        = aws_kms_key.this.arn
   tags              = merge(local.tags, { Name = "${var.name}-${each.key}" })

@@ -93,24 +93,24 @@ variable "ami_id" {
 
 variable "volume" {
   description = "Size in GiB, IOPS, and throughput in MiB/s of each node's gp3 data volume."
-  type = object({
-    size       = optional(number, 32)
-    iops       = optional(number, 3000)
-    throughput = optional(number, 125)
-  })
-  default  = {}
-  nullable = false
+  type        = map(number) # An object type would silently drop a misspelled attribute.
+  default     = {}
+  nullable    = false
 
   validation {
-    condition     = var.volume.size >= 10 && var.volume.size <= 16384
+    condition     = length(setsubtract(keys(var.volume), ["size", "iops", "throughput"])) == 0
+    error_message = "volume can have only size, iops and throughput."
+  }
+  validation {
+    condition     = try(var.volume.size >= 10 && var.volume.size <= 16384, true)
     error_message = "volume.size must be between 10 and 16384 GiB."
   }
   validation {
-    condition     = var.volume.iops >= 3000 && var.volume.iops <= min(16000, 500 * var.volume.size)
+    condition     = try(var.volume.iops >= 3000 && var.volume.iops <= min(16000, 500 * merge(local.default_volume, var.volume).size), true)
     error_message = "volume.iops must be between 3000 and 16000, and at most 500 per GiB."
   }
   validation {
-    condition     = var.volume.throughput >= 125 && var.volume.throughput <= min(1000, var.volume.iops / 4)
+    condition     = try(var.volume.throughput >= 125 && var.volume.throughput <= min(1000, merge(local.default_volume, var.volume).iops / 4), true)
     error_message = "volume.throughput must be between 125 and 1000 MiB/s, and at most a quarter of the IOPS."
   }
 }
@@ -158,7 +158,7 @@ variable "alarm_actions" {
 
   validation {
     condition     = length(var.alarm_actions) <= 5 && alltrue([for a in var.alarm_actions : startswith(a, "arn:")])
-    error_message = "alarm_actions must list at most 5 ARNs."
+    error_message = "alarm_actions must have at most 5 entries, and each must be an ARN that starts with arn:."
   }
 }
 
@@ -191,6 +191,10 @@ variable "settings" {
       for section, value in var.settings : [section, [for key in try(keys(value), []) : "${section}.${key}"]]
     ]), []))) == 0
     error_message = "settings must not contain the keys that the module manages: ${join(", ", local.reserved_settings)}."
+  }
+  validation {
+    condition     = try(length(regexall("^([1-4]?[0-9]|5[0-5])s$", var.settings.drain)) > 0, true)
+    error_message = "settings.drain must be written in seconds and be at most 55s, because systemd kills the server after 60s."
   }
 }
 

@@ -126,6 +126,9 @@ func TestInvalidVariablesFailThePlan(t *testing.T) {
 		`instance_type = "t4g.nano"`: "at least 2 GiB",
 		`volume = { size = 8 }`:      "volume.size must",
 		fmt.Sprintf(`settings = { drain = %q }`, strings.Repeat("x", 6200)): "at most 6 KiB",
+	}, {
+		`volume = { size_gb = 100 }`:    "only size, iops and throughput",
+		`settings = { drain = "120s" }`: "at most 55s",
 	}} {
 		var lines, messages []string
 		for line, message := range cases {
