@@ -2,7 +2,9 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -50,7 +52,11 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 			if err != nil {
 				return err
 			}
-			for _, warning := range settings.Warnings(!skipFiles) {
+			warnings := settings.Warnings(!skipFiles)
+			if !skipFiles && !settings.Bootstrap && len(settings.Join) == 0 && isMissingOrEmpty(settings.Dir) {
+				warnings = append(warnings, "the data directory is empty, so the node will not start until you set bootstrap or join")
+			}
+			for _, warning := range warnings {
 				fmt.Fprintln(a.stderr, "warning:", printable(warning))
 			}
 			return a.printCheckedSettings(settings, show)
@@ -61,6 +67,11 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 	cmd.Flags().BoolVar(&skipFiles, "skip-files", false, "do not read the files that the settings refer to")
 	cmd.Flags().BoolVar(&show, "print", false, "print the effective settings, without secrets")
 	return cmd
+}
+
+func isMissingOrEmpty(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0
 }
 
 // loadSettings reads and validates the settings of `server`.

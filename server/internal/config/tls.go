@@ -2,6 +2,8 @@ package config
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"time"
 
@@ -64,7 +66,9 @@ func (f tlsFiles) or(defaults tlsFiles) tlsFiles {
 
 func (f tlsFiles) open(nodes certstore.Identities) (*certstore.Store, error) {
 	store, err := certstore.Open(certstore.Config{CertFile: f.cert, KeyFile: f.key, CAFile: f.ca, Nodes: nodes})
-	if err != nil {
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, Errorf("the user that runs the node must be able to read the files and their directory", "cannot load TLS files: %v", err)
+	} else if err != nil {
 		return nil, Errorf(tlsHint, "cannot load TLS files: %v", err)
 	}
 	return store, nil
