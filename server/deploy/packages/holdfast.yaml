@@ -1,5 +1,6 @@
-# The configuration of a Holdfast node. `man holdfast-server` lists the settings, and HOLDFAST_*
-# variables in /etc/holdfast/holdfast.env override this file. Check your changes with:
+# The configuration of a Holdfast node. `man holdfast-server` describes the settings as flags, and
+# `holdfast config check FILE --print` shows their keys. HOLDFAST_* variables in
+# /etc/holdfast/holdfast.env override this file. Check your changes with:
 #
 #   sudo -u holdfast holdfast config check /etc/holdfast/holdfast.yaml
 #
