@@ -38,7 +38,8 @@ func diskFull(r *round) (func() error, error) {
 			r.countEffect("disk-full: node stopped")
 			r.archiveLog(i)
 		}
-		return os.Remove(filler)
+		// Without the sync, a power loss that follows would bring the file back.
+		return errors.Join(os.Remove(filler), run("sync", "-f", r.node(i).Dir))
 	}, nil
 }
 
