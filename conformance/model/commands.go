@@ -409,10 +409,10 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 	if reason := t.prevent(r); reason != "" {
 		return rejected(reason), nil
 	}
-	r.Frozen = t.frozen(r)
+	r.Suspended = t.suspension(r, true)
 	i := t.insertionIndex(t.Queue, r)
 	blockers := t.blockers(r, i)
-	if len(blockers) == 0 && !r.Deferred {
+	if len(blockers) == 0 && r.Suspended == "" {
 		t.changed = true
 		t.countPasses(r, t.Queue[i:])
 		kind := "granted"
@@ -433,6 +433,9 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 		if limit := t.maxWaiters(r, c.Name); len(waiters) >= int(limit) {
 			return Result{Outcome: "REJECTED", Rejection: "QUEUE_FULL", Name: c.Name, Limit: limit}, nil
 		}
+	}
+	if t.hasTooManyDeclaredWaiters(r) {
+		return rejected("DECLARATION_LIMIT"), nil
 	}
 	if rejection, over := t.overQuota(r.Session, "waiters"); over {
 		return rejection, nil

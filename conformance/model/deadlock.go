@@ -16,7 +16,7 @@ type edge struct {
 
 func (t *Table) edges(namespace string) (all []edge) {
 	for i, r := range t.Queue {
-		if r.Session.Namespace == namespace && !r.Deferred {
+		if r.Session.Namespace == namespace && r.Suspended == "" {
 			for _, o := range t.blockers(r, i) {
 				if o.Kind != "tombstone" && !o.ending && !o.permits {
 					all = append(all, t.withChildren(edge{r.Owner, r, i, o})...)

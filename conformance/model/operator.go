@@ -31,19 +31,9 @@ func (t *Table) control(c Command) Result {
 	}
 	t.Freezes = sorted(others, func(a, b Freeze) int { return strings.Compare(a.Prefix, b.Prefix) })
 	if c.Kind == "Thaw" || !exists {
-		t.refreeze(c.Namespace)
+		t.reviewAndServe(c.Namespace)
 	}
 	return Result{Outcome: "DONE"}
-}
-
-// refreeze decides again which waiters of a namespace are frozen, and serves it.
-func (t *Table) refreeze(namespace string) {
-	for _, r := range t.Queue {
-		if r.Session.Namespace == namespace {
-			r.Frozen = t.frozen(r)
-		}
-	}
-	t.serve(namespace)
 }
 
 func isIntention(m Mode) bool { return m == IS || m == IX }
@@ -78,18 +68,6 @@ func (t *Table) freezeBlockers(r *Request) []blockerInfo {
 	return nil
 }
 
-func (t *Table) frozen(r *Request) bool {
-	return t.drained(r) || t.freezeBlockers(r) != nil && t.inheritedToken(&Request{Parents: r.Parents, Claims: r.named()}) == 0
-}
-
-// activeClaims returns the claims with which a request takes part in conflicts.
-func (r *Request) activeClaims() []Claim {
-	if r.Frozen || r.Deferred {
-		return nil
-	}
-	return r.Claims
-}
-
 // requestRelease executes a RequestRelease whose time limit is c.Wait (HF-28.10).
 func (t *Table) requestRelease(g *Grant, c Command) Result {
 	n := Notice{"operator", c.Reason, g.Notice.Deadline}
@@ -112,7 +90,7 @@ func (t *Table) notify(g *Grant, n Notice) {
 func (t *Table) notifyContention() {
 	for _, g := range t.Grants {
 		wants := func(r *Request) bool {
-			if r.Deferred && !r.Frozen && r.Session.Namespace == g.Session.Namespace && g.Declaration.ID != "" {
+			if r.deferred() && r.Session.Namespace == g.Session.Namespace && g.Declaration.ID != "" {
 				return r.Declaration.in(r.Session) != g.Declaration.in(g.Session) && compete(withImplied(r.Declaration.Claims), g.Claims)
 			}
 			return r.Session.Namespace == g.Session.Namespace && slices.ContainsFunc(r.activeClaims(), func(c Claim) bool {

@@ -114,7 +114,7 @@ func (t *Table) place(namespace string, p Placement, floor int64) Result {
 	if p.State == "away" && old.State != "away" {
 		result.Revision = t.forget(namespace, old.State == "sealed")
 	}
-	t.refreeze(namespace)
+	t.reviewAndServe(namespace)
 	return result
 }
 
@@ -146,9 +146,4 @@ func (t *Table) drained(r *Request) bool {
 	return state == "revoking" || state == "draining" && !slices.ContainsFunc(t.Grants, func(g *Grant) bool {
 		return g.Owner == r.Owner || r.nestedIn(g) || r.Declaration.ID != "" && r.Declaration.in(r.Session) == g.Declaration.in(g.Session)
 	})
-}
-
-func drainBlockers(r *Request) []blockerInfo {
-	first := r.named()[0]
-	return []blockerInfo{{Blocker: Blocker{Kind: "freeze", Name: first.Name, Mode: first.Mode, Reason: moveReason}, ending: true}}
 }

@@ -41,7 +41,8 @@ func (t *Table) jobs(namespace string) map[jobID]job {
 	}
 	for _, r := range sorted(t.Queue, byArrival) {
 		update(r.Declaration, r.Session, func(j *job) {
-			if j.requests = append(j.requests, r); !r.Deferred {
+			j.requests = append(j.requests, r)
+			if r.Suspended == "" {
 				j.allocated = append(j.allocated, r.Claims...)
 			}
 		})
@@ -97,7 +98,7 @@ func (j job) canFinish(others []job) bool {
 }
 
 func (j job) deferredBefore(r *Request) *Request {
-	return find(j.requests, func(w *Request) bool { return w.Deferred && byArrival(w, r) < 0 })
+	return find(j.requests, func(w *Request) bool { return w.deferred() && byArrival(w, r) < 0 })
 }
 
 // admissible implements HF-29.7.
@@ -133,7 +134,7 @@ func (t *Table) prevent(r *Request) string {
 	own, others := t.jobOf(r)
 	all := slices.Concat(own.allocated, r.Claims)
 	for _, w := range own.requests {
-		if w.Deferred {
+		if w.Suspended != "" {
 			all = append(all, w.Claims...)
 		}
 	}
@@ -142,12 +143,16 @@ func (t *Table) prevent(r *Request) string {
 			return "DECLARATION_VIOLATED"
 		}
 	}
-	r.Deferred = !t.admissible(r)
-	if limit := t.tuning.Declarations; len(others) >= limit || len(own.grants)+len(own.requests) >= limit ||
-		r.Deferred && r.Command.Wait > 0 && len(t.deferredIn(r.Session.Namespace)) >= limit {
+	if limit := t.tuning.Declarations; len(others) >= limit || len(own.grants)+len(own.requests) >= limit {
 		return "DECLARATION_LIMIT"
 	}
 	return ""
+}
+
+// hasTooManyDeclaredWaiters reports whether r must not wait (HF-29.10).
+func (t *Table) hasTooManyDeclaredWaiters(r *Request) bool {
+	declared := without(t.Queue, func(w *Request) bool { return w.Declaration.ID == "" || w.Session.Namespace != r.Session.Namespace })
+	return r.Declaration.ID != "" && len(declared) >= 4*t.tuning.Declarations
 }
 
 // declare sets the declaration of an acquire, and reports whether it is consistent (HF-29.5).
@@ -200,22 +205,22 @@ func (t *Table) violatesEnforcedOrder(r *Request) bool {
 }
 
 func (t *Table) deferredIn(namespace string) []*Request {
-	return sorted(without(t.Queue, func(r *Request) bool { return !r.Deferred || r.Session.Namespace != namespace }), byArrival)
+	return sorted(without(t.Queue, func(r *Request) bool { return !r.deferred() || r.Session.Namespace != namespace }), byArrival)
 }
 
 // examineDeferred runs at the end of a batch (HF-29.7, HF-29.8).
 func (t *Table) examineDeferred() {
 	namespaces := map[string]bool{}
 	for _, r := range t.Queue {
-		if r.Deferred {
+		if r.deferred() {
 			namespaces[r.Session.Namespace] = true
 		}
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(namespaces)) {
 		stalled := t.stalled(namespace)
 		for _, r := range t.deferredIn(namespace) {
-			if slices.Contains(t.Queue, r) && (t.admissible(r) || stalled[r.Declaration.in(r.Session)] && t.exposed(r)) {
-				t.Queue, r.Deferred = drop(t.Queue, r), false
+			if slices.Contains(t.Queue, r) && r.deferred() && (t.admissible(r) || stalled[r.Declaration.in(r.Session)] && t.exposed(r)) {
+				t.Queue, r.Suspended = drop(t.Queue, r), ""
 				t.move(r, t.insertionIndex(t.Queue, r))
 				t.enforcePassLimit()
 				t.serve(namespace)
@@ -238,7 +243,7 @@ func (t *Table) stalled(namespace string) map[jobID]bool {
 	}
 	for id, j := range jobs {
 		if slices.ContainsFunc(t.Queue, func(w *Request) bool {
-			return !w.Deferred && (j.hasOwner(w.Owner) || slices.ContainsFunc(j.grants, func(g *Grant) bool { return slices.Contains(w.Parents, g.ID) }))
+			return !w.deferred() && (j.hasOwner(w.Owner) || slices.ContainsFunc(j.grants, func(g *Grant) bool { return slices.Contains(w.Parents, g.ID) }))
 		}) {
 			mark(id)
 		}
@@ -256,7 +261,7 @@ func (t *Table) exposed(r *Request) bool {
 		held = append(held, g.Claims...)
 	}
 	return slices.ContainsFunc(t.Queue, func(w *Request) bool {
-		return !w.Deferred && !w.Frozen && w.Session.Namespace == r.Session.Namespace && slices.ContainsFunc(held, func(c Claim) bool {
+		return w.Suspended == "" && w.Session.Namespace == r.Session.Namespace && slices.ContainsFunc(held, func(c Claim) bool {
 			return !compatible(c.Mode, modeOf(w.Claims, c.Name)) || combined(w.Claims, c.Name).Take > 0
 		})
 	})
@@ -272,7 +277,7 @@ func (t *Table) rivals(r *Request) (all []blockerInfo) {
 			if compete([]Claim{c}, j.allocated) {
 				b.Mode = combined(j.allocated, c.Name).Mode
 				g = find(j.grants, func(g *Grant) bool { return modeOf(g.Claims, c.Name) != None })
-				w = find(j.requests, func(w *Request) bool { return !w.Deferred && modeOf(w.Claims, c.Name) != None })
+				w = find(j.requests, func(w *Request) bool { return w.Suspended == "" && modeOf(w.Claims, c.Name) != None })
 			} else if w == nil || own.allocated != nil || !compete([]Claim{c}, j.declared) {
 				continue
 			}

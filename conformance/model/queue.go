@@ -28,11 +28,8 @@ type blockerInfo struct {
 // (HF-4.2, HF-4.3). Checking each grant separately is equivalent to checking the effective mode of
 // each owner.
 func (t *Table) blockers(r *Request, index int) (holders []blockerInfo) {
-	if r.Deferred && !r.Frozen {
-		return t.rivals(r)
-	}
-	if r.Frozen {
-		return slices.Concat(t.freezeBlockers(r), drainBlockers(r))[:1]
+	if r.Suspended != "" {
+		return t.suspensionBlockers(r)
 	}
 	var tombstones, waiters []blockerInfo
 	for _, c := range r.Claims {
@@ -64,7 +61,7 @@ func (t *Table) blockers(r *Request, index int) (holders []blockerInfo) {
 			}
 		}
 	}
-	return slices.Concat(t.graceBlockers(r), holders, tombstones, waiters, t.permitBlockers(r, index))
+	return slices.Concat(holders, tombstones, waiters, t.permitBlockers(r, index))
 }
 
 // conflict reports whether two requests have incompatible, unsatisfied claims on a name (HF-4.3).
@@ -81,7 +78,7 @@ func (t *Table) Position(r *Request, name string) int {
 }
 
 func (t *Table) grantable(r *Request) bool {
-	return !r.Deferred && len(t.blockers(r, slices.Index(t.Queue, r))) == 0
+	return r.Suspended == "" && len(t.blockers(r, slices.Index(t.Queue, r))) == 0
 }
 
 // outranks reports whether a has a higher queue rank than b (HF-4.4).

@@ -54,15 +54,6 @@ func (t *Table) protect(s *Session) {
 	}
 }
 
-// graceBlockers returns the blocker that every request has during the grace period (HF-23.3).
-func (t *Table) graceBlockers(r *Request) []blockerInfo {
-	if t.GraceEnd == 0 {
-		return nil
-	}
-	first := slices.MinFunc(r.Command.Claims, byName)
-	return []blockerInfo{{Blocker: Blocker{Kind: "grace period", Name: first.Name, Mode: X}, ending: true}}
-}
-
 // endGrace ends a grace period that is due. Namespaces with grantable waiters join the backlog in name
 // order.
 func (t *Table) endGrace() {
@@ -70,6 +61,9 @@ func (t *Table) endGrace() {
 		return
 	}
 	t.GraceEnd = 0
+	for _, r := range t.Queue {
+		t.review(r)
+	}
 	for _, r := range sorted(t.Queue, func(a, b *Request) int { return cmp.Compare(a.Session.Namespace, b.Session.Namespace) }) {
 		if item := (workItem{label: r.Session.Namespace}); t.grantable(r) && !slices.Contains(t.backlog, item) {
 			t.backlog = append(t.backlog, item)

@@ -63,10 +63,9 @@ type (
 		Converts                    *Grant
 		Parents                     []int64      // HF-5.4
 		decided, Final              Result       // the outcome before and after it is emitted
-		Frozen                      bool         // HF-28.7
+		Suspended                   string       // the reason why it is held back, or empty (HF-4.13)
 		defaults                    LockSettings // from the policy on arrival (HF-28.6)
 		Declaration                 Declaration
-		Deferred                    bool // HF-29.7
 	}
 	// Deadlock describes a resolved deadlock (HF-8.5).
 	Deadlock struct {
@@ -282,7 +281,9 @@ func (t *Table) isPending(e workItem) bool {
 func (t *Table) grantWaiters(namespace string) bool {
 	for {
 		r := find(t.Queue, func(r *Request) bool { return r.Session.Namespace == namespace && t.grantable(r) })
-		if r != nil && t.budget > 0 {
+		if r != nil && t.suspension(r, false) != "" {
+			r.Suspended = t.suspension(r, false)
+		} else if r != nil && t.budget > 0 {
 			t.budget--
 			t.Queue = drop(t.Queue, r)
 			t.finish(r, t.grant(r))

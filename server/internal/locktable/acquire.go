@@ -125,14 +125,12 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	deferred, ok := t.checkPrevention(&spec, c.WaitLimit)
-	if !ok {
+	if !t.checkPrevention(&spec, c.WaitLimit) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	frozen := t.freezeCount > 0 && t.isFrozen(ns.name, named, spec.parents) ||
-		len(t.draining) > 0 && t.isDrained(o, spec.parents, spec.Declaration)
-	if !frozen && !deferred && !t.inGrace() && isUncontended(o, claims, locks) {
+	suspension := t.suspensionOf(&requestInfo{owner: o, named: named, parents: spec.parents, declaration: spec.Declaration, arrival: t.at})
+	if suspension == notSuspended && isUncontended(o, claims, locks) {
 		t.grantImmediately(s, c, &spec, digest)
 		t.grantWaitersOrDefer(ns)
 		return
@@ -141,7 +139,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, deadline: t.globals.time + c.WaitLimit, priority: c.Priority,
 		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
-		noReentry: c.NoReentry, parents: spec.parents, ns: ns, owner: o, frozen: frozen, deferred: deferred,
+		noReentry: c.NoReentry, parents: spec.parents, ns: ns, owner: o, suspension: suspension,
 	}
 	r.pureConversion = ns.isPureConversion(o, named)
 	r.initEntries(claims, locks)
@@ -213,10 +211,7 @@ func (r *request) initEntries(claims []Claim, locks []*lock) {
 		if c.takesPermits() {
 			l.ensureSemaphore(c.Permits)
 		}
-		r.entries[i] = queueEntry{request: r, lock: l, mode: c.Mode, take: c.Take}
-		if r.isSuspended() {
-			r.entries[i] = queueEntry{request: r, lock: l, pins: c.takesPermits()}
-		}
+		r.entries[i] = queueEntry{request: r, lock: l, wanted: c.Mode, wantedTake: c.Take}
 	}
 }
 
@@ -255,7 +250,7 @@ func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 		if r.converts != 0 {
 			t.result.Converting = r.named[0].Name
 		}
-	case !t.rejectIfQueueFull(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
+	case !t.rejectIfQueueFull(r) && t.checkDeclaredWait(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
 		t.startWait(r)
 		return
 	}

@@ -9,17 +9,11 @@ const maxBlockers = 16
 // number (HF-4.2). Holders come first, then tombstones, then waiters. Each group is sorted by lock
 // name, then by grant ID or queue order. The blockers of permits follow (HF-27.8).
 func (r *request) blockers() (position int, blockers []Blocker, total int) {
-	if r.frozen {
-		return 1, []Blocker{r.freezeBlocker()}, 1
-	}
-	if r.deferred {
-		return r.rivals()
+	if r.isSuspended() {
+		blockers, total = r.suspensionBlockers()
+		return 1, blockers, total
 	}
 	blockers = make([]Blocker, 0, min(r.blockerUpperBound(), maxBlockers))
-	if t := r.ns.t; t.inGrace() {
-		blockers = append(blockers, Blocker{Kind: GracePeriod, Name: r.named[0].Name, Mode: X, Remaining: t.GraceRemaining()})
-		total++
-	}
 	for i := range r.entries {
 		qe := &r.entries[i]
 		l := qe.lock

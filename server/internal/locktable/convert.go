@@ -93,8 +93,12 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	r.frozen = t.freezeCount > 0 && t.isFrozen(s.namespace, r.named, r.parents)
+	// If the grant's other claims already imply the new mode, the upgrade has no queue entries. It takes
+	// nothing that the grant does not hold, so it must not be suspended.
 	changed := g.upgradeClaims(to)
+	if len(changed) > 0 {
+		r.suspension = t.suspensionOf(&requestInfo{owner: o, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: t.at})
+	}
 	r.initEntries(changed, s.ns.findAll(changed))
 	t.grantOrQueue(r, c.WaitLimit, func() {
 		t.upgrade(g, to)

@@ -13,6 +13,9 @@ const MaxDeclaredNames = 64
 // maxDeclarations is the default and the maximum of Tuning.Declarations.
 const maxDeclarations = 256
 
+// waitersPerDeclaration is the ratio of the limits on declared waiters and on declarations (HF-29.10).
+const waitersPerDeclaration = 4
+
 // Declaration states the most that a job holds at a time (HF-29.5). Every grant and request of the job
 // carries it, so it needs no record of its own. It is never modified.
 type Declaration struct {
@@ -58,12 +61,12 @@ func (t *Table) requireAcquire(c *Acquire, namespace string) bool {
 		(c.Declaration == nil || t.requireLock(&c.Caller, namespace, c.Declaration.Claims))
 }
 
-// checkPrevention applies section 29 to a new acquire. If ok is false, it has rejected the command.
+// checkPrevention applies section 29 to a new acquire. If it returns false, it has rejected the command.
 // Otherwise spec has the declaration to store.
-func (t *Table) checkPrevention(spec *grantSpec, wait Millis) (deferred, ok bool) {
+func (t *Table) checkPrevention(spec *grantSpec, wait Millis) bool {
 	if wait > 0 && (spec.owner.grants > 0 || spec.parents != nil) {
 		if !t.checkRanks(spec.owner, spec.parents, spec.named) {
-			return false, false
+			return false
 		}
 		if spec.Declaration == nil {
 			t.observeOrder(spec.owner, spec.parents, spec.named)
@@ -71,24 +74,23 @@ func (t *Table) checkPrevention(spec *grantSpec, wait Millis) (deferred, ok bool
 	}
 	if spec.Declaration == nil || t.reentersUndeclaredParent(spec) {
 		spec.Declaration = nil
-		return false, true
+		return true
 	}
 	if spec.Declaration = t.resolveDeclaration(spec); spec.Declaration == nil {
-		return false, false
+		return false
 	}
-	return t.checkDeclared(spec.owner.session, spec.Declaration, spec.expanded, wait)
+	return t.checkDeclared(spec.owner.session, spec.Declaration, spec.expanded)
 }
 
 // checkUpgradePrevention is checkPrevention for an upgrade, which has the declaration of its grant.
-func (t *Table) checkUpgradePrevention(r *request, wait Millis) (ok bool) {
+func (t *Table) checkUpgradePrevention(r *request, wait Millis) bool {
 	if wait > 0 && !t.checkRanks(r.owner, r.parents, r.named) {
 		return false
 	}
 	if r.Declaration = r.grant.Declaration; r.Declaration == nil {
 		return true
 	}
-	r.deferred, ok = t.checkDeclared(r.session, r.Declaration, expandClaims(nil, r.named), wait)
-	return ok
+	return t.checkDeclared(r.session, r.Declaration, expandClaims(nil, r.named))
 }
 
 func (t *Table) reentersUndeclaredParent(spec *grantSpec) bool {
@@ -141,9 +143,8 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 	return &Declaration{ID: strings.Clone(id), Claims: claims}
 }
 
-// checkDeclared checks a new request against its declaration and the limits, and decides whether it is
-// deferred (HF-29.5, HF-29.7, HF-29.10).
-func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim, wait Millis) (deferred, ok bool) {
+// checkDeclared checks a new request against its declaration and the limits (HF-29.5, HF-29.10).
+func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool {
 	b, limit := &s.ns.banker, t.tuning.Declarations
 	j := s.ensureJob(d)
 	defer b.removeIfIdle(j)
@@ -151,22 +152,30 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim, wait
 		switch n := j.need(c.Name); {
 		case n == nil || !n.Mode.Covers(c.Mode):
 			t.rejectWithDetail(DeclarationViolated, "%s on %s is not declared", c.Mode, c.Name)
-			return false, false
+			return false
 		case c.Take > 0 && (n.requested+c.Take > n.Take || c.Permits != n.Permits):
 			t.rejectWithDetail(DeclarationViolated, "it would take %d of %d permits of %s, but declares %d of %d",
 				n.requested+c.Take, c.Permits, c.Name, n.Take, n.Permits)
-			return false, false
+			return false
 		}
 	}
-	switch deferred = !b.admits(j, expanded, t.at); {
+	switch {
 	case len(b.jobs) > limit:
 		t.rejectWithDetail(DeclarationLimit, "%d active declarations per namespace", limit)
 	case len(j.grants)+len(j.requests) >= limit:
 		t.rejectWithDetail(DeclarationLimit, "%d grants and requests per declaration", limit)
-	case deferred && wait > 0 && len(b.deferred) >= limit:
-		t.rejectWithDetail(DeclarationLimit, "%d deferred requests per namespace", limit)
 	default:
-		return deferred, true
+		return true
 	}
-	return false, false
+	return false
+}
+
+// checkDeclaredWait rejects the command and returns false if the namespace has too many waiters with a
+// declaration (HF-29.10). Admitted ones count too, because they can be deferred after a freeze.
+func (t *Table) checkDeclaredWait(r *request) bool {
+	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.banker.waiters >= limit {
+		t.rejectWithDetail(DeclarationLimit, "%d waiting requests with a declaration per namespace", limit)
+		return false
+	}
+	return true
 }

@@ -5,11 +5,7 @@ import (
 	"slices"
 )
 
-// A deferred request is an ordinary waiter whose queue entries have the mode None. It therefore has a wait
-// limit, counts toward quotas and appears in views, but blocks nothing and has no wait-for edges.
-
-// isSuspended reports whether the queue entries of a request have the mode None.
-func (r *request) isSuspended() bool { return r.frozen || r.deferred }
+// A deferred request is suspended (suspension.go) until the safety test admits it.
 
 // admitDeferred examines each deferred request once, at the end of a batch (HF-29.7). It skips the
 // namespaces in which the result cannot have changed.
@@ -26,32 +22,23 @@ func (t *Table) admitDeferred() {
 		stalled, changed := b.stalledJobs(), b.changed
 		b.changed, b.waitsChanged = false, false
 		for _, d := range slices.Clone(b.deferred) {
-			if !d.deferred { // an earlier admission has ended it
+			if !d.isDeferred() { // an earlier admission has ended it
 				continue
 			}
 			if stalled[d.job] && d.isExposed() || (changed || b.changed) && b.admits(d.job, t.expandClaims(d.named), d.arrival) {
-				t.admit(d.request, d.job)
+				t.admit(d.request)
 			}
 		}
 	}
 	t.drainBacklog()
 }
 
-// admit gives a deferred request its modes and requeues it by rank.
-func (t *Table) admit(r *request, j *job) {
-	t.store.touch(r.header())
+// admit resumes a deferred request and requeues it by rank.
+func (t *Table) admit(r *request) {
+	t.setSuspension(r, notSuspended)
 	t.dequeue(r)
-	r.endDeferral(j)
-	claims := r.wantedClaims()
-	r.initEntries(claims, r.ns.findAll(claims))
 	t.enqueue(r)
-	j.count(r.named, true, -1)
-	j.count(r.named, false, +1)
-	j.update(r.owner, 0, 0)
-	t.noteWaiter(r)
 	t.countOvertakes(r, nil)
-	r.ns.wokenRequests = append(r.ns.wokenRequests, r)
-	r.ns.markSuspect(r.owner)
 	t.promoteStarved(r.ns)
 	t.grantWaitersOrDefer(r.ns)
 }
@@ -99,7 +86,7 @@ func (b *banker) stalledJobs() map[*job]bool {
 // something other than admission.
 func (j *job) isStalled() bool {
 	waits := func(requests []*request) bool {
-		return slices.ContainsFunc(requests, func(r *request) bool { return !r.deferred })
+		return slices.ContainsFunc(requests, func(r *request) bool { return !r.isDeferred() })
 	}
 	return slices.ContainsFunc(j.requests, func(r *request) bool { return waits(r.owner.requests) }) ||
 		slices.ContainsFunc(j.grants, func(g *grant) bool { return waits(g.owner.requests) || waits(g.session().ns.children[g.id]) })
@@ -119,7 +106,7 @@ func (d deferral) isExposed() bool {
 }
 
 // rivals is blockers for a deferred request (HF-29.11). For a try-acquire, the job may not be active.
-func (r *request) rivals() (position int, blockers []Blocker, total int) {
+func (r *request) rivals() (blockers []Blocker, total int) {
 	own := r.session.job(r.Declaration)
 	seen := map[*job]bool{own: true}
 	for _, c := range expandClaims(nil, r.Declaration.Claims) {
@@ -140,7 +127,7 @@ func (r *request) rivals() (position int, blockers []Blocker, total int) {
 	slices.SortFunc(blockers, func(a, b Blocker) int {
 		return cmp.Or(cmp.Compare(a.Arrival.Entry, b.Arrival.Entry), cmp.Compare(a.Arrival.Offset, b.Arrival.Offset), cmp.Compare(a.Grant, b.Grant))
 	})
-	return 1, blockers[:min(len(blockers), maxBlockers)], len(blockers)
+	return blockers[:min(len(blockers), maxBlockers)], len(blockers)
 }
 
 // holderOf describes the job's first grant, or else its first admitted request, on an allocated name.
@@ -150,7 +137,7 @@ func (j *job) holderOf(n *need) Blocker {
 			return Blocker{Kind: Rival, Name: n.Name, Mode: n.held.Mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id}
 		}
 	}
-	i := slices.IndexFunc(j.requests, func(r *request) bool { return !r.deferred && r.entryAt(r.ns.find(n.Name)) != nil })
+	i := slices.IndexFunc(j.requests, func(r *request) bool { return !r.isSuspended() && r.entryAt(r.ns.find(n.Name)) != nil })
 	return j.requests[i].asRival(n.Name, n.held.Mode)
 }
 

@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -12,6 +13,7 @@ type banker struct {
 	resources    map[string]*resource
 	owners       map[*owner]membership
 	deferred     []deferral // in arrival order
+	waiters      int        // queued requests with a declaration
 	changed      bool       // a job has changed since the deferred requests were last tested
 	waitsChanged bool       // since then, a job may have stalled or a request may have become exposed (HF-29.8)
 	outlook      outlook
@@ -25,7 +27,7 @@ type job struct {
 	key           jobKey
 	needs         []need     // the declared claims and those that they imply, sorted by name
 	grants        []*grant   // in ID order, including ending grants
-	requests      []*request // queued requests in arrival order, including deferred ones
+	requests      []*request // queued requests in arrival order, including suspended ones
 	firstDeferred *request   // the first of those that is deferred, or nil
 	allocated     bool       // it has a grant or an admitted request
 	index         int        // in the current outlook
@@ -37,7 +39,7 @@ type need struct {
 	resource  *resource
 	held      Claim      // combines the job's grants and admitted requests; has only Mode and Take
 	modes     modeCounts // of the claims that held combines
-	requested uint32     // held.Take plus the permits of deferred requests
+	requested uint32     // held.Take plus the permits of suspended requests
 }
 
 // resource sums the allocations of all jobs on one name.
@@ -132,30 +134,45 @@ func (g *grant) leaveJob() {
 
 // joinJob is called when a request with a declaration starts to wait.
 func (r *request) joinJob() {
-	j, t := r.session.ensureJob(r.Declaration), r.ns.t
+	j := r.session.ensureJob(r.Declaration)
 	j.requests = append(j.requests, r)
-	if r.deferred {
-		r.ns.banker.deferred = append(r.ns.banker.deferred, deferral{r, j})
-		t.deferring[r.ns.name] = r.ns
-	}
-	j.count(r.named, r.deferred, +1)
-	j.update(r.owner, 0, +1)
+	r.countInJob().update(r.owner, 0, +1)
 }
 
 func (r *request) leaveJob() {
-	j := r.session.job(r.Declaration)
+	j := r.uncountInJob()
 	j.requests = without(j.requests, r)
-	j.count(r.named, r.deferred, -1)
-	r.endDeferral(j)
 	j.update(r.owner, 0, -1)
 }
 
-// endDeferral clears r.deferred. The caller must have touched r.
-func (r *request) endDeferral(j *job) {
-	b := &r.ns.banker
-	if r.deferred, b.deferred = false, without(b.deferred, deferral{r, j}); len(b.deferred) == 0 {
+// countInJob adds a waiter's claims to its job, and lists the waiter if it is deferred.
+func (r *request) countInJob() *job {
+	j, b := r.session.job(r.Declaration), &r.ns.banker
+	j.count(r.named, r.isSuspended(), +1)
+	if r.isDeferred() {
+		b.deferred = slices.Insert(b.deferred, b.deferredIndex(r.arrival), deferral{r, j})
+		r.ns.t.deferring[r.ns.name] = r.ns
+	}
+	return j
+}
+
+// uncountInJob undoes countInJob.
+func (r *request) uncountInJob() *job {
+	j, b := r.session.job(r.Declaration), &r.ns.banker
+	j.count(r.named, r.isSuspended(), -1)
+	if r.isDeferred() {
+		at := b.deferredIndex(r.arrival)
+		b.deferred = slices.Delete(b.deferred, at, at+1)
+	}
+	if len(b.deferred) == 0 {
 		delete(r.ns.t.deferring, r.ns.name)
 	}
+	return j
+}
+
+// deferredIndex returns the number of deferred requests that arrived before the given index.
+func (b *banker) deferredIndex(arrival Index) int {
+	return sort.Search(len(b.deferred), func(i int) bool { return !b.deferred[i].arrival.before(arrival) })
 }
 
 // update must be called after a member of the job with owner o has changed. grants and requests are the
@@ -170,12 +187,12 @@ func (j *job) update(o *owner, grants, requests int) {
 	}
 	j.allocated, j.firstDeferred = len(j.grants) > 0, nil
 	for _, r := range slices.Backward(j.requests) {
-		if r.deferred {
+		if r.isDeferred() {
 			j.firstDeferred = r
-		} else {
-			j.allocated = true
 		}
+		j.allocated = j.allocated || !r.isSuspended()
 	}
+	b.waiters += requests
 	b.changed, b.outlook.valid = true, false
 	b.removeIfIdle(j)
 }
@@ -185,7 +202,7 @@ func (c Claim) plus(other Claim) Claim {
 }
 
 // count adds the claims of a member to the job if sign is +1, and removes them if sign is -1.
-func (j *job) count(named []Claim, deferred bool, sign int32) {
+func (j *job) count(named []Claim, suspended bool, sign int32) {
 	var buf [8]Claim
 	for _, c := range expandClaims(buf[:0], named) {
 		n := j.need(c.Name)
@@ -193,7 +210,8 @@ func (j *job) count(named []Claim, deferred bool, sign int32) {
 			continue
 		}
 		take := uint32(sign) * c.Take // wraps around to subtract
-		if n.requested += take; deferred {
+		n.requested += take
+		if suspended {
 			continue
 		}
 		n.resource.count(n.held, -1)

@@ -17,6 +17,13 @@ package locktable
 // finished, the others are no worse off than before. Usually its claims fit at once, and no other job is
 // examined. declaration_outlook.go handles the other cases.
 
+// admits is banker.admits for a request whose declaration may not be active yet.
+func (s *session) admits(c *requestInfo) bool {
+	b, j := &s.ns.banker, s.ensureJob(c.declaration)
+	defer b.removeIfIdle(j)
+	return b.admits(j, expandClaims(nil, c.named), c.arrival)
+}
+
 // admits reports whether a request of j may join the lock queues.
 func (b *banker) admits(j *job, expanded []Claim, arrival Index) bool {
 	if !j.allocated {

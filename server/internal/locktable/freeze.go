@@ -8,15 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-// Freezes (HF-28.7).
-//
-// A frozen request stays in the wait order, but its queue entries have the mode None. It therefore keeps
-// its place and counts toward the limits, but blocks nothing and has no wait-for edges. For example, with
-// db frozen, A requests both db and cache, and then B requests cache:
-//
-//	lock    holders   queue
-//	cache   B X       A none
-//	db                A none
+// Freezes (HF-28.7). suspension.go describes how they hold a request back.
 
 // Limits on the number of freezes. An acquire scans those of its namespace.
 const (
@@ -97,7 +89,7 @@ func (t *Table) freeze(c *Freeze) {
 	default:
 		t.addFreeze(&frozenPrefix{FreezeView: view, namespace: strings.Clone(c.Namespace)})
 		t.succeed()
-		t.applyFreezes(c.Namespace)
+		t.reviewAndServe(c.Namespace)
 	}
 }
 
@@ -125,65 +117,7 @@ func (t *Table) thaw(c *Thaw) {
 	t.freezeCount--
 	t.store.drop(f)
 	t.succeed()
-	t.applyFreezes(c.Namespace)
-}
-
-// applyFreezes decides again which waiters of a namespace are frozen, and grants those that can proceed.
-func (t *Table) applyFreezes(namespace string) {
-	ns := t.namespaces[namespace]
-	if ns == nil {
-		return
-	}
-	for r := ns.order.First; r != nil; r = r.order.Next {
-		if frozen := t.isFrozen(ns.name, r.named, r.parents) || t.isDrained(r.owner, r.parents, r.Declaration); frozen != r.frozen {
-			t.setFrozen(r, frozen)
-		}
-	}
-	ns.sweepAll()
-	t.grantWaitersOrDefer(ns)
-}
-
-// setFrozen rebuilds the queue entries of a waiter without moving it. It wakes no waiter.
-func (t *Table) setFrozen(r *request, frozen bool) {
-	t.store.touch(r.header())
-	for i := range r.entries {
-		r.entries[i].remove()
-	}
-	r.frozen = frozen
-	claims := r.wantedClaims()
-	r.initEntries(claims, r.ns.findAll(claims))
-	for i := range r.entries {
-		r.entries[i].insert()
-	}
-	r.ns.markSuspect(r.owner)
-	t.noteWaiter(r)
-}
-
-// wantedClaims returns the claims of a waiter's queue entries, with the modes that it asked for.
-func (r *request) wantedClaims() []Claim {
-	if r.grant != nil {
-		return r.grant.upgradeClaims(r.named[0])
-	}
-	return expandClaims(nil, r.named)
-}
-
-// wantedMode returns the mode that the waiter asked for on the entry's lock.
-func (qe *queueEntry) wantedMode() Mode {
-	if qe.mode != None {
-		return qe.mode
-	}
-	claims := qe.request.wantedClaims()
-	at, _ := findClaim(claims, qe.lock.name)
-	return claims[at].Mode
-}
-
-// freezeBlocker returns the only blocker of a frozen request.
-func (r *request) freezeBlocker() Blocker {
-	c, f := r.ns.t.firstFreeze(r.ns.name, r.named...)
-	if f == nil {
-		return Blocker{Kind: Frozen, Name: r.named[0].Name, Mode: r.named[0].Mode, Reason: MoveReason}
-	}
-	return Blocker{Kind: Frozen, Name: c.Name, Mode: c.Mode, Reason: f.Reason}
+	t.reviewAndServe(c.Namespace)
 }
 
 // Freezes returns the freezes of a namespace, sorted by prefix.

@@ -36,7 +36,7 @@ package locktable
 
 // isGrantable reports whether all claims of an enqueued request can be granted now.
 func (r *request) isGrantable() bool {
-	if r.isSuspended() || r.ns.t.inGrace() {
+	if r.isSuspended() {
 		return false
 	}
 	for i := range r.entries {
@@ -110,6 +110,9 @@ func (t *Table) grantWaiters(ns *namespace) (exhausted bool) {
 	for {
 		exhausted = false
 		if r := ns.firstGrantable(); r != nil {
+			if t.review(r) { // it has lost the grant that exempted it
+				continue
+			}
 			if t.budget > 0 {
 				t.budget--
 				t.grantWaiter(r)

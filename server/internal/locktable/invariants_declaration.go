@@ -20,7 +20,7 @@ func (t *Table) checkDeclarations() error {
 			if r.Declaration != nil {
 				members[r.session.job(r.Declaration)]++
 			}
-			if r.deferred {
+			if r.isDeferred() {
 				deferred++
 			}
 		}
@@ -65,10 +65,10 @@ func (j *job) recountedNeeds() []need {
 	for _, n := range j.needs {
 		want.needs = append(want.needs, need{Claim: n.Claim, resource: n.resource})
 	}
-	add := func(named []Claim, deferred bool) {
+	add := func(named []Claim, suspended bool) {
 		for _, c := range expandClaims(nil, named) {
 			if n := want.need(c.Name); n != nil {
-				if n.requested += c.Take; !deferred {
+				if n.requested += c.Take; !suspended {
 					n.held = n.held.plus(c)
 					n.modes[c.Mode]++
 				}
@@ -79,7 +79,7 @@ func (j *job) recountedNeeds() []need {
 		add(g.namedClaims(nil), false)
 	}
 	for _, r := range j.requests {
-		add(r.named, r.deferred)
+		add(r.named, r.isSuspended())
 	}
 	return want.needs
 }

@@ -2,14 +2,18 @@ package locktable
 
 import "fmt"
 
-// checkFreezes verifies that exactly the waiters that a freeze stops are frozen, apart from nested ones, and
-// that they block nothing (HF-28.7).
-func (t *Table) checkFreezes() error {
+// checkSuspensions verifies that a suspended waiter blocks nothing, and that every waiter has the reason that
+// applies to it (HF-4.13). An exemption from a freeze or a move can start or end without a review.
+func (t *Table) checkSuspensions() error {
 	for _, ns := range t.namespacesByName() {
 		for r := ns.order.First; r != nil; r = r.order.Next {
 			_, f := t.firstFreeze(ns.name, r.named...)
-			if r.frozen && (f == nil && t.draining[ns.name] == Serving || r.entries[0].mode != None) || !r.frozen && f != nil && r.parents == nil {
-				return fmt.Errorf("waiter %s has frozen=%v and mode %s, but its freeze is %v", r.arrival, r.frozen, r.entries[0].mode, f)
+			mayBeExempt := f != nil && r.parents != nil || t.draining[ns.name] == Draining
+			if len(r.entries) == 0 || r.isSuspended() != (r.entries[0].mode == None) {
+				return fmt.Errorf("the queue entries of waiter %s do not match suspension %d", r.arrival, r.suspension)
+			}
+			if !mayBeExempt && t.suspensionOf(r.info()) != r.suspension {
+				return fmt.Errorf("waiter %s has suspension %d, want %d", r.arrival, r.suspension, t.suspensionOf(r.info()))
 			}
 		}
 	}
@@ -57,7 +61,7 @@ func (t *Table) checkPlacements() error {
 			return fmt.Errorf("session %d is alive despite the placement %+v", s.id, t.Placement(s.namespace))
 		}
 		for r := s.waits.First; revoking && r != nil; r = r.sessionLinks.Next {
-			if r.isQueued() && !r.frozen {
+			if r.isQueued() && !r.isSuspended() {
 				return fmt.Errorf("waiter %s can be granted after the revocation", r.arrival)
 			}
 		}

@@ -54,7 +54,7 @@ func (l *lock) checkSemaphore() error {
 		return fmt.Errorf("claims %v disagree with the size %d", claims, s.permits)
 	case !slices.Equal(queue, s.queue.Items()):
 		return fmt.Errorf("the queue for permits differs from that of the lock")
-	case s.taken == 0 && len(queue) == 0 && s.pins == 0:
+	case s.taken == 0 && s.waiters == 0:
 		return fmt.Errorf("it is unused, but was not removed")
 	}
 	return nil

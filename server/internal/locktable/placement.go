@@ -170,7 +170,7 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	if next.State == Away && previous.State != Away {
 		t.deleteSettings(next.Namespace, previous.State == Sealed)
 	}
-	t.applyFreezes(next.Namespace)
+	t.reviewAndServe(next.Namespace)
 }
 
 // checkPlacement returns the reason to refuse a placement, or else the settings to import, if any.

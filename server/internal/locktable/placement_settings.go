@@ -146,7 +146,7 @@ func areValidClaims(claims []Claim) bool {
 	return len(claims) > 0
 }
 
-// importSettings must precede the change of placement. The caller must then call applyFreezes.
+// importSettings must precede the change of placement. The caller must then call reviewAndServe.
 func (t *Table) importSettings(p *importPlan) {
 	t.replaceSettings(p.namespace, p.policy, p.freezes)
 	if t.auth.Serves(p.namespace) { // the tombstones were imported when it arrived

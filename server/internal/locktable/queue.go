@@ -7,10 +7,11 @@ import "iter"
 type queueEntry struct {
 	request    *request
 	lock       *lock
-	mode       Mode
+	wanted     Mode
+	mode       Mode   // wanted, or None while the request is suspended
 	satisfied  bool   // covered by the owner's own holds; see grant_rule.go
-	pins       bool   // the entry has no mode yet but will take permits, so the semaphore must keep its size
-	take       uint32 // permits; they are needed even if the mode is satisfied
+	wantedTake uint32 // permits; they are needed even if the mode is satisfied
+	take       uint32 // wantedTake, or 0 while the request is suspended
 	prev, next *queueEntry
 
 	prevInMode, nextInMode *queueEntry // the sublist of entries with the same mode
@@ -48,18 +49,28 @@ func (qe *queueEntry) insert() {
 	} else {
 		qe.next.prev = qe
 	}
-	qe.prevInMode, qe.nextInMode = qe.findNeighborsInMode(qe.mode)
-	qe.relinkMode(qe, qe)
 	l.queued++
-	if qe.pins {
-		l.semaphore.pins++
-	}
-	if qe.take > 0 {
-		l.semaphore.queue.Set(qe)
-		l.ns.permitWaits++
+	if qe.wantedTake > 0 {
+		l.semaphore.waiters++
 	}
 	if qe.request.parents != nil {
 		l.nested++
+	}
+	qe.linkMode()
+}
+
+// linkMode gives a linked entry its mode and permits, unless its request is suspended.
+func (qe *queueEntry) linkMode() {
+	l := qe.lock
+	qe.mode, qe.take = qe.wanted, qe.wantedTake
+	if qe.request.isSuspended() {
+		qe.mode, qe.take = None, 0
+	}
+	qe.prevInMode, qe.nextInMode = qe.findNeighborsInMode(qe.mode)
+	qe.relinkMode(qe, qe)
+	if qe.take > 0 {
+		l.semaphore.queue.Set(qe)
+		l.ns.permitWaits++
 	}
 	qe.satisfied = l.coverOf(qe.request.owner).Covers(qe.mode)
 	if !qe.satisfied {
@@ -67,8 +78,23 @@ func (qe *queueEntry) insert() {
 	}
 }
 
+// unlinkMode undoes linkMode.
+func (qe *queueEntry) unlinkMode() {
+	l := qe.lock
+	qe.relinkMode(qe.nextInMode, qe.prevInMode)
+	qe.prevInMode, qe.nextInMode = nil, nil
+	if qe.take > 0 {
+		l.semaphore.queue.Delete(qe)
+		l.ns.permitWaits--
+	}
+	if !qe.satisfied {
+		l.waiting[qe.mode]--
+	}
+}
+
 func (qe *queueEntry) remove() {
 	l := qe.lock
+	qe.unlinkMode()
 	if qe.prev == nil {
 		l.first = qe.next
 	} else {
@@ -79,24 +105,16 @@ func (qe *queueEntry) remove() {
 	} else {
 		qe.next.prev = qe.prev
 	}
-	qe.relinkMode(qe.nextInMode, qe.prevInMode)
 	if l.scanFrom == qe {
 		l.scanFrom = qe.next
 	}
-	qe.prev, qe.next, qe.prevInMode, qe.nextInMode = nil, nil, nil, nil
+	qe.prev, qe.next = nil, nil
 	l.queued--
-	if qe.pins {
-		l.semaphore.pins--
-	}
-	if qe.take > 0 {
-		l.semaphore.queue.Delete(qe)
-		l.ns.permitWaits--
+	if qe.wantedTake > 0 {
+		l.semaphore.waiters--
 	}
 	if qe.request.parents != nil {
 		l.nested--
-	}
-	if !qe.satisfied {
-		l.waiting[qe.mode]--
 	}
 }
 

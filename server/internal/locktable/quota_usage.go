@@ -149,7 +149,7 @@ func (r *request) bytes() int64 {
 	}
 	for i := range r.entries {
 		n += queueEntrySize + len(r.entries[i].lock.name)
-		if r.entries[i].take > 0 || r.entries[i].pins {
+		if r.entries[i].wantedTake > 0 {
 			n += semaphoreSize
 		}
 	}

@@ -1,5 +1,7 @@
 package locktable
 
+import "slices"
+
 // Recovery (HF-23).
 //
 // A recovered table is a copy of the past. Its holders may have renewed until the moment of the
@@ -75,9 +77,10 @@ func (t *Table) blockAwaitedNames(r *request, ttl Millis) {
 	if delay <= t.GraceRemaining() {
 		return
 	}
+	claims, _ := t.claimsAndLocks(r)
 	ts := &tombstone{
 		grant: GrantID(t.nextToken()), namespace: r.session.namespace, principal: r.session.principal,
-		claims: r.wantedClaims(), deadline: t.globals.time + delay,
+		claims: slices.Clone(claims), deadline: t.globals.time + delay,
 	}
 	t.attachTombstone(ts)
 	t.store.add(ts)
@@ -114,7 +117,8 @@ func (t *Table) endGraceIfDue() {
 	}
 	t.globals.graceEnd = 0
 	for _, ns := range t.namespacesByName() {
-		if ns.sweepAll(); ns.firstGrantable() != nil {
+		t.startReview(ns)
+		if ns.firstGrantable() != nil {
 			t.deferGrants(ns, false)
 		}
 	}

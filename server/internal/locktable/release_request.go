@@ -133,7 +133,7 @@ func (t *Table) noteWaiter(r *request) {
 	r.ns.banker.waitsChanged = true
 	switch x := &t.listeners; {
 	case len(x.grants) == 0:
-	case r.deferred:
+	case r.isDeferred():
 		for _, n := range r.session.job(r.Declaration).needs {
 			if l := r.ns.find(n.Name); l != nil {
 				x.markChanged(l)
@@ -224,7 +224,7 @@ func (l *lock) deferredRivals(held Mode) (rivals []*job) {
 	for i := 0; res != nil && i < len(b.deferred) && len(rivals) < 2; i++ {
 		d := b.deferred[i]
 		n := res.needs[d.job]
-		if n == nil || d.frozen || slices.Contains(rivals, d.job) {
+		if n == nil || slices.Contains(rivals, d.job) {
 			continue
 		}
 		if !compatible[held][n.Mode] || held == None && n.takesPermits() {

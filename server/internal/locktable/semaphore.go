@@ -32,7 +32,7 @@ type semaphore struct {
 	holders    btree.Map[GrantID, uint32] // includes ending grants
 	tombstones btree.Map[GrantID, uint32]
 	queue      *btree.BTreeG[*queueEntry] // the lock's entries that take permits
-	pins       int                        // see queueEntry.pins
+	waiters    int                        // the length of queue, plus the suspended entries that want permits
 }
 
 func (c Claim) takesPermits() bool { return c.Take > 0 }
@@ -76,7 +76,7 @@ func (l *lock) ensureSemaphore(permits uint32) *semaphore {
 
 // removeUnusedSemaphore deletes the lock's semaphore unless it is in use, and reports whether it did.
 func (l *lock) removeUnusedSemaphore() bool {
-	if s := l.semaphore; s.taken > 0 || s.queue.Len() > 0 || s.pins > 0 {
+	if s := l.semaphore; s.taken > 0 || s.waiters > 0 {
 		return false
 	}
 	l.semaphore = nil
@@ -177,9 +177,9 @@ func (s *semaphore) describe(g *grant, c *Claim) {
 
 // claim returns the claim for which the entry waits.
 func (qe *queueEntry) claim() Claim {
-	c := Claim{Name: qe.lock.name, Mode: qe.mode}
-	if qe.take > 0 {
-		c.Permits, c.Take = qe.lock.semaphore.permits, qe.take
+	c := Claim{Name: qe.lock.name, Mode: qe.wanted}
+	if qe.wantedTake > 0 {
+		c.Permits, c.Take = qe.lock.semaphore.permits, qe.wantedTake
 	}
 	return c
 }

@@ -206,11 +206,10 @@ type request struct {
 	pureConversion bool // fixed on arrival (HF-4.4)
 	onDeadlock     DeadlockAction
 	noReentry      bool
-	frozen         bool      // see freeze.go
+	suspension     suspension
 	parents        []GrantID // as in grantExtras; an upgrade may also list children (see conversionParents)
 	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
 	starved        bool      // promoted after reaching the pass limit (HF-4.6)
-	deferred       bool      // not admitted yet (HF-29.7)
 	overtakers     []Index   // arrivals of the distinct requests that overtook it
 	groups         []string  // of the sender, for checking the request against a new policy; never modified
 

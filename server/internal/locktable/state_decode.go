@@ -220,8 +220,10 @@ func (r *request) decode(d *decoder) SessionID {
 	r.detail = d.string()
 	r.GrantOptions = d.grantOptions()
 	r.parents = d.parents()
-	r.frozen = d.extension(extFrozen)
-	r.deferred = d.extension(extDeferred)
+	if d.extension(extSuspension) {
+		r.suspension = suspension(d.uint())
+		d.failed = d.failed || r.suspension > byDeclaration
+	}
 	if d.extension(extGroups) {
 		r.groups = d.strings()
 	}

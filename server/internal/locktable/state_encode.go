@@ -231,8 +231,9 @@ func (r *request) encode(to []byte) []byte {
 	e.string(r.detail)
 	e.grantOptions(&r.GrantOptions)
 	e.parents(r.parents)
-	e.extension(extFrozen, r.frozen)
-	e.extension(extDeferred, r.deferred)
+	if e.extension(extSuspension, r.isSuspended()) {
+		e.uint(uint64(r.suspension))
+	}
 	if e.extension(extGroups, len(r.groups) > 0) {
 		e.strings(r.groups)
 	}

@@ -42,10 +42,9 @@ const (
 	extWaiveMinHold     // has no value
 	extNotifyContention // has no value
 	extReleaseNotice
-	extFrozen // has no value
+	extSuspension
 	extGraceEnd
 	extDeclaration
-	extDeferred // has no value
 	extSharding
 
 	firstUnknownTag

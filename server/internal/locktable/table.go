@@ -22,7 +22,7 @@ type Tuning struct {
 	Tokens           int // limit on API tokens, and on retained revoked tokens (HF-15.4)
 	ReservedResults  int // cached results that a tenant may have when it is out of bytes or memory (HF-16.2)
 	MaxResults       int // cached results per principal; 0 disables this limit and the previous one
-	Declarations     int // active declarations and deferred requests per namespace, and members of each declaration (HF-29.10)
+	Declarations     int // active declarations per namespace, and members of each declaration (HF-29.10)
 }
 
 // DefaultTuning has the values that the specification prescribes.

@@ -203,7 +203,7 @@ func (l *lock) waiterViews() (views []WaiterView) {
 	aheadOf := make(map[*owner]modeCounts, count)
 	for qe := l.first; qe != nil && len(views) < count; qe = qe.next {
 		v := qe.request.view()
-		v.Mode, v.Position = qe.wantedMode(), 1+qe.permitWaitersAhead()
+		v.Mode, v.Position = qe.wanted, 1+qe.permitWaitersAhead()
 		if !qe.satisfied {
 			own := aheadOf[qe.request.owner]
 			v.Position += int(ahead.conflicting(qe.mode) - own.conflicting(qe.mode))
@@ -218,7 +218,8 @@ func (l *lock) waiterViews() (views []WaiterView) {
 
 func (r *request) view() WaiterView {
 	return WaiterView{
-		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named, Frozen: r.frozen, Deferred: r.deferred,
+		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named,
+		Frozen: r.suspension == byFreeze || r.suspension == byMove, Deferred: r.isDeferred(),
 		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.deadline, Metadata: r.Metadata, Converts: r.converts,
 		Principal: r.session.principal, SessionMetadata: r.session.metadata, Mode: r.named[0].Mode, Parents: r.parents,
 	}

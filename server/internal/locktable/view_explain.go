@@ -50,7 +50,7 @@ func (t *Table) ExplainLock(namespace, name string, limit int) Explanation {
 		return Explanation{}
 	}
 	e := t.explain(l.last.request, limit)
-	e.Waiter.Mode = l.last.wantedMode()
+	e.Waiter.Mode = l.last.wanted
 	return e
 }
 
