@@ -12,6 +12,7 @@ type (
 	Notice struct {
 		Cause, Reason string
 		Deadline      Millis
+		ForMove       bool
 	}
 )
 
@@ -70,7 +71,7 @@ func (t *Table) freezeBlockers(r *Request) []blockerInfo {
 
 // requestRelease executes a RequestRelease whose time limit is c.Wait (HF-28.10).
 func (t *Table) requestRelease(g *Grant, c Command) Result {
-	n := Notice{"operator", c.Reason, g.Notice.Deadline}
+	n := Notice{Cause: "operator", Reason: c.Reason, Deadline: g.Notice.Deadline}
 	if c.Wait > 0 {
 		n.Deadline = atMost(t.T+c.Wait, n.Deadline)
 	}

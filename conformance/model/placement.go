@@ -35,8 +35,6 @@ type (
 	}
 )
 
-const moveReason = "the namespace is moving to another cluster"
-
 var placementStates = []string{"serving", "draining", "lapsed", "revoking", "sealed", "away"}
 
 func (t *Table) placement(namespace string) Placement {
@@ -99,7 +97,7 @@ func (t *Table) place(namespace string, p Placement, floor int64) Result {
 	t.Placements[namespace], t.Counter = p, max(t.Counter, floor)
 	for _, g := range without(grants, func(g *Grant) bool { return g.Ending != "" }) {
 		if p.State == "draining" && g.Notice.Cause != "operator" {
-			t.notify(g, Notice{Cause: "operator", Reason: moveReason})
+			t.notify(g, Notice{Cause: "operator", ForMove: true})
 		}
 		if p.State == "revoking" || p.State == "away" {
 			g.LockDelay += atMost(atMost(g.Session.Deadline, g.LeaseDeadline), g.MaxHoldDeadline) - t.T

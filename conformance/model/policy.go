@@ -122,7 +122,7 @@ func (t *Table) setPolicy(c Command) Result {
 			claims = []Claim{{Name: r.ConvertedName()}}
 		}
 		if t.deniedName(r.Command, "lock", r.Session.Namespace, claims) != "" {
-			t.decide(r, Result{Outcome: "REVOKED", Detail: "permission denied: the policy no longer allows this request"})
+			t.decide(r, Result{Outcome: "REVOKED"})
 		}
 	}
 	return Result{Outcome: "DONE"}

@@ -56,7 +56,7 @@ func (t *Table) blockers(r *Request, index int) (holders []blockerInfo) {
 		}
 		for i, w := range t.Queue[:index] {
 			if t.conflict(r, w, c.Name) {
-				b := Blocker{"waiter", c.Name, modeOf(w.Claims, c.Name), claimOn(w.Claims, c.Name).Take, w.Owner, 0, w.ID, w.Arrival, ""}
+				b := Blocker{"waiter", c.Name, modeOf(w.Claims, c.Name), claimOn(w.Claims, c.Name).Take, w.Owner, 0, w.ID, w.Arrival, "", false}
 				waiters = append(waiters, blockerInfo{Blocker: b, index: i})
 			}
 		}

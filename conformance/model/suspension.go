@@ -46,7 +46,7 @@ func (t *Table) suspensionBlockers(r *Request) []blockerInfo {
 	case "freeze":
 		return t.freezeBlockers(r)
 	case "move":
-		return []blockerInfo{{Blocker: Blocker{Kind: "freeze", Name: first.Name, Mode: first.Mode, Reason: moveReason}, ending: true}}
+		return []blockerInfo{{Blocker: Blocker{Kind: "freeze", Name: first.Name, Mode: first.Mode, ForMove: true}, ending: true}}
 	case "grace period":
 		return []blockerInfo{{Blocker: Blocker{Kind: "grace period", Name: first.Name, Mode: X}, ending: true}}
 	}

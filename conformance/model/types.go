@@ -93,6 +93,7 @@ type (
 		Request    uint64
 		Arrival    Index
 		Reason     string // of a freeze
+		ForMove    bool   // the freeze is a drain
 	}
 	Step struct {
 		Owner   Owner

@@ -112,7 +112,10 @@ func (d *Deriver) describeCommand(r *Record, command locktable.Command, result *
 	case *locktable.Thaw:
 		r.Action, r.Target = "lock.thaw", c.Prefix
 	case *locktable.SetPolicy:
-		r.Action, r.Reason = "policy.set", result.Detail
+		r.Action = "policy.set"
+		if result.Err != nil {
+			r.Reason = result.Err.Error()
+		}
 		if result.Outcome == locktable.Done {
 			r.Details = Details(d.setPolicy(c.Policy, result.Revision))
 		}

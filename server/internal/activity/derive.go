@@ -110,7 +110,7 @@ func (d *Deriver) event(e *locktable.Event) {
 
 func (d *Deriver) describeEvent(category Category, e *locktable.Event) *Record {
 	r := d.add(category, e.Principal, e.Namespace)
-	r.Session, r.Owner, r.Request, r.Reason = uint64(e.Session), e.Owner, e.Request, e.Detail
+	r.Session, r.Owner, r.Request, r.Reason = uint64(e.Session), e.Owner, e.Request, EventReason(e)
 	r.Locks, r.Grant, r.Token = d.toLocks(e.Claims...), uint64(max(e.Grant.ID, e.Converts)), uint64(e.Grant.Token)
 	r.Action, r.Result = eventNames(e)
 	if r.Action == actionAcquire && e.Grant.Depth > 1 {

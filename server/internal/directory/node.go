@@ -4,7 +4,6 @@
 package directory
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -180,8 +179,10 @@ func (n *Node) submit(ctx context.Context, command locktable.Command) error {
 		return errConflict
 	case result.Rejection == locktable.Fenced:
 		return errFenced
+	case result.Err != nil:
+		return refusef("%v", result.Err)
 	}
-	return refusef("%s", cmp.Or(result.Detail, fmt.Sprint("the command was rejected with code ", result.Rejection)))
+	return refusef("the command was rejected with code %d", result.Rejection)
 }
 
 var (

@@ -85,7 +85,7 @@ func (l *Log) revoker(e *locktable.Event, commands []locktable.Command) string {
 // derive adds the records of an event. The grant of a queued upgrade has three: the end of the wait, the
 // end of the old hold and the start of the new one.
 func (l *Log) derive(e *locktable.Event, revoker string) {
-	r := record{namespace: e.Namespace, revokedBy: revoker, reason: e.Detail}
+	r := record{namespace: e.Namespace, revokedBy: revoker, reason: activity.EventReason(e)}
 	r.Principal, r.Session, r.SessionMetadata, r.Owner, r.Metadata = e.Principal, e.Session, e.SessionMetadata, e.Owner, e.Metadata
 	r.Grant = max(e.Grant.ID, e.Converts)
 	if e.Kind == locktable.EventQueued || e.Kind == locktable.EventOutcome {

@@ -6,10 +6,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-// AccessWithdrawn is the Detail of the Revoked outcome of a wait that a new policy does not allow
-// (HF-15.3). It is part of the replicated state.
-const AccessWithdrawn = "permission denied: the policy no longer allows this request"
-
 // setPolicy replaces the policy (HF-15.4). An identical policy changes nothing.
 func (t *Table) setPolicy(c *SetPolicy) {
 	if !t.requireAdmin(c) {
@@ -29,7 +25,7 @@ func (t *Table) setPolicy(c *SetPolicy) {
 	compiled, err := policy.Compile(c.Policy)
 	if err != nil {
 		t.reject(InvalidPolicy)
-		t.result.Detail = err.Error()
+		t.result.Err = err
 		return
 	}
 	t.installPolicy(compiled, revision+1)
@@ -64,7 +60,7 @@ func (t *Table) abortDeniedWaits() {
 	}
 	sort.Slice(denied, func(i, j int) bool { return denied[i].arrival.before(denied[j].arrival) })
 	for _, r := range denied {
-		t.abortWait(r, Revoked, NotEnded, AccessWithdrawn)
+		t.abortWait(r, Revoked, NotEnded, "")
 		t.enqueueBacklog(&backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }

@@ -37,7 +37,7 @@ func (t *Table) syncTokens(c *SyncTokens) {
 	d := &decoder{rest: string(c.Tokens)}
 	format, version, tokens := d.uint(), d.uint(), decodeList(d, (*decoder).apiToken)
 	if format != exportFormat || d.failed || d.rest != "" || len(tokens) > t.tuning.Tokens {
-		t.refuse(errMalformedExport.Error())
+		t.refuse(errMalformedExport)
 		return
 	}
 	t.succeed()

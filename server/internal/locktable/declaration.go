@@ -2,7 +2,6 @@ package locktable
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -102,11 +101,6 @@ func (t *Table) reentersUndeclaredParent(spec *grantSpec) bool {
 	return false
 }
 
-func (t *Table) rejectWithDetail(reason Rejection, format string, args ...any) {
-	t.reject(reason)
-	t.result.Detail = fmt.Sprintf(format, args...)
-}
-
 // resolveDeclaration returns the active declaration with the acquire's ID, or else a sorted copy of the
 // acquire's own with the policy's numbers of permits. It returns nil if it has rejected the command.
 func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
@@ -117,7 +111,7 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 		mixed = mixed || g.Declaration != nil && g.Declaration.ID != id
 	}
 	if mixed {
-		t.rejectWithDetail(DeclarationViolated, "the owner or an enclosing scope is part of another declaration")
+		t.rejectBecause(DeclarationViolated, &Cause{Code: MixedDeclarations})
 		return nil
 	}
 	claims := sortClaims(spec.Declaration.Claims)
@@ -126,7 +120,7 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 			c.Permits = cmp.Or(c.Permits, stored.Permits)
 			return c == stored
 		}) {
-			t.rejectWithDetail(DeclarationViolated, "its ID is in use with other claims")
+			t.rejectBecause(DeclarationViolated, &Cause{Code: DeclarationIDInUse})
 			return nil
 		}
 		return active.Declaration
@@ -135,7 +129,7 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 	for i := range claims {
 		if c := &claims[i]; c.Take > 0 && c.Permits == 0 {
 			if c.Permits = t.auth.Policy.Lock(s.namespace, c.Name).Permits; c.Take > c.Permits {
-				t.rejectWithDetail(DeclarationViolated, "it declares %d permits of %s, but the policy sets %d", c.Take, c.Name, c.Permits)
+				t.rejectBecause(DeclarationViolated, newCause(DeclaresTooMany, c.Name, int64(c.Take), int64(c.Permits)))
 				return nil
 			}
 		}
@@ -151,19 +145,19 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 	for _, c := range slices.Backward(expanded) { // so that the error has a requested name and not its ancestor
 		switch n := j.need(c.Name); {
 		case n == nil || !n.Mode.Covers(c.Mode):
-			t.rejectWithDetail(DeclarationViolated, "%s on %s is not declared", c.Mode, c.Name)
+			t.rejectBecause(DeclarationViolated, newCause(ClaimNotDeclared, c.Name, int64(c.Mode)))
 			return false
 		case c.Take > 0 && (n.requested+c.Take > n.Take || c.Permits != n.Permits):
-			t.rejectWithDetail(DeclarationViolated, "it would take %d of %d permits of %s, but declares %d of %d",
-				n.requested+c.Take, c.Permits, c.Name, n.Take, n.Permits)
+			t.rejectBecause(DeclarationViolated,
+				newCause(PermitsNotDeclared, c.Name, int64(n.requested+c.Take), int64(c.Permits), int64(n.Take), int64(n.Permits)))
 			return false
 		}
 	}
 	switch {
 	case len(b.jobs) > limit:
-		t.rejectWithDetail(DeclarationLimit, "%d active declarations per namespace", limit)
+		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclarations, "", int64(limit)))
 	case len(j.grants)+len(j.requests) >= limit:
-		t.rejectWithDetail(DeclarationLimit, "%d grants and requests per declaration", limit)
+		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredMembers, "", int64(limit)))
 	default:
 		return true
 	}
@@ -174,7 +168,7 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 // declaration (HF-29.10). Admitted ones count too, because they can be deferred after a freeze.
 func (t *Table) checkDeclaredWait(r *request) bool {
 	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.banker.waiters >= limit {
-		t.rejectWithDetail(DeclarationLimit, "%d waiting requests with a declaration per namespace", limit)
+		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredWaiters, "", int64(limit)))
 		return false
 	}
 	return true

@@ -248,15 +248,15 @@ func TestInvalidDeclaredRequestsChangeNothing(t *testing.T) {
 	}
 	undeclared, nested := f.declared("0", "n/0", "b"), f.declared("1", "b", "n/1")
 	undeclared.Claims[0].Name, nested.Parents = "b/1", []GrantRef{{Grant: 1}}
-	for want, a := range map[string]*Acquire{
-		"X on b/1 is not declared":                                       undeclared,
-		"the owner or an enclosing scope is part of another declaration": nested,
-		"its ID is in use with other claims":                             f.declared("0", "b"),
-		"256 active declarations per namespace":                          f.declared("new", "b"),
+	for want, a := range map[Cause]*Acquire{
+		*newCause(ClaimNotDeclared, "b/1", int64(X)): undeclared,
+		{Code: MixedDeclarations}:                    nested,
+		{Code: DeclarationIDInUse}:                   f.declared("0", "b"),
+		*newCause(TooManyDeclarations, "", 256):      f.declared("new", "b"),
 	} {
 		for range 2 { // the second result is a replay
-			if got := f.mustApply(t, a, Rejected).Detail; got != want {
-				t.Errorf("got %q, want %q", got, want)
+			if got := f.mustApply(t, a, Rejected).Cause; got == nil || *got != want {
+				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}
 	}

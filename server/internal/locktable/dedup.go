@@ -57,7 +57,7 @@ func (t *Table) replay(entry *dedupEntry) {
 	r := t.result
 	r.First, r.Outcome, r.Rejection = entry.firstIndex, entry.outcome, entry.rejection
 	r.Ended, r.Detail = entry.ended, entry.detail()
-	r.Quota = entry.quota()
+	r.Quota, r.Cause = entry.quota(), entry.cause()
 	if entry.grantID == 0 {
 		return
 	}
@@ -97,11 +97,18 @@ func (entry *dedupEntry) quota() QuotaLimit {
 	return QuotaLimit{}
 }
 
+func (entry *dedupEntry) cause() *Cause {
+	if entry.details != nil {
+		return entry.details.cause
+	}
+	return nil
+}
+
 // setDetails stores the rarely used fields. It allocates only if one of them differs from the
 // default.
-func (entry *dedupEntry) setDetails(token Token, detail string, quota QuotaLimit) {
-	if token != Token(entry.grantID) || detail != "" || quota.Resource != NoResource {
-		entry.details = &dedupDetails{token, strings.Clone(detail), quota}
+func (entry *dedupEntry) setDetails(token Token, detail string, quota QuotaLimit, cause *Cause) {
+	if token != Token(entry.grantID) || detail != "" || quota.Resource != NoResource || cause != nil {
+		entry.details = &dedupDetails{token, strings.Clone(detail), quota, cause}
 	}
 }
 
@@ -119,7 +126,7 @@ func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind
 	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
 	entry.outcome, entry.rejection, entry.ended = r.Outcome, r.Rejection, r.Ended
 	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
-	entry.setDetails(r.Grant.Token, r.Detail, r.Quota)
+	entry.setDetails(r.Grant.Token, r.Detail, r.Quota, r.Cause)
 	if s.dedup.Last != 0 {
 		entry.seq = t.store.dedup.At(s.dedup.Last).seq + 1
 	}

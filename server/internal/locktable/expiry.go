@@ -83,7 +83,7 @@ func (t *Table) renewBeforeExpiry(c *Renew) {
 			return
 		}
 	}
-	if g := t.grant(c.Grant); g != nil && g.session() == s && !g.isEnding() && t.changeViolation(g, c.Lease, c.MinHold).Field == "" {
+	if g := t.grant(c.Grant); g != nil && g.session() == s && !g.isEnding() && t.changeViolation(g, c.Lease, c.MinHold) == nil {
 		t.renewLease(g, c.Lease)
 	}
 }

@@ -2,7 +2,6 @@ package locktable
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -123,8 +122,9 @@ func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
 		violation = s.lockOrder(last.Claim, c)
 		violation.HeldRank, violation.RequestedRank = last.rank, settings.Rank
 		if violation.Rejected = settings.Ordering == policy.OrderingEnforce; violation.Rejected {
-			t.reject(LockOrderViolated)
-			t.result.Detail = fmt.Sprintf("%s (rank %d) requested while holding %s (rank %d)", c.Name, settings.Rank, last.Name, last.rank)
+			t.rejectBecause(LockOrderViolated, &Cause{
+				Code: RankNotAscending, Names: [2]string{strings.Clone(c.Name), last.Name}, Numbers: [4]int64{int64(settings.Rank), int64(last.rank)},
+			})
 			break
 		}
 	}

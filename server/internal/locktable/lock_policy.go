@@ -1,37 +1,13 @@
 package locktable
 
-import (
-	"cmp"
-	"fmt"
-	"strconv"
-	"strings"
-)
+import "cmp"
 
-// Violation is a duration that a lock policy does not allow (HF-28.6). The zero value means none.
-type Violation struct {
-	Field        string // "ttl", "lease", "max_hold" or "min_hold"
-	Value, Limit Millis // the limit is a minimum if it exceeds the value
-	Name         string // the lock whose policy it is
-}
-
-// rejectViolation rejects the command and returns true if there is a violation. It goes into Result.Detail,
-// which a replay preserves.
-func (t *Table) rejectViolation(v Violation) bool {
-	if v.Field == "" {
-		return false
+// rejectViolation rejects the command and returns true if there is a violation of a lock policy (HF-28.6).
+func (t *Table) rejectViolation(violation *Cause) bool {
+	if violation != nil {
+		t.rejectBecause(PolicyViolated, violation)
 	}
-	t.reject(PolicyViolated)
-	t.result.Detail = fmt.Sprintf("%s %d %d %s", v.Field, v.Value, v.Limit, v.Name)
-	return true
-}
-
-// Violation returns the cause of a PolicyViolated rejection.
-func (r *Result) Violation() Violation {
-	var parts [4]string
-	copy(parts[:], strings.SplitN(r.Detail, " ", len(parts)))
-	value, _ := strconv.ParseInt(parts[1], 10, 64)
-	limit, _ := strconv.ParseInt(parts[2], 10, 64)
-	return Violation{parts[0], value, limit, parts[3]}
+	return violation != nil
 }
 
 // applyLockPolicies checks the options of a new grant and fills in their defaults. It returns false if it
@@ -50,31 +26,31 @@ func (t *Table) applyLockPolicies(s *session, named []Claim, o *GrantOptions) bo
 	return true
 }
 
-func (t *Table) firstViolation(s *session, named []Claim, o *GrantOptions, checkTTL bool) Violation {
-	field, ttl := "ttl", s.ttl
+func (t *Table) firstViolation(s *session, named []Claim, o *GrantOptions, checkTTL bool) *Cause {
+	code, ttl := TTLNotAllowed, s.ttl
 	if o.Lease > 0 && o.Lease < ttl {
-		field, ttl = "lease", o.Lease
+		code, ttl = LeaseNotAllowed, o.Lease
 	}
 	for _, c := range named {
 		switch p := t.auth.Policy.Lock(s.namespace, c.Name); {
 		case checkTTL && ttl < p.MinTTL:
-			return Violation{field, ttl, p.MinTTL, c.Name}
+			return newCause(code, c.Name, ttl, p.MinTTL)
 		case checkTTL && p.MaxTTL > 0 && ttl > p.MaxTTL:
-			return Violation{field, ttl, p.MaxTTL, c.Name}
+			return newCause(code, c.Name, ttl, p.MaxTTL)
 		case p.MaxHold > 0 && o.MaxHold > p.MaxHold:
-			return Violation{"max_hold", o.MaxHold, p.MaxHold, c.Name}
+			return newCause(MaxHoldNotAllowed, c.Name, o.MaxHold, p.MaxHold)
 		case p.MaxHold > 0 && o.MinHold > p.MaxHold:
-			return Violation{"min_hold", o.MinHold, p.MaxHold, c.Name}
+			return newCause(MinHoldNotAllowed, c.Name, o.MinHold, p.MaxHold)
 		}
 	}
-	return Violation{}
+	return nil
 }
 
 // changeViolation checks a new lease duration, and a new minimum hold that counts from now, for an existing
 // grant. Either may be 0.
-func (t *Table) changeViolation(g *grant, lease, minHold Millis) Violation {
+func (t *Table) changeViolation(g *grant, lease, minHold Millis) *Cause {
 	if lease == 0 && minHold == 0 || !t.auth.Policy.HasLockPolicies() {
-		return Violation{}
+		return nil
 	}
 	if minHold > 0 {
 		minHold += t.globals.time - g.grantedAt

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // Placement of namespaces (HF-30.3).
@@ -58,13 +59,10 @@ func (p Placement) After(other Placement) bool {
 	return cmp.Or(cmp.Compare(p.Generation, other.Generation), cmp.Compare(p.State, other.State)) > 0
 }
 
-// MoveReason is the reason in the blockers and release requests of a drain. It is part of the replicated state.
-const MoveReason = "the namespace is moving to another cluster"
-
 // maxDrainNotices bounds the events of the command that starts a drain.
 const maxDrainNotices = 10_000
 
-var drainNotice = &ReleaseNotice{ByOperator: true, Reason: MoveReason}
+var drainNotice = &ReleaseNotice{ByOperator: true, ForMove: true}
 
 // Placement returns the placement of a namespace. One that was never set has generation 0, and is Away in a
 // member and Serving in any other cluster.
@@ -147,8 +145,12 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	}
 	next.Namespace, next.Home = strings.Clone(next.Namespace), strings.Clone(next.Home)
 	imported, err := t.checkPlacement(next, c.Settings)
+	var rest *policy.Policy // set if the namespace leaves
+	if err == nil && next.State == Away && previous.State != Away {
+		rest, err = t.policyWithout(next.Namespace)
+	}
 	if err != nil {
-		t.refuse(err.Error())
+		t.refuse(err)
 		return
 	}
 	t.succeed()
@@ -167,8 +169,8 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	case Sealed, Away:
 		t.evictSessions(next.Namespace, false)
 	}
-	if next.State == Away && previous.State != Away {
-		t.deleteSettings(next.Namespace, previous.State == Sealed)
+	if rest != nil {
+		t.deleteSettings(next.Namespace, rest, previous.State == Sealed)
 	}
 	t.reviewAndServe(next.Namespace)
 }

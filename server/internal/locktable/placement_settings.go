@@ -165,9 +165,17 @@ func (t *Table) importSettings(p *importPlan) {
 	}
 }
 
+// policyWithout returns the policy that remains when a namespace has left.
+func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
+	rest, err := policy.Compile(t.auth.Policy.Document().Without(namespace))
+	if err != nil {
+		return nil, fmt.Errorf("the policy would be invalid without the namespace: %w", err)
+	}
+	return rest, nil
+}
+
 // deleteSettings removes what a namespace leaves behind. Tombstones stay unless an export has carried them.
-func (t *Table) deleteSettings(namespace string, exported bool) {
-	rest, _ := policy.Compile(t.auth.Policy.Document().Without(namespace)) // no other entry depends on the removed ones
+func (t *Table) deleteSettings(namespace string, rest *policy.Policy, exported bool) {
 	t.replaceSettings(namespace, rest, nil)
 	if exported {
 		for _, ts := range t.tombstonesIn(namespace) {

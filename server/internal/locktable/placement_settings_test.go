@@ -126,7 +126,7 @@ func TestImportThatDoesNotFitChangesNothing(t *testing.T) {
 	}
 	west.mustApply(t, full, Done)
 	c := east.handOver(t)
-	detail := west.mustApply(t, c, Rejected).Detail
+	detail := west.mustApply(t, c, Rejected).Err.Error()
 	if err := west.CheckImport(DefaultNamespace, c.Settings); err == nil || err.Error() != detail || !strings.Contains(detail, "roles: 1001") {
 		t.Errorf("got %v and %q, want both to name the limit on roles", err, detail)
 	}
@@ -135,6 +135,19 @@ func TestImportThatDoesNotFitChangesNothing(t *testing.T) {
 	}
 	if east.CheckImport("other", c.Settings) == nil {
 		t.Error("the settings of one namespace were accepted for another")
+	}
+}
+
+// No valid policy is known to become invalid without a namespace, so the test damages one.
+func TestDepartureIsRefusedIfRemainingPolicyIsInvalid(t *testing.T) {
+	east, _ := newClusters(t)
+	east.mustApply(t, allowLocking("*", "token:a"), Done)
+	east.auth.Policy.Document().Roles[0].Name = ""
+	if err := east.mustApply(t, placeAt(1, Away), Rejected).Err; err == nil || !strings.Contains(err.Error(), "roles[0].name") {
+		t.Errorf("got %v, want an error that names the role", err)
+	}
+	if east.Placements() != nil {
+		t.Errorf("the refused command changed the table:\n%s", east.Dump())
 	}
 }
 

@@ -103,6 +103,7 @@ const (
 	semaphoreSize  = 512 // in addition, for each claim for permits
 	parentSize     = 8
 	resultSize     = 128
+	causeSize      = 128 // in addition, for a result with a Cause
 	tombstoneSize  = 256
 	nonceSize      = 256 // only for a cancelled nonce; other nonces are part of their session
 )
@@ -156,7 +157,9 @@ func (r *request) bytes() int64 {
 	return int64(n)
 }
 
-func (entry *dedupEntry) bytes() int64 { return int64(resultSize + len(entry.detail())) }
+func (entry *dedupEntry) bytes() int64 {
+	return int64(resultSize+len(entry.detail())) + entry.cause().bytes()
+}
 
 func (ts *tombstone) bytes() int64 { return tombstoneSize + claimBytes(ts.claims) }
 

@@ -16,6 +16,7 @@ import (
 // ReleaseNotice is a request that a holder release its grant. It is replaced instead of modified.
 type ReleaseNotice struct {
 	ByOperator bool // otherwise the cause is contention
+	ForMove    bool // the operator is moving the namespace, so there is no Reason (HF-30.4)
 	Reason     string
 	Deadline   Millis // cluster time at which the grant is revoked; 0 means never
 }
@@ -254,6 +255,7 @@ func (t *Table) ReleaseRequests(id SessionID) (grants []GrantInfo) {
 func (e *encoder) releaseNotice(n *ReleaseNotice) {
 	if e.extension(extReleaseNotice, n != nil) {
 		e.bool(n.ByOperator)
+		e.bool(n.ForMove)
 		e.string(n.Reason)
 		e.int(n.Deadline)
 	}
@@ -263,5 +265,5 @@ func (d *decoder) releaseNotice() *ReleaseNotice {
 	if !d.extension(extReleaseNotice) {
 		return nil
 	}
-	return &ReleaseNotice{d.bool(), d.string(), d.int()}
+	return &ReleaseNotice{d.bool(), d.bool(), d.string(), d.int()}
 }

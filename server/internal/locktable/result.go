@@ -17,7 +17,7 @@ const (
 	Cancelled                // by a Cancel, or for the reason in Result.Ended
 	DeadlockVictim           // the wait was aborted to break a deadlock
 	SessionEnded             // the session ended during the wait
-	Revoked                  // an operator revoked the session during the wait, or withdrew access (HF-15.3)
+	Revoked                  // an operator revoked the session during the wait, or withdrew access if Ended is zero (HF-15.3)
 )
 
 // Rejection is the reason why a command was not executed. Package rpc maps it to an API error.
@@ -39,22 +39,22 @@ const (
 	InvalidEpoch                  // the epoch does not increase or exceeds MaxEpoch
 	InvalidVersion                // the semantics version is unsupported or not active
 	AccessDenied                  // the policy does not allow the command (HF-15.2)
-	InvalidPolicy                 // the policy does not compile; see Result.Detail
+	InvalidPolicy                 // the policy does not compile; see Result.Err
 	RevisionMismatch              // the policy's revision, Result.Revision, is not the expected one
 	TokenExists                   // a different API token has the same ID
 	TokenNotFound                 // the API token is unknown
 	TooManyTokens                 // the cluster already has Result.Limit API tokens
 	PermitsMismatch               // the semaphore Result.Name has Result.Limit permits; 0 if that is unknown (HF-27.2)
 	ConvertsPermits               // the conversion would change the mode of a claim for permits (HF-27.4)
-	PolicyViolated                // a lock policy does not allow a duration; see Result.Violation
+	PolicyViolated                // a lock policy does not allow a duration; see Result.Cause
 	NotFrozen                     // the prefix has no freeze of its own
 	NoSuchTombstone               // the grant has no tombstone on that name
-	LockOrderViolated             // see Result.Detail (HF-29.2)
-	DeclarationViolated           // see Result.Detail (HF-29.5)
-	DeclarationLimit              // the limit in Result.Detail is reached (HF-29.10)
+	LockOrderViolated             // see Result.Cause (HF-29.2)
+	DeclarationViolated           // see Result.Cause (HF-29.5)
+	DeclarationLimit              // the limit in Result.Cause is reached (HF-29.10)
 	NotServed                     // the cluster does not serve Result.Namespace (HF-30.10)
 	Fenced                        // the command's fence is not the table's (HF-30.2)
-	PlacementRefused              // a sharding command cannot take effect; see Result.Detail
+	PlacementRefused              // a sharding command cannot take effect; see Result.Err
 )
 
 // EndReason is the reason why a session or grant ended.
@@ -106,6 +106,8 @@ type Result struct {
 	Grant  GrantInfo // after a Release, Depth is the remaining depth
 	Ended  EndReason // why the session or grant ended, if known
 	Detail string    // the operator's reason for a revocation
+	Cause  *Cause    // explains some rejections, even in a replay; read-only
+	Err    error     // explains InvalidPolicy and PlacementRefused, which are never cached
 
 	Position      int       // if Queued, the one-based position among conflicting waiters
 	Blockers      []Blocker // if Queued or Held, the first 16 blockers
@@ -149,6 +151,7 @@ type Blocker struct {
 
 	Remaining Millis // until a tombstone or the grace period ends
 	Reason    string // set for a freeze
+	ForMove   bool   // the freeze is the drain of a move, which has no Reason (HF-30.4)
 }
 
 // CycleStep is an owner on a deadlock cycle and the request with which it waits for the next owner.

@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -104,9 +105,9 @@ func (t *Table) DirectoryRecord(key string) []byte {
 	return nil
 }
 
-func (t *Table) refuse(reason string) {
+func (t *Table) refuse(reason error) {
 	t.reject(PlacementRefused)
-	t.result.Detail = reason
+	t.result.Err = reason
 }
 
 func (t *Table) requireFence(f Fence) bool {
@@ -119,7 +120,7 @@ func (t *Table) requireFence(f Fence) bool {
 
 func (t *Table) requireTokenFloor(floor uint64) bool {
 	if floor > maxTokenFloor {
-		t.refuse(fmt.Sprintf("the token floor %d exceeds %d", floor, uint64(maxTokenFloor)))
+		t.refuse(fmt.Errorf("the token floor %d exceeds %d", floor, uint64(maxTokenFloor)))
 	}
 	return floor <= maxTokenFloor
 }
@@ -137,15 +138,15 @@ func (t *Table) publishSharding() {
 func (t *Table) enableSharding(c *EnableSharding) {
 	switch s := t.globals.sharding; {
 	case c.Name == "":
-		t.refuse("the cluster name is empty")
+		t.refuse(errors.New("the cluster name is empty"))
 	case s.Enabled() && s.Name != c.Name:
-		t.refuse("the cluster is already named " + s.Name)
+		t.refuse(fmt.Errorf("the cluster is already named %s", s.Name))
 	case s.Enabled() && s.IsDirectory != c.IsDirectory:
-		t.refuse("a cluster cannot change between directory and member")
+		t.refuse(errors.New("a cluster cannot change between directory and member"))
 	case s.Enabled():
 		t.succeed()
 	case !c.IsDirectory && t.hasLiveSession():
-		t.refuse("a cluster with open sessions cannot become a member")
+		t.refuse(errors.New("a cluster with open sessions cannot become a member"))
 	default:
 		t.globals.sharding = Sharding{Name: strings.Clone(c.Name), IsDirectory: c.IsDirectory, Reconciled: t.hasLiveSession()}
 		t.publishSharding()

@@ -97,6 +97,7 @@ type dedupDetails struct {
 	token  Token
 	detail string
 	quota  QuotaLimit
+	cause  *Cause
 }
 
 // dedupKind tells Cancel what kind of command created an entry.

@@ -154,7 +154,7 @@ func (entry *dedupEntry) decode(d *decoder) SessionID {
 	token := Token(d.int())
 	entry.firstIndex = d.uint()
 	entry.ended = EndReason(d.uint())
-	entry.setDetails(token, d.string(), d.quotaLimit())
+	entry.setDetails(token, d.string(), d.quotaLimit(), d.cause())
 	return sessionID
 }
 

@@ -181,6 +181,7 @@ func (entry *dedupEntry) encode(to []byte) []byte {
 		e.uint(uint64(quota.Resource))
 		e.uint(quota.Max)
 	}
+	e.cause(entry.cause())
 	return e
 }
 

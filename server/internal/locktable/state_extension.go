@@ -46,6 +46,7 @@ const (
 	extGraceEnd
 	extDeclaration
 	extSharding
+	extCause
 
 	firstUnknownTag
 )

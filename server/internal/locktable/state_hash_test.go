@@ -29,7 +29,7 @@ var derivedFields = map[string][]string{
 // HF-10.5: changing any replicated field changes the record, and therefore the hash.
 func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
-		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{}},
+		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{cause: &Cause{}}},
 		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{notice: &ReleaseNotice{}}}, &request{session: &session{}},
 		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{}, &storedPolicy{}, &storedToken{}, &frozenPrefix{},
 		&storedPlacement{}, &storedDirectoryRecord{},
@@ -126,7 +126,7 @@ func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 			return []leaf{{path, func() { p.id++ }}}
 		case *owner:
 			return []leaf{{path + ".session", func() { p.session.id++ }}, {path + ".key", func() { p.key += "x" }}}
-		case *ReleaseNotice, *dedupDetails:
+		case *ReleaseNotice, *dedupDetails, *Cause:
 			return leaves(t, v.Elem(), path)
 		case *Declaration:
 			v.Set(reflect.ValueOf(&Declaration{}))

@@ -140,7 +140,7 @@ func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
 			only.Name, only.Mode, only.Reason = c.Name, c.Mode, f.Reason
 		}
 	case byMove:
-		only.Reason = MoveReason
+		only.ForMove = true
 	case byGracePeriod:
 		only.Kind, only.Mode, only.Remaining = GracePeriod, X, t.GraceRemaining()
 	case byDeclaration:

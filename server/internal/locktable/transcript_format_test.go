@@ -56,7 +56,7 @@ func formatResult(c locktable.Command, r locktable.Result) string {
 	case locktable.Rejected:
 		s += ": " + nameOf(rejections, r.Rejection) + formatLimit(r)
 	}
-	s += formatEnd(r.Ended, r.Detail)
+	s += formatCause(r) + formatEnd(r.Ended, r.Detail)
 	if r.First != 0 {
 		s += fmt.Sprintf(", replayed from entry %d", r.First)
 	}
@@ -140,12 +140,25 @@ func formatLimit(r locktable.Result) string {
 	return ""
 }
 
+var violatedFields = map[locktable.CauseCode]string{
+	locktable.TTLNotAllowed: "ttl", locktable.LeaseNotAllowed: "lease", locktable.MaxHoldNotAllowed: "max_hold", locktable.MinHoldNotAllowed: "min_hold",
+}
+
+func formatCause(r locktable.Result) string {
+	switch c := r.Cause; {
+	case r.Err != nil:
+		return fmt.Sprintf(" (%v)", r.Err)
+	case r.Rejection == locktable.PolicyViolated:
+		return fmt.Sprintf(" (%s %d %d %s)", nameOf(violatedFields, c.Code), c.Numbers[0], c.Numbers[1], c.Names[0])
+	case c != nil:
+		return fmt.Sprintf(" %v", *c)
+	}
+	return ""
+}
+
 func formatEnd(reason locktable.EndReason, detail string) string {
 	if reason == locktable.NotEnded && detail == "" {
 		return ""
-	}
-	if reason == locktable.NotEnded {
-		return " (" + detail + ")"
 	}
 	s := nameOf(reasons, reason)
 	if detail != "" {
@@ -167,6 +180,9 @@ func formatBlockers(before string, r locktable.Result) string {
 			s = fmt.Sprintf("grace period (%s for %s)", b.Name, formatMillis(b.Remaining))
 		case locktable.Frozen:
 			s = fmt.Sprintf("freeze (%s %s: %s)", b.Name, b.Mode, b.Reason)
+			if b.ForMove {
+				s = fmt.Sprintf("drain (%s %s)", b.Name, b.Mode)
+			}
 		case locktable.WaiterAhead:
 			s = fmt.Sprintf("%s (%s %s waiting)", request(b.Session, b.Owner, b.Request), b.Name, b.Mode)
 		}

@@ -18,6 +18,7 @@ const (
 	hasParents                    // Grant.Parents
 	hasNotice                     // Grant.Notice
 	hasOperatorNotice             // its Reason and Deadline
+	hasMoveNotice                 // its ForMove
 )
 
 // appendEvent encodes e for storage in a ring. The format never leaves the process, so it is
@@ -103,6 +104,9 @@ func flagsOf(e *locktable.Event) (flags int) {
 		flags |= hasNotice
 		if g.Notice.ByOperator {
 			flags |= hasOperatorNotice
+		}
+		if g.Notice.ForMove {
+			flags |= hasMoveNotice
 		}
 	}
 	return flags
@@ -193,7 +197,9 @@ func readEvent(data []byte) (e locktable.Event) {
 	}
 	switch {
 	case flags&hasOperatorNotice != 0:
-		e.Grant.Notice = &locktable.ReleaseNotice{ByOperator: true, Reason: r.string(), Deadline: locktable.Millis(r.fixed64())}
+		e.Grant.Notice = &locktable.ReleaseNotice{
+			ByOperator: true, ForMove: flags&hasMoveNotice != 0, Reason: r.string(), Deadline: locktable.Millis(r.fixed64()),
+		}
 	case flags&hasNotice != 0:
 		e.Grant.Notice = &locktable.ReleaseNotice{}
 	}

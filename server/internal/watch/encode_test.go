@@ -8,7 +8,7 @@ import (
 )
 
 func TestEncodingKeepsReleaseNotice(t *testing.T) {
-	for _, want := range []*locktable.ReleaseNotice{nil, {}, {ByOperator: true, Reason: "drain", Deadline: 7}} {
+	for _, want := range []*locktable.ReleaseNotice{nil, {}, {ByOperator: true, Reason: "drain", Deadline: 7}, {ByOperator: true, ForMove: true}} {
 		e := locktable.Event{Kind: locktable.EventReleaseRequested, Grant: locktable.GrantInfo{ID: 1, Notice: want}}
 		if got := readEvent(appendEvent(nil, &e)).Grant.Notice; !reflect.DeepEqual(got, want) {
 			t.Errorf("got notice %+v, want %+v", got, want)

@@ -180,6 +180,10 @@ func FromEffects(fx locktable.Effects) model.Effects {
 	return m
 }
 
+var violatedFields = map[locktable.CauseCode]string{
+	locktable.TTLNotAllowed: "ttl", locktable.LeaseNotAllowed: "lease", locktable.MaxHoldNotAllowed: "max_hold", locktable.MinHoldNotAllowed: "min_hold",
+}
+
 // FromResult converts a lock table result to the model's representation.
 func FromResult(r locktable.Result) model.Result {
 	m := model.Result{
@@ -193,18 +197,14 @@ func FromResult(r locktable.Result) model.Result {
 	if q := r.Quota; q.Resource != locktable.NoResource {
 		m.Quota = fmt.Sprintf("%d %s per %s", q.Max, q.Resource, q.Scope)
 	}
-	switch r.Rejection {
-	case locktable.InvalidPolicy, locktable.LockOrderViolated, locktable.DeclarationViolated, locktable.DeclarationLimit, locktable.PlacementRefused:
-		m.Detail = "" // the wording is not specified
-	}
 	if r.Rejection == locktable.PolicyViolated {
-		m.Detail = r.Violation().Field
+		m.Detail = violatedFields[r.Cause.Code]
 	}
 	for _, b := range r.Blockers {
 		m.Blockers = append(m.Blockers, model.Blocker{
 			Kind: blockerKinds[b.Kind], Name: b.Name, Mode: model.Mode(b.Mode), Take: b.Take,
 			Owner: model.Owner{Session: uint64(b.Session), Key: b.Owner}, Grant: int64(b.Grant),
-			Request: b.Request, Arrival: model.Index(b.Arrival), Reason: b.Reason,
+			Request: b.Request, Arrival: model.Index(b.Arrival), Reason: b.Reason, ForMove: b.ForMove,
 		})
 	}
 	return m
@@ -224,7 +224,7 @@ func noticeFromTable(n *locktable.ReleaseNotice) model.Notice {
 	case n == nil:
 		return model.Notice{}
 	case n.ByOperator:
-		return model.Notice{Cause: "operator", Reason: n.Reason, Deadline: n.Deadline}
+		return model.Notice{Cause: "operator", Reason: n.Reason, Deadline: n.Deadline, ForMove: n.ForMove}
 	}
 	return model.Notice{Cause: "contention"}
 }

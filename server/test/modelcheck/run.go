@@ -52,7 +52,7 @@ func (cov *coverage) add(b locktable.Batch, fx locktable.Effects) {
 			cov.arrivals++
 		case locktable.EventOutcome:
 			cov.outcomes[outcomes[e.Outcome]]++
-			if e.Detail == locktable.AccessWithdrawn {
+			if e.Outcome == locktable.Revoked && e.Ended == locktable.NotEnded {
 				cov.ends[accessWithdrawn]++
 			}
 		case locktable.EventGrantEnded:

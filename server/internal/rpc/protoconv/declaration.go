@@ -6,7 +6,6 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 const maxDeclarationIDBytes = 128
@@ -33,11 +32,4 @@ func (p fieldPath) parseDeclaration(m *v1.Declaration) (*locktable.Declaration, 
 		return nil, p.invalid("claims", fmt.Sprintf("%d names", n), limit)
 	}
 	return d, nil
-}
-
-func declarationLimitError(limit string) *v1.Error {
-	detail := apierror.New(apierror.QuotaExceeded, "", 0, "")
-	detail.Message, detail.Limit = "reached the limit of "+limit, "at most "+limit
-	detail.Field, detail.Hint = "declaration", "retry when other jobs have finished, or acquire the locks in one request without a declaration"
-	return detail
 }

@@ -2,6 +2,7 @@ package protoconv
 
 import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
@@ -30,7 +31,7 @@ func SessionEvent(item *watch.Item) *v1.EventsResponse {
 		Grant:     toGrant(&e.Grant),
 		Ended:     endReasons[e.Ended],
 		Cycle:     toCycle(e.Cycle),
-		Detail:    e.Detail,
+		Detail:    activity.EventReason(e),
 		Stamp:     toStamp(e.At, item.Time),
 		Cursor:    item.Cursor(),
 		Cluster:   toClusterRef(item.Incarnation),
@@ -78,7 +79,7 @@ func LockEvent(item *watch.Item) *v1.WatchLocksResponse {
 		Outcome:        outcomes[e.Outcome],
 		Ended:          endReasons[e.Ended],
 		Cycle:          toCycle(e.Cycle),
-		Detail:         e.Detail,
+		Detail:         activity.EventReason(e),
 		Stamp:          toStamp(e.At, item.Time),
 		Cursor:         item.Cursor(),
 		Cluster:        toClusterRef(item.Incarnation),

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -70,7 +70,7 @@ func toReleaseNotice(n *locktable.ReleaseNotice) *v1.ReleaseNotice {
 	case n == nil:
 		return nil
 	case n.ByOperator:
-		return &v1.ReleaseNotice{Cause: v1.ReleaseCause_RELEASE_CAUSE_OPERATOR, Reason: n.Reason, DeadlineMs: n.Deadline}
+		return &v1.ReleaseNotice{Cause: v1.ReleaseCause_RELEASE_CAUSE_OPERATOR, Reason: activity.NoticeReason(n), DeadlineMs: n.Deadline}
 	}
 	return &v1.ReleaseNotice{Cause: v1.ReleaseCause_RELEASE_CAUSE_CONTENTION}
 }
@@ -78,22 +78,8 @@ func toReleaseNotice(n *locktable.ReleaseNotice) *v1.ReleaseNotice {
 // PendingReleaseRequest returns the message with which a new event stream repeats a release request.
 func PendingReleaseRequest(g *locktable.GrantInfo, stamp *v1.Stamp) *v1.EventsResponse {
 	return &v1.EventsResponse{
-		Kind: v1.SessionEventKind_SESSION_EVENT_KIND_RELEASE_REQUESTED, Grant: toGrant(g), Detail: g.Notice.Reason, Stamp: stamp,
+		Kind: v1.SessionEventKind_SESSION_EVENT_KIND_RELEASE_REQUESTED, Grant: toGrant(g), Detail: activity.NoticeReason(g.Notice), Stamp: stamp,
 	}
-}
-
-func violationError(v locktable.Violation) *v1.Error {
-	format := func(ms locktable.Millis) string { return formatLimit(time.Duration(ms) * time.Millisecond) }
-	bound := "at most "
-	if v.Value < v.Limit {
-		bound = "at least "
-	}
-	detail := apierror.Invalid(v.Field, format(v.Value)+" is not allowed by the lock policy of "+v.Name, bound+format(v.Limit))
-	detail.Hint = "change the request, or ask an administrator to change `locks` in the policy"
-	if v.Field == "ttl" && v.Value > v.Limit {
-		detail.Hint = "use a session with a shorter TTL, or give the lock a lease within the limit"
-	}
-	return detail
 }
 
 func notFrozenError() *v1.Error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -72,12 +73,8 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 			detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
 		}
 		return detail
-	case locktable.LockOrderViolated:
-		return apierror.New(apierror.LockOrderViolated, a.Detail)
-	case locktable.DeclarationViolated:
-		return apierror.New(apierror.DeclarationViolated, a.Detail)
-	case locktable.DeclarationLimit:
-		return declarationLimitError(a.Detail)
+	case locktable.PolicyViolated, locktable.LockOrderViolated, locktable.DeclarationViolated, locktable.DeclarationLimit:
+		return causeError(a.Cause)
 	case locktable.ConversionWaiting:
 		return apierror.New(apierror.ConversionWaiting, subject.Grant)
 	case locktable.LastClaim:
@@ -105,14 +102,12 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 		return apierror.Invalid("version", "unsupported semantics version", "")
 	case locktable.AccessDenied:
 		return accessDeniedError(a)
-	case locktable.PolicyViolated:
-		return violationError(a.Violation())
 	case locktable.NotFrozen:
 		return notFrozenError()
 	case locktable.NoSuchTombstone:
 		return noSuchTombstoneError(subject.Grant)
 	case locktable.InvalidPolicy:
-		return apierror.Invalid("policy", a.Detail, "")
+		return apierror.Invalid("policy", a.Err.Error(), "")
 	case locktable.RevisionMismatch:
 		return revisionMismatchError(a.Revision)
 	case locktable.TokenExists:
@@ -208,7 +203,7 @@ var endDescriptions = map[locktable.EndReason]string{
 	locktable.RevokedByOperator: "revoked",
 	locktable.VictimReleased:    "deadlock victim",
 	locktable.Restored:          "the cluster was restored",
-	locktable.Moved:             locktable.MoveReason,
+	locktable.Moved:             activity.MoveReason,
 }
 
 func describeEnd(reason locktable.EndReason, detail string) string {

@@ -63,7 +63,10 @@ func (t *resultTrimmer) trim(a Applied) Applied {
 		return a
 	}
 	trimmed := *a.Result
-	trimmed.Blockers, trimmed.Cycle, trimmed.Detail = nil, nil, essentialDetail(a.Result)
+	trimmed.Blockers, trimmed.Cycle, trimmed.Detail = nil, nil, ""
+	if a.Cause != nil {
+		trimmed.Cause = shortenNames(*a.Cause)
+	}
 	trimmed.Grant.Notice = nil // the event stream also delivers it
 	if claims > 0 {
 		trimmed.Grant.Claims = nil
@@ -72,16 +75,15 @@ func (t *resultTrimmer) trim(a Applied) Applied {
 	return a
 }
 
-// essentialDetail returns the start of a detail from which an error gets its field, limit or message.
-func essentialDetail(r *locktable.Result) string {
-	const maxBytes = 128
-	switch {
-	case r.Outcome != locktable.Rejected || r.Ended != locktable.NotEnded: // a revocation reason
-		return ""
-	case len(r.Detail) > maxBytes:
-		return strings.ToValidUTF8(r.Detail[:maxBytes], "") + "..."
+// shortenNames returns a copy of a cause, from which an error gets its field and limit, with short names.
+func shortenNames(cause locktable.Cause) *locktable.Cause {
+	const maxBytes = 64
+	for i, name := range cause.Names {
+		if len(name) > maxBytes {
+			cause.Names[i] = strings.ToValidUTF8(name[:maxBytes], "") + "..."
+		}
 	}
-	return r.Detail
+	return &cause
 }
 
 func claimBytes(claims []locktable.Claim) (size int) {
@@ -93,6 +95,9 @@ func claimBytes(claims []locktable.Claim) (size int) {
 
 func diagnosticBytes(r *locktable.Result) int {
 	size := len(r.Detail)
+	if r.Cause != nil {
+		size += len(r.Cause.Names[0]) + len(r.Cause.Names[1])
+	}
 	if r.Grant.Notice != nil {
 		size += len(r.Grant.Notice.Reason)
 	}

@@ -40,9 +40,10 @@ func TestBatchResponseIsBounded(t *testing.T) {
 func TestTrimmedRejectionNamesFieldAndLimit(t *testing.T) {
 	var exhausted resultTrimmer
 	a := exhausted.trim(Applied{Command: &locktable.Renew{}, Result: &locktable.Result{
-		Outcome: locktable.Rejected, Rejection: locktable.PolicyViolated, Detail: "lease 9000 5000 " + strings.Repeat("n", 512),
+		Outcome: locktable.Rejected, Rejection: locktable.PolicyViolated,
+		Cause: &locktable.Cause{Code: locktable.LeaseNotAllowed, Names: [2]string{strings.Repeat("n", 512)}, Numbers: [4]int64{9000, 5000}},
 	}})
-	if err := violationError(a.Violation()); err.GetField() != "lease" || err.GetLimit() != "at most 5s" || len(err.GetMessage()) > 256 {
+	if err := causeError(a.Cause); err.GetField() != "lease" || err.GetLimit() != "at most 5s" || len(err.GetMessage()) > 256 {
 		t.Errorf("got %v, want a short error about a lease of at most 5s", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -184,7 +185,7 @@ func (b *resultBuilder) acquire(a Applied, implicitSession bool) *v1.OperationRe
 		BlockersTotal: uint32(a.BlockersTotal),
 		Cycle:         toCycle(a.Cycle),
 		Ended:         endReasons[a.Ended],
-		Detail:        a.Detail,
+		Detail:        activity.OutcomeReason(a.Outcome, a.Ended, a.Detail),
 		Stamp:         a.fillStamp(&s.stamp),
 		FirstIndex:    a.First,
 		Cluster:       b.cluster,
@@ -217,7 +218,7 @@ func (b *resultBuilder) convert(a Applied) *v1.OperationResult {
 		BlockersTotal: uint32(a.BlockersTotal),
 		Cycle:         toCycle(a.Cycle),
 		Ended:         endReasons[a.Ended],
-		Detail:        a.Detail,
+		Detail:        activity.OutcomeReason(a.Outcome, a.Ended, a.Detail),
 		Stamp:         a.stamp(),
 		FirstIndex:    a.First,
 		Cluster:       b.cluster,

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -164,6 +165,9 @@ func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
 			Reason:    b.Reason,
 			GrantId:   int64(b.Grant),
 			RequestId: b.Request,
+		}
+		if b.ForMove {
+			backing[i].Reason = activity.MoveReason
 		}
 		if b.Remaining > 0 {
 			backing[i].ExpiresIn = toDuration(b.Remaining)

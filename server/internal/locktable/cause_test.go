@@ -1,0 +1,65 @@
+package locktable
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// HF-10.7: the table composes no text that it could store. Text may only go into an error or a panic, and
+// an error cannot be turned back into a string. Use a Cause or an enum instead.
+func TestTableComposesNoText(t *testing.T) {
+	var (
+		diagnosticFile = regexp.MustCompile(`_test\.go$|^invariants|^dump`)
+		labelMethod    = regexp.MustCompile(`^(String|Error|Kind)$`)
+		errorCall      = regexp.MustCompile(`^(panic|errors\.New|fmt\.Errorf|l\.missing)$`)
+		formattingCall = regexp.MustCompile(`^(fmt|strconv)\.|\.(Error|String|Kind)$`)
+		word           = regexp.MustCompile(`[A-Za-z]{2}|% ?[a-z]`)
+		// Identifiers that the specification fixes, a bound for scans, and a buffer of lock names.
+		allowed = map[string]bool{`"default"`: true, `"system:directory"`: true, `"\xff"`: true, "x.bounds.String": true}
+	)
+	paths, err := filepath.Glob("*.go")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("found no source files: %v", err)
+	}
+	files := token.NewFileSet()
+	check := func(node ast.Node) bool {
+		text := ""
+		switch n := node.(type) {
+		case *ast.ImportSpec:
+			return false
+		case *ast.FuncDecl:
+			return !labelMethod.MatchString(n.Name.Name)
+		case *ast.CallExpr:
+			callee := types.ExprString(n.Fun)
+			if errorCall.MatchString(callee) {
+				return false
+			}
+			if formattingCall.MatchString(callee) {
+				text = callee
+			}
+		case *ast.BasicLit:
+			if n.Kind == token.STRING && word.MatchString(n.Value) {
+				text = n.Value
+			}
+		}
+		if text != "" && !allowed[text] {
+			t.Errorf("%s: %s produces text", files.Position(node.Pos()), text)
+		}
+		return true
+	}
+	for _, path := range paths {
+		if diagnosticFile.MatchString(path) {
+			continue
+		}
+		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(file, check)
+	}
+}
