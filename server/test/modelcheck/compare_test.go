@@ -90,7 +90,7 @@ func report(t interface{ Fatal(...any) }, f *failure) {
 }
 
 // TestGeneratorCoverage checks that the generator produces contention, every outcome, every
-// rejection, and deadlock cycles of 2 to 8 owners.
+// rejection, every situation, and deadlock cycles of 2 to 8 owners.
 func TestGeneratorCoverage(t *testing.T) {
 	cov := newCoverage()
 	for seed := uint64(1); seed <= 120; seed++ {

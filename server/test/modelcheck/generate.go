@@ -23,6 +23,7 @@ type generator struct {
 	sessions   []*client
 	grants     []knownGrant
 	script     [][]locktable.Command // queued batches of the current script
+	sequel     func()                // extends the script after its batches have been applied
 	scripts    int
 	hot        []string // heavily contended lock names
 	cold       int      // number of claims in 10 that use a rarely contended name
@@ -125,7 +126,11 @@ func (g *generator) batch() locktable.Batch {
 		}
 		return b
 	}
-	if len(g.script) == 0 && g.chance(6) {
+	if sequel := g.sequel; len(g.script) == 0 && sequel != nil {
+		g.sequel = nil
+		sequel()
+	}
+	if len(g.script) == 0 && g.chance(8) {
 		g.addScript()
 	}
 	if len(g.script) > 0 && g.chance(85) {

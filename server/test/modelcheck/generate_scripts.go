@@ -13,7 +13,7 @@ func (g *generator) addScript() {
 		g.permitCycles()
 		return
 	}
-	switch g.IntN(12) {
+	switch g.IntN(18) {
 	case 0, 1, 2, 3:
 		g.holderCycle(2 + g.IntN(7))
 	case 4, 5:
@@ -30,6 +30,8 @@ func (g *generator) addScript() {
 		g.manyBlockers()
 	case 11:
 		g.overlappingConversions()
+	default:
+		g.meetCondition()
 	}
 }
 

@@ -18,6 +18,7 @@ type coverage struct {
 	predictedWaits               int // acquires that MustWait predicted would block
 	kinds, outcomes, rejections  map[string]int
 	ends                         map[string]int
+	situations                   map[situation]int
 	victims, reordered           map[int]int // resolved cycles by length
 }
 
@@ -28,10 +29,11 @@ var quotaRejections = []string{"namespace sessions", "namespace grants", "namesp
 
 func newCoverage() *coverage {
 	return &coverage{kinds: map[string]int{}, outcomes: map[string]int{}, rejections: map[string]int{},
-		ends: map[string]int{}, victims: map[int]int{}, reordered: map[int]int{}}
+		ends: map[string]int{}, situations: map[situation]int{}, victims: map[int]int{}, reordered: map[int]int{}}
 }
 
-func (cov *coverage) add(b locktable.Batch, fx locktable.Effects) {
+// add counts a batch. situations has those of its commands, judged by the state before the batch.
+func (cov *coverage) add(b locktable.Batch, situations []situation, fx locktable.Effects) {
 	cov.batches++
 	cov.commands += len(b.Commands)
 	if b.Index%restoreEvery == 0 {
@@ -72,6 +74,9 @@ func (cov *coverage) add(b locktable.Batch, fx locktable.Effects) {
 		if r.Rejection != locktable.NoRejection {
 			cov.rejections[rejections[r.Rejection]]++
 		}
+		if r.Outcome != locktable.Rejected && r.First == 0 {
+			cov.situations[situations[i]]++
+		}
 		if q := r.Quota; q.Resource != locktable.NoResource {
 			cov.rejections[fmt.Sprint(q.Scope, q.Resource)]++
 		}
@@ -98,6 +103,7 @@ func (cov *coverage) merge(o *coverage) {
 	mergeMap(cov.outcomes, o.outcomes)
 	mergeMap(cov.rejections, o.rejections)
 	mergeMap(cov.ends, o.ends)
+	mergeMap(cov.situations, o.situations)
 	mergeMap(cov.victims, o.victims)
 	mergeMap(cov.reordered, o.reordered)
 }
@@ -109,7 +115,7 @@ func mergeMap[K comparable](to, from map[K]int) {
 }
 
 // missing describes gaps in coverage: under 30% contention, fewer than minCount occurrences of an
-// outcome or of predicted waits, or a rejection or cycle length that never occurred.
+// outcome or of predicted waits, or a rejection, situation or cycle length that never occurred.
 func (cov *coverage) missing(minCount int) (all []string) {
 	if cov.contended*100 < cov.arrivals*30 {
 		all = append(all, fmt.Sprintf("%d of %d requests contended, want 30 %%", cov.contended, cov.arrivals))
@@ -125,6 +131,11 @@ func (cov *coverage) missing(minCount int) (all []string) {
 	for _, name := range slices.Concat(rejections[1:], quotaRejections) {
 		if cov.rejections[name] == 0 {
 			all = append(all, "no rejection "+name)
+		}
+	}
+	for _, s := range allSituations() {
+		if cov.situations[s] == 0 {
+			all = append(all, fmt.Sprintf("no %s: %s", s.shape, s.condition))
 		}
 	}
 	if cov.predictedWaits < minCount {
@@ -157,6 +168,9 @@ func (cov *coverage) print(w io.Writer) {
 		for _, key := range sortedKeys(part.rows) {
 			fmt.Fprintf(w, "%-28s %12d\n", part.title+" "+key, part.rows[key])
 		}
+	}
+	for _, s := range allSituations() {
+		fmt.Fprintf(w, "%-28s %12d  (%s)\n", s.condition, cov.situations[s], s.shape)
 	}
 	lengths := map[int]int{}
 	mergeMap(lengths, cov.victims)
@@ -213,11 +227,15 @@ func runScenario(c chooser, length int, seed uint64, cov *coverage) *failure {
 	for range length {
 		b := g.batch()
 		batches = append(batches, b)
+		situations := make([]situation, len(b.Commands))
+		for i, command := range b.Commands {
+			situations[i] = situationOf(p.table, command)
+		}
 		fx, difference := p.apply(b)
 		if difference != "" {
 			return &failure{seed, tuning, batches, difference}
 		}
-		cov.add(b, fx)
+		cov.add(b, situations, fx)
 		g.observe(b, fx)
 	}
 	cov.predictedWaits += p.mustWait
