@@ -1,0 +1,85 @@
+package tablefuzz
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// maxRounds bounds the entries that a backlog or the remaining waiters of a script may take.
+const maxRounds = 2000
+
+// finishWaiters checks that no request waits forever (HF-4.3, HF-8.2). It lifts the operator's holds, and lets
+// every owner that is not waiting release its grants. Time advances only while a tombstone or a grace period
+// remains, so a lost wakeup or an undetected deadlock cannot hide behind a timeout.
+func (w *world) finishWaiters() {
+	w.logf("the operator lifts all holds, and the holders finish")
+	for _, namespace := range namespaces {
+		for _, f := range w.table.Freezes(namespace) {
+			w.propose(&locktable.Thaw{Namespace: namespace, Prefix: f.Prefix})
+		}
+		if p := w.table.Placement(namespace); p.State == locktable.Draining || p.State == locktable.Revoking {
+			p.Generation, p.State = p.Generation+1, locktable.Serving
+			w.propose(&locktable.SetPlacement{Fence: w.table.Fence(), Placement: p})
+		}
+	}
+	w.commitIfPending()
+	for round := 0; len(w.waiters) > 0; round++ {
+		if round == maxRounds || !w.backlog && !w.releaseIdleGrants() && !w.advanceToNextDeadline() {
+			failf("%d requests wait although every holder that can finish has finished:\n%s", len(w.waiters), w.table.Dump())
+		}
+		w.commit()
+	}
+}
+
+// releaseIdleGrants proposes to release each grant whose owner is not waiting and in which no waiter is nested.
+func (w *world) releaseIdleGrants() bool {
+	var enclosing []locktable.GrantID
+	for _, namespace := range namespaces {
+		waits, _, _ := w.table.LongestWaits(namespace, func(locktable.Claim) bool { return true }, len(w.waiters))
+		for _, wait := range waits {
+			enclosing = append(enclosing, wait.Waiter.Parents...)
+		}
+	}
+	for _, g := range w.grants {
+		isWaiting := slices.ContainsFunc(w.waiters, func(r *waiter) bool { return r.session == g.session && r.owner == g.owner })
+		if !isWaiting && !slices.Contains(enclosing, g.id) {
+			w.propose(&locktable.Release{Caller: locktable.Caller{Principal: g.session.principal, Session: g.session.id}, Grant: g.id})
+		}
+	}
+	return len(w.pending) > 0
+}
+
+// advanceToNextDeadline proposes an entry at the next deadline, if a tombstone or a grace period remains.
+func (w *world) advanceToNextDeadline() bool {
+	blocked := w.table.GraceRemaining() > 0
+	for _, namespace := range namespaces {
+		_, tombstones := w.table.Remaining(namespace)
+		blocked = blocked || tombstones > 0
+	}
+	deadline, ok := w.table.NextDeadline()
+	w.stamp = deadline
+	return blocked && ok
+}
+
+// endEverything lets all sessions expire, and checks that they leave nothing behind.
+func (w *world) endEverything() {
+	w.logf("all deadlines pass")
+	for range 3 { // sessions, their tombstones, and what is retained of them
+		w.stamp = w.table.Time() + (longWait + 2*longTTL + time.Minute).Milliseconds()
+		w.commit()
+		for round := 0; w.backlog; round++ {
+			if round == maxRounds {
+				failf("the backlog does not drain:\n%s", w.table.Dump())
+			}
+			w.commit()
+		}
+	}
+	for _, namespace := range namespaces {
+		if usage := w.table.Usage(locktable.NamespaceScope, namespace); usage != (locktable.Usage{}) || w.table.LockCount(namespace) > 0 {
+			failf("namespace %s still uses %+v:\n%s", namespace, usage, w.table.Dump())
+		}
+	}
+	w.consumers.checkHistoryIsClosed(w.table)
+}

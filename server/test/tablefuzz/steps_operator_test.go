@@ -1,0 +1,223 @@
+package tablefuzz
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+	"strings"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+func operator(s step) *peerv1.Identity { return identity(s, policy.AdminPrincipal) }
+
+// freeze takes a prefix.
+func (w *world) freeze(s step) {
+	request := &v1.FreezeRequest{Namespace: namespace(s), Prefix: pick(s.at(0), prefixes...), Reason: cmp.Or(text(s), "repairs")}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_Freeze{Freeze: request}})
+}
+
+// thaw takes a freeze or, if there is none, a prefix.
+func (w *world) thaw(s step) {
+	request := &v1.ThawRequest{Namespace: namespace(s), Prefix: pick(s.at(0), prefixes...)}
+	if freezes := w.table.Freezes(namespace(s)); len(freezes) > 0 {
+		request.Prefix = pick(s.at(0), freezes...).Prefix
+	}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_Thaw{Thaw: request}})
+}
+
+// revokeGrant takes a grant.
+func (w *world) revokeGrant(s step) {
+	g := w.pickGrant(s.at(0))
+	request := &v1.RevokeGrantRequest{GrantId: int64(g.id), SessionId: uint64(w.sessionOr(s, g.session).id), Namespace: expected(s), Reason: text(s)}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_RevokeGrant{RevokeGrant: request}})
+}
+
+// revokeSession takes a slot.
+func (w *world) revokeSession(s step) {
+	request := &v1.RevokeSessionRequest{SessionId: uint64(w.slotSession(s).id), Namespace: expected(s), Reason: text(s)}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_RevokeSession{RevokeSession: request}})
+}
+
+// requestRelease takes a grant. The lease option sets revoke_after.
+func (w *world) requestRelease(s step) {
+	g := w.pickGrant(s.at(0))
+	request := &v1.RequestReleaseRequest{
+		GrantId: int64(g.id), SessionId: uint64(w.sessionOr(s, g.session).id), Namespace: expected(s), Reason: text(s), RevokeAfter: duration(s, optLease),
+	}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_RequestRelease{RequestRelease: request}})
+}
+
+// clearTombstone takes an ended grant and one of its claims.
+func (w *world) clearTombstone(s step) {
+	g := cmp.Or(newest(s.at(0), w.endedGrants), w.pickGrant(0))
+	request := &v1.ClearTombstoneRequest{GrantId: int64(g.id), Name: g.claim(s.at(1)).Name, Namespace: cmp.Or(expected(s), g.session.namespace)}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_ClearTombstone{ClearTombstone: request}})
+}
+
+// setPolicy takes the roles, a prefix and a tenant. Its options set a lock policy for the prefix, except that each
+// claim option sets one limit of the tenant's quota, and the lease option limits the TTL.
+func (w *world) setPolicy(s step) {
+	prefix, tenants := pick(s.at(1), prefixes...), []string{alice, bob}
+	rule := &v1.Rule{Actions: []string{"lock", "read", "revoke"}, Namespace: choose(s, optNamespace, policy.Wildcard, namespaces...)}
+	switch s.at(0) % 8 {
+	case 4:
+		tenants = []string{bob}
+	case 5:
+		tenants = []string{group, bob}
+	case 6:
+		rule.Prefix = prefix
+	case 7:
+		rule.Actions = []string{"lock"}
+	}
+	document := &v1.Policy{
+		Roles: []*v1.Role{{Name: "tenants", Subjects: tenants, Rules: []*v1.Rule{rule}}},
+		Audit: []*v1.AuditRule{{Namespace: policy.Wildcard, Prefix: prefix}},
+	}
+	if s.has(optClaim) {
+		document.Quotas = []*v1.Quota{quota(s)}
+	}
+	settings := &v1.LockPolicy{
+		Namespace: rule.GetNamespace(), Prefix: prefix, MinTtl: duration(s, optTTL), MaxTtl: duration(s, optLease),
+		MinHold: duration(s, optMinHold), MaxHold: duration(s, optMaxHold), LockDelay: duration(s, optLockDelay),
+		MaxWaiters: choose[uint32](s, optWait, 0, 1, 2), Permits: choose[uint32](s, optPermits, 0, 3, 2),
+	}
+	if strings.ContainsAny(s.String()[1:], "dlmswxy") {
+		document.Locks = append(document.Locks, settings)
+	}
+	if ordering := choose(s, optPriority, "", "enforce", "warn", "off"); ordering != "" {
+		for i, name := range []string{"team", "db", "job"} {
+			if name != prefix {
+				document.Locks = append(document.Locks, &v1.LockPolicy{Namespace: rule.GetNamespace(), Prefix: name, Rank: uint32(1 + i), Ordering: ordering})
+			}
+		}
+	}
+	revision := w.table.AuthState().Revision
+	request := &v1.SetPolicyRequest{Policy: document, ExpectedRevision: choose(s, optBadFence, nil, new(revision+1), &revision)}
+	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_SetPolicy{SetPolicy: request}})
+}
+
+// quota sets every numeric field that a claim option selects, so it needs no change for a new limit.
+func quota(s step) *v1.Quota {
+	q := pick(s.at(2), &v1.Quota{Principal: policy.Wildcard}, &v1.Quota{Namespace: policy.Wildcard},
+		&v1.Quota{Principal: alice}, &v1.Quota{Namespace: namespaces[0]})
+	for _, v := range s.all(optClaim) {
+		setLimit(q.ProtoReflect(), v.at(0), 1+v.at(1))
+	}
+	if q.GetBurst() > 0 {
+		q.Rate = max(q.GetRate(), 1)
+	}
+	return q
+}
+
+// administer takes an action and a token.
+func (w *world) administer(s step) {
+	id, now := strings.Repeat(strconv.Itoa(s.at(1)%3), 16), w.table.Time()+1
+	call := &peerv1.Call{Identity: operator(s)}
+	switch s.at(0) % 5 {
+	case 0:
+		call.Call = &peerv1.Call_CreateToken{CreateToken: &peerv1.CreateToken{
+			Id: id, Name: pick(s.at(2), "alice", "carol"), Hash: bytes.Repeat([]byte{byte(1 + s.at(3)%2)}, 32),
+			CreateTimeMs: now, ExpireTimeMs: now + ttl(s).AsDuration().Milliseconds(),
+		}}
+	case 1:
+		call.Call = &peerv1.Call_RevokeToken{RevokeToken: &v1.RevokeTokenRequest{Id: id}}
+	case 2:
+		call.Call = &peerv1.Call_RecordAction{RecordAction: &peerv1.RecordAction{Action: "cluster.transfer", Target: "n2", Result: "done", Reason: text(s)}}
+	case 3:
+		w.propose(&locktable.SetSemantics{Version: uint32(s.at(1) % (locktable.MaxSemanticsVersion + 1))})
+		return
+	case 4:
+		w.propose(&locktable.Bootstrap{ClusterID: "second", SessionKey: 2})
+		return
+	}
+	w.call(call)
+}
+
+// The remaining commands have no API message. Nodes build them from the state of the table, as these steps do.
+
+// setLimits takes a value for each limit, where 0 keeps the default. The flag sets the memory-full flag instead.
+func (w *world) setLimits(s step) {
+	if s.has(optFlag) {
+		w.propose(&locktable.SetMemoryFull{Full: choose(s, optFlag, false, true, false)})
+		return
+	}
+	w.propose(&locktable.SetLimits{Limits: lowered(locktable.DefaultLimits, s.values)})
+}
+
+// recoverCluster takes a grace period and a token offset. Like package recovery, it uses an entry of its own.
+func (w *world) recoverCluster(s step) {
+	w.commitIfPending()
+	epoch := w.table.MinNextEpoch()
+	w.propose(&locktable.Recover{
+		Epoch: choose(s, optBadFence, epoch, epoch-1, locktable.MaxEpoch+1), SessionKey: uint64(epoch)<<8 | 1,
+		Grace: pick[locktable.Millis](s.at(0), 1000, 0, 100, 2*longTTL.Milliseconds()), TokenOffset: uint32(s.at(1)),
+	})
+	w.commit()
+	if w.table.Sharding().Enabled() && !s.has(optFlag) {
+		w.propose(&locktable.Reconcile{Fence: w.table.Fence()})
+	}
+}
+
+func (w *world) fence(s step) locktable.Fence {
+	fence := w.table.Fence()
+	fence.DirectoryEpoch += choose[uint32](s, optBadFence, 0, 1)
+	return fence
+}
+
+// enableSharding makes the table a directory cluster that serves every namespace, unless it is already sharded.
+func (w *world) enableSharding() {
+	if !w.table.Sharding().Enabled() {
+		w.propose(&locktable.EnableSharding{Name: "east", IsDirectory: true})
+		w.propose(&locktable.Reconcile{Fence: w.table.Fence()})
+	}
+}
+
+// shard takes a command and its argument.
+func (w *world) shard(s step) {
+	kind, argument := s.at(0)%6, s.at(1)
+	if kind != 0 {
+		w.enableSharding()
+	}
+	switch kind {
+	case 0:
+		w.propose(&locktable.EnableSharding{Name: pick(argument, "east", "west"), IsDirectory: !s.has(optFlag)})
+	case 1:
+		w.propose(&locktable.Reconcile{Fence: w.fence(s), TokenFloor: w.table.TokenCounter() + uint64(argument)})
+	case 2:
+		w.propose(&locktable.AttachDirectory{Fence: w.fence(s), DirectoryID: pick(argument, "d0", "d1"), DirectoryEpoch: uint32(s.at(2) % 3)})
+	case 3:
+		w.propose(&locktable.UpdateDirectory{
+			ExpectedRevision: w.table.DirectoryRevision() + choose[uint64](s, optBadFence, 0, 1),
+			Records:          []locktable.DirectoryRecord{{Key: pick(argument, "k0", "k1"), Value: pick(s.at(2), []byte("v"), nil)}},
+		})
+	case 4:
+		w.propose(&locktable.SyncTokens{Fence: w.fence(s), Tokens: w.table.ExportTokens()})
+	case 5:
+		w.propose(&locktable.SyncTokens{Fence: w.fence(s), Tokens: pick(argument, directoryTokens()...)})
+	}
+}
+
+// move takes the next state of a namespace and a token floor. A namespace that comes back brings the settings that
+// it had when it left, unless the flag is set.
+func (w *world) move(s step) {
+	w.enableSharding()
+	current := w.table.Placement(namespace(s))
+	next := current
+	next.Home = "west"
+	next.State = pick(s.at(0), locktable.Draining, locktable.Serving, locktable.Revoking, locktable.Sealed, locktable.Away, locktable.Lapsed)
+	if next.State <= current.State && !choose(s, optBadFence, false, false, true) {
+		next.Generation++
+	}
+	command := &locktable.SetPlacement{Fence: w.table.Fence(), Placement: next, TokenFloor: w.table.TokenCounter() + uint64(s.at(1))}
+	command.Fence.Epoch += choose[uint32](s, optBadFence, 0, 1, 0)
+	if current.State < locktable.Away {
+		w.exported[next.Namespace] = w.table.ExportSettings(next.Namespace)
+	} else if next.State == locktable.Serving && !s.has(optFlag) {
+		command.Settings = w.exported[next.Namespace]
+	}
+	w.propose(command)
+}
