@@ -2,13 +2,13 @@ package authn
 
 import (
 	"context"
-	"errors"
+	"crypto"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/jwt"
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/auth"
@@ -20,6 +20,9 @@ const maxCachedTokens = 16384
 var signingAlgorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
+
+// credentialTypes are the values of the typ header that ID tokens and access tokens (RFC 9068) use.
+var credentialTypes = []string{"jwt", "at+jwt", "jose"}
 
 // oidcVerifier verifies JWTs. It caches only successes, so forged tokens cannot evict valid ones.
 type oidcVerifier struct {
@@ -77,18 +80,22 @@ func (v *oidcVerifier) verify(ctx context.Context, bearer string, hash Hash, may
 	if cached, ok := v.cache.Get(hash); ok && cached.keys == cached.source.current.Load() {
 		return cached.identity, nil
 	}
-	p, header, err := v.selectProvider(bearer)
+	token, c, err := parseJWT(bearer)
 	if err != nil {
 		return nil, err
 	}
-	keys := p.keys.current.Load()
+	p, err := v.selectProvider(c)
+	if err != nil {
+		return nil, err
+	}
+	header, keys := token.Signatures[0].Header, p.keys.current.Load()
 	if mayBlock && len(keys.candidates(header)) == 0 {
 		refreshErr := p.keys.refresher.wait(ctx)
 		if keys = p.keys.current.Load(); refreshErr != nil && len(keys.candidates(header)) == 0 {
 			return nil, unavailable("the token's signing key is unknown, and the provider's keys cannot be fetched")
 		}
 	}
-	id, err := p.verify(ctx, bearer, header, keys)
+	id, err := p.verify(token, c, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -96,45 +103,65 @@ func (v *oidcVerifier) verify(ctx context.Context, bearer string, hash Hash, may
 	return id, nil
 }
 
-// selectProvider returns the first provider that matches the token's unverified issuer and audience.
-func (v *oidcVerifier) selectProvider(bearer string) (*provider, jose.Header, error) {
-	var claimed struct {
-		Issuer   string       `json:"iss"`
-		Audience jwt.Audience `json:"aud"`
+// parseJWT returns a token and its unverified claims. Every check uses this one decoding of the payload.
+func parseJWT(bearer string) (*jose.JSONWebSignature, claims, error) {
+	token, err := jose.ParseSignedCompact(bearer, signingAlgorithms)
+	if err != nil { // the library's messages can quote parts of the token
+		return nil, nil, invalid("the token is not a JWT with an RSA, ECDSA or Ed25519 signature")
 	}
-	token, err := jwt.ParseSigned(bearer, signingAlgorithms)
-	if err != nil || token.UnsafeClaimsWithoutVerification(&claimed) != nil {
-		return nil, jose.Header{}, invalid("the token is not a JWT with an RSA, ECDSA or Ed25519 signature")
+	c, err := parseClaims(token.UnsafePayloadWithoutVerification())
+	if err != nil {
+		return nil, nil, invalid("the token's claims are not a JSON object with unique names")
 	}
+	return token, c, nil
+}
+
+// selectProvider returns the first provider that matches a token's unverified issuer and audience.
+func (v *oidcVerifier) selectProvider(c claims) (*provider, error) {
 	mismatch := "issuer"
 	for _, p := range v.providers {
-		if p.Issuer != claimed.Issuer {
+		if c["iss"] != p.Issuer {
 			continue
 		}
-		if slices.Contains(claimed.Audience, p.Audience) {
-			return p, token.Headers[0], nil
+		if list, _ := c["aud"].([]any); c["aud"] == p.Audience || slices.Contains(list, any(p.Audience)) {
+			return p, nil
 		}
 		mismatch = "audience"
 	}
-	return nil, jose.Header{}, invalid("the token's %s does not match any configured OIDC provider", mismatch)
+	return nil, invalid("the token's %s does not match any configured OIDC provider", mismatch)
 }
 
-func (p *provider) verify(ctx context.Context, bearer string, header jose.Header, keys *keySet) (*auth.Identity, error) {
-	verifier := oidc.NewVerifier(p.Issuer, &oidc.StaticKeySet{PublicKeys: keys.candidates(header)}, &oidc.Config{
-		ClientID:             p.Audience,
-		SupportedSigningAlgs: []string{header.Algorithm}, // selectProvider has checked it
-	})
-	token, err := verifier.Verify(ctx, bearer)
-	if e, ok := errors.AsType[*oidc.TokenExpiredError](err); ok {
-		if e.Expiry.IsZero() {
-			return nil, invalid("the token has no exp claim")
+// verify checks everything but the issuer and the audience.
+func (p *provider) verify(token *jose.JSONWebSignature, c claims, keys *keySet) (*auth.Identity, error) {
+	header := token.Signatures[0].Header
+	if !slices.ContainsFunc(keys.candidates(header), func(key crypto.PublicKey) bool {
+		_, err := token.Verify(key)
+		return err == nil
+	}) {
+		return nil, invalid("the token is not signed by a current key of its provider")
+	}
+	if err := checkCredential(header, c); err != nil {
+		return nil, err
+	}
+	expiry, err := c.checkLifetime(time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return p.identity(c, expiry)
+}
+
+// checkCredential rejects the JWTs that a provider signs for other purposes, with the same key and
+// audience. Logout tokens and other security event tokens (RFC 8417) need not declare a type, but
+// always have an events claim.
+func checkCredential(header jose.Header, c claims) error {
+	if _, ok := c["events"]; ok {
+		return invalid("the token has an events claim, so it is a logout or security event token and not a credential")
+	}
+	if value, ok := header.ExtraHeaders[jose.HeaderType]; ok {
+		mediaType, _ := value.(string)
+		if !slices.Contains(credentialTypes, strings.TrimPrefix(strings.ToLower(mediaType), "application/")) {
+			return invalid("the token's typ header must be one of %s", strings.Join(credentialTypes, ", "))
 		}
-		return nil, expired(e.Expiry)
 	}
-	var c claims
-	if err != nil || token.Claims(&c) != nil {
-		// The library's messages can quote parts of the token.
-		return nil, invalid("the token is not signed by a current key of its provider, is malformed, or is not valid yet")
-	}
-	return p.identity(c, token.Expiry)
+	return nil
 }

@@ -3,23 +3,61 @@ package authn
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/go-jose/go-jose/v4/json"
+
 	"github.com/holdfast-dev/holdfast/server/internal/auth"
 )
 
-// claims is the payload of a verified JWT.
+const (
+	// notBeforeLeeway is how far a provider's clock may be ahead of this node's.
+	notBeforeLeeway = 5 * time.Minute
+	// maxUnixSeconds is the end of the year 9999.
+	maxUnixSeconds = 253402300799
+)
+
+// claims is the payload of a JWT. Names are case-sensitive (RFC 7519), so it must not be decoded into
+// a struct by encoding/json, which would take EXP for exp.
 type claims map[string]any
 
-// UnmarshalJSON keeps numbers as text, so that large IDs are compared exactly.
-func (c *claims) UnmarshalJSON(data []byte) error {
-	decoder := json.NewDecoder(bytes.NewReader(data))
+// parseClaims rejects duplicate names. It keeps numbers as text, so that large IDs are compared exactly.
+func parseClaims(payload []byte) (c claims, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(payload))
 	decoder.UseNumber()
-	return decoder.Decode((*map[string]any)(c))
+	err = decoder.Decode(&c)
+	return c, err
+}
+
+// date returns a claim that is a number of seconds since the Unix epoch.
+func (c claims) date(name string) (time.Time, error) {
+	number, _ := c[name].(json.Number)
+	seconds, err := number.Float64()
+	if err != nil || seconds < 0 || seconds > maxUnixSeconds {
+		return time.Time{}, invalid("the token's %s claim must be a number of seconds between 0 and %d", name, int64(maxUnixSeconds))
+	}
+	return time.Unix(int64(seconds), 0), nil
+}
+
+// checkLifetime returns the expiry of a token that is valid at the given time.
+func (c claims) checkLifetime(now time.Time) (time.Time, error) {
+	expiry, err := c.date("exp")
+	switch {
+	case err != nil:
+		return expiry, err
+	case expiry.Before(now):
+		return expiry, expired(expiry)
+	case c["nbf"] == nil:
+		return expiry, nil
+	}
+	notBefore, err := c.date("nbf")
+	if err == nil && notBefore.After(now.Add(notBeforeLeeway)) {
+		err = invalid("the token is not valid yet")
+	}
+	return expiry, err
 }
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")

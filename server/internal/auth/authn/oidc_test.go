@@ -41,8 +41,13 @@ func (k signingKey) sign(changes claims) string {
 	c := claims{"iss": testIssuer, "aud": "holdfast", "sub": "billing", "exp": time.Now().Add(time.Hour).Unix()}
 	maps.Copy(c, changes)
 	maps.DeleteFunc(c, func(_ string, value any) bool { return value == nil })
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(k.Algorithm), Key: k.JSONWebKey}, nil))
-	return must(must(signer.Sign(must(json.Marshal(c)))).CompactSerialize())
+	return k.signPayload(nil, string(must(json.Marshal(c))))
+}
+
+func (k signingKey) signPayload(header map[jose.HeaderKey]any, payload string) string {
+	key := jose.SigningKey{Algorithm: jose.SignatureAlgorithm(k.Algorithm), Key: k.JSONWebKey}
+	signer := must(jose.NewSigner(key, &jose.SignerOptions{ExtraHeaders: header}))
+	return must(must(signer.Sign([]byte(payload))).CompactSerialize())
 }
 
 func jwks(keys ...signingKey) string {
