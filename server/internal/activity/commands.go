@@ -14,15 +14,19 @@ type object = map[string]any
 
 // command adds the record of a command, if it needs one. events are those at its offset.
 func (d *Deriver) command(c locktable.Command, result *locktable.Result, events []locktable.Event) {
-	category, ok := d.classify(c, result)
-	if !ok {
+	subject := c.Subject()
+	namespace := cmp.Or(result.Namespace, subject.Namespace)
+	category, claims := Denials, claimsOf(c, result)
+	denied, ok := d.unauthorized(c, result, namespace)
+	if ok {
+		claims = denied
+	} else if category, ok = d.classify(c, result); !ok {
 		return
 	}
 	principal, _ := c.Sender()
-	subject := c.Subject()
-	r := d.add(category, principal, cmp.Or(result.Namespace, subject.Namespace))
+	r := d.add(category, principal, namespace)
 	r.Session, r.Request, r.Grant = uint64(cmp.Or(result.Session, subject.Session)), subject.Request, uint64(subject.Grant)
-	r.Locks, r.Token = d.toLocks(claimsOf(c, result)...), uint64(result.Grant.Token)
+	r.Locks, r.Token = d.toLocks(claims...), uint64(result.Grant.Token)
 	r.Result = ResultName(result)
 	if isDenied(result) {
 		r.Result = PermissionDenied
@@ -32,6 +36,28 @@ func (d *Deriver) command(c locktable.Command, result *locktable.Result, events 
 
 func isDenied(r *locktable.Result) bool {
 	return r.Rejection == locktable.AccessDenied || r.Rejection == locktable.PermissionDenied
+}
+
+// unauthorized reports whether a rejected lock operation names a lock or a namespace that its sender
+// may not use, and returns the first such lock (HF-17.2). The rejection itself does not tell, because
+// sessions and request IDs are checked before permissions. The namespace of an unknown or foreign
+// session is empty, so only a rule for all namespaces allows its names.
+func (d *Deriver) unauthorized(command locktable.Command, result *locktable.Result, namespace string) (denied []locktable.Claim, ok bool) {
+	if result.Outcome != locktable.Rejected {
+		return nil, false
+	}
+	switch c := command.(type) { //nolint:gochecksumtype // the other commands have no records in Locks
+	case *locktable.Acquire:
+		claim := c.DeniedClaim(d.policy.For(c.Sender()), namespace)
+		return []locktable.Claim{claim}, claim.Name != ""
+	case *locktable.Convert, *locktable.Release, *locktable.OpenSession:
+		access := d.policy.For(c.Sender())
+		if name := c.Subject().Name; name != "" {
+			return claimsOf(c, result), !access.Allows(policy.Lock, namespace, name)
+		}
+		return claimsOf(c, result), namespace != "" && !access.AllowsAny(policy.Lock, namespace, "")
+	}
+	return nil, false
 }
 
 // classify returns the category of a command's record. ok is false if it has none.

@@ -124,6 +124,38 @@ func TestDenialsAreAlwaysRecorded(t *testing.T) {
 		"denials token:b lock.acquire permission_denied pay/us", "admin cert:ops policy.set done")
 }
 
+// HF-17.2
+func TestUnauthorizedNamesAreDenials(t *testing.T) {
+	s := newScript(t)
+	document := setPolicy("", workers)
+	document.Policy.Audit[0].Namespace = policy.Wildcard
+	first := s.a
+	first.Request = 1
+	s.apply(document, acquire(first, "pay/eu", 0))
+	grant := s.results[1].Grant.ID
+	mixed := func(c lt.Caller) *lt.Acquire {
+		return &lt.Acquire{Caller: c, Claims: []lt.Claim{{Name: "pay/us", Mode: lt.X}, {Name: "hr/1", Mode: lt.X}, {Name: "hr/2", Mode: lt.X}}}
+	}
+	declaring := func(c lt.Caller) *lt.Acquire {
+		a := acquire(c, "pay/us", 0)
+		a.Declaration = &lt.Declaration{ID: "job", Claims: mixed(c).Claims}
+		return a
+	}
+	unknown, foreign := lt.Caller{Principal: "token:a", Session: 12345}, lt.Caller{Principal: "token:a", Session: s.b.Session}
+
+	s.apply(mixed(s.a)).want("denials token:a lock.acquire permission_denied hr/1")
+	s.apply(declaring(s.a)).want("denials token:a lock.acquire permission_denied hr/1")
+	s.apply(mixed(first)).want("denials token:a lock.acquire request_id_reused hr/1")
+	s.apply(declaring(first)).want("denials token:a lock.acquire request_id_reused hr/1")
+	s.apply(acquire(first, "pay/us", 0)).want("locks token:a lock.acquire request_id_reused pay/us")
+	s.apply(mixed(unknown)).want("denials token:a lock.acquire session_not_found pay/us")
+	s.apply(mixed(foreign)).want("denials token:a lock.acquire permission_denied pay/us")
+	s.apply(&lt.Convert{Caller: s.a, Grant: grant, Name: "hr/1", Mode: lt.S}).want("denials token:a lock.convert no_such_claim hr/1")
+	s.apply(&lt.Release{Caller: unknown, Grant: grant, Namespace: "hr"}).want("denials token:a lock.release session_not_found")
+	s.apply(&lt.CloseSession{Principal: "token:a", Session: s.a.Session})
+	s.apply(mixed(s.a)).want("denials token:a lock.acquire session_expired hr/1")
+}
+
 // HF-17.1
 func TestPolicyAppliesFromItsPositionInTheEntry(t *testing.T) {
 	s := newScript(t)

@@ -75,6 +75,32 @@ func (t *Table) requireLock(c *Caller, namespace string, named []Claim) bool {
 	return t.require(denied == "")
 }
 
+// DeniedClaim returns the first requested or declared claim that access does not allow, or the zero
+// Claim. Declared claims need permission because they can defer other clients.
+func (c *Acquire) DeniedClaim(access *policy.Access, namespace string) Claim {
+	lists := [2][]Claim{c.Claims}
+	if c.Declaration != nil {
+		lists[1] = c.Declaration.Claims
+	}
+	for _, claims := range lists {
+		for _, claim := range claims {
+			if !access.Allows(policy.Lock, namespace, claim.Name) {
+				return claim
+			}
+		}
+	}
+	return Claim{}
+}
+
+// requireAcquire is requireLock for the requested and the declared claims.
+func (t *Table) requireAcquire(c *Acquire, namespace string) bool {
+	denied := c.DeniedClaim(t.accessOf(c.Principal, c.Groups), namespace).Name
+	if denied != "" {
+		t.result.Namespace, t.result.Name = namespace, denied
+	}
+	return t.require(denied == "")
+}
+
 // requireRevokeAll checks that the sender may revoke everything in a namespace, or in all namespaces
 // if it is empty.
 //

@@ -54,12 +54,6 @@ func (d *decoder) declaration() *Declaration {
 	})}
 }
 
-// requireAcquire authorizes the requested and the declared claims. The latter can defer other clients.
-func (t *Table) requireAcquire(c *Acquire, namespace string) bool {
-	return t.requireLock(&c.Caller, namespace, c.Claims) &&
-		(c.Declaration == nil || t.requireLock(&c.Caller, namespace, c.Declaration.Claims))
-}
-
 // checkPrevention applies section 29 to a new acquire. If it returns false, it has rejected the command.
 // Otherwise spec has the declaration to store.
 func (t *Table) checkPrevention(spec *grantSpec, wait Millis) bool {

@@ -76,13 +76,19 @@ func (t *Table) classifyBySubject(command Command, access *policy.Access) Classi
 		if principal, _ := command.Sender(); !s.inNamespace(subject.Namespace) || s.principal != principal {
 			return Classification{Class: ClassDenied}
 		}
+		if c, ok := command.(*Acquire); ok && c.DeniedClaim(access, s.namespace).Name != "" {
+			return Classification{Class: ClassDenied}
+		}
 		result := t.classifyInSession(s, command, access)
 		result.Namespace = s.namespace
 		return result
 	}
 	switch c := command.(type) { //nolint:gochecksumtype // only nodes propose the other commands
 	case *Acquire:
-		return t.classifyByNonce(c.nonceKey(), ClassWork, firstDenied(access, policy.Lock, c.Namespace, c.Claims) == "")
+		if c.DeniedClaim(access, c.Namespace).Name != "" {
+			return Classification{Class: ClassDenied}
+		}
+		return t.classifyByNonce(c.nonceKey(), ClassWork, true)
 	case *Cancel:
 		return t.classifyByNonce(c.nonceKey(), ClassRedundant, true)
 	case *SetPolicy, *CreateToken, *RevokeToken:
@@ -123,8 +129,7 @@ func (t *Table) classifyInSession(s *session, command Command, access *policy.Ac
 			return Classification{Class: ClassRenewal, Period: s.ttl}
 		}
 	case *Acquire:
-		class := classIf(firstDenied(access, policy.Lock, s.namespace, c.Claims) == "", ClassWork, ClassDenied)
-		return t.classifyRequest(s, &c.Caller, Classification{Class: class})
+		return t.classifyRequest(s, &c.Caller, Classification{Class: ClassWork})
 	case *Release:
 		if g := t.liveGrant(s, c.Grant); g != nil {
 			return t.classifyRequest(s, &c.Caller, Classification{Class: ClassCleanup, Repeats: int(g.depth) - 1})

@@ -200,6 +200,33 @@ func TestRedundantCommandsAreLimited(t *testing.T) {
 }
 
 // HF-16.5: denials are limited with or without a quota, and cost only their sender.
+func TestAcquiresWithDeniedNamesAreLimited(t *testing.T) {
+	allowed, denied := lt.Claim{Name: "a", Mode: lt.X}, lt.Claim{Name: "b", Mode: lt.X}
+	for name, change := range map[string]func(c *lt.Acquire, used lt.Caller){
+		"declared": func(c *lt.Acquire, _ lt.Caller) {
+			c.Declaration = &lt.Declaration{ID: "job", Claims: []lt.Claim{allowed, denied}}
+		},
+		"declared without a session": func(c *lt.Acquire, _ lt.Caller) {
+			c.Caller, c.Namespace, c.TTL = lt.Caller{Principal: worker}, namespace, ttl
+			c.Declaration = &lt.Declaration{ID: "job", Claims: []lt.Claim{allowed, denied}}
+		},
+		"reused request ID": func(c *lt.Acquire, used lt.Caller) { c.Caller, c.Claims = used, []lt.Claim{denied} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(f *fixture) {
+				rule := policy.Rule{Actions: []string{"lock"}, Namespace: namespace, Prefix: allowed.Name}
+				first, c := f.acquire(allowed.Name, ""), f.acquire(allowed.Name, "")
+				f.apply(first, &lt.SetPolicy{Policy: policy.Document{
+					Roles: []policy.Role{{Name: "a", Subjects: []string{worker}, Rules: []policy.Rule{rule}}},
+				}})
+				change(c, first.Caller)
+				f.send(deniedLimit.burst, slices.Repeat([]lt.Command{c}, deniedLimit.burst+1)...)
+			})
+		})
+	}
+}
+
+// HF-16.5
 func TestDenialsAreLimited(t *testing.T) {
 	for _, quotas := range [][]policy.Quota{nil, {namespaceRate}} {
 		run(t, func(f *fixture) {
