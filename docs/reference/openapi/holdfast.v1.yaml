@@ -691,6 +691,12 @@ components:
           type: string
           title: hash
           description: SHA-256 hash that chains the line to its predecessor, in hexadecimal.
+        copyOf:
+          type: string
+          title: copy_of
+          format: int64
+          description: 'Set if retention copied the record from a file that it removed (HF-17.5): the `seq` of the original.'
+          pattern: ^[0-9]{1,20}$
       title: AuditRecord
       additionalProperties: false
       description: |-
@@ -2873,7 +2879,9 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.AuditRecord'
           title: records
-          description: Records, newest first. A call searches about 1 MiB, so any page can be short or empty.
+          description: |-
+            Records, newest first, and then those with `copy_of`. A call searches about 1 MiB, so any page can
+             be short or empty.
         nextPageToken:
           type: string
           title: next_page_token

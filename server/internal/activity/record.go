@@ -39,6 +39,7 @@ type Lock struct {
 type Record struct {
 	Category Category `json:"-"`
 
+	CopyOf    uint64    `json:"copy_of,omitempty"`
 	Time      time.Time `json:"time,omitzero"`
 	Index     uint64    `json:"index,omitempty"`
 	Ordinal   uint32    `json:"ordinal,omitempty"`
@@ -74,6 +75,7 @@ func Details(v any) json.RawMessage {
 // AppendMembers appends the members of r's JSON object, each preceded by a comma. It runs for every
 // audited operation, so unlike encoding/json it does not allocate for typical records.
 func (r *Record) AppendMembers(b []byte) []byte {
+	b = appendNumber(b, `,"copy_of":`, r.CopyOf)
 	if !r.Time.IsZero() {
 		b = append(r.Time.UTC().AppendFormat(append(b, `,"time":"`...), time.RFC3339Nano), '"')
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -43,11 +42,15 @@ type chain struct {
 	active   file // nil while a rotation is unfinished
 	dirty    bool // a failed write may have left bytes after head.size
 	buf      []byte
+
+	usage    ledger                // of the active file, up to head
+	closed   map[uint64]closedFile // cache, by first sequence number
+	pruneDue bool                  // prune has left expired files for its next call
 }
 
 // seal returns a batch of the given records, which are newline-terminated members, and the head
 // that follows it. h.checkpoint supplies Index and FirstSeq.
-func (c *chain) seal(h head, records []byte) ([]byte, *head) {
+func (c *chain) seal(h head, records []byte, previous ledger) ([]byte, *head) {
 	b := c.buf[:0]
 	for members := range bytes.Lines(records) {
 		b = h.appendLine(b, members[:len(members)-1])
@@ -55,13 +58,16 @@ func (c *chain) seal(h head, records []byte) ([]byte, *head) {
 	h.checkpoint = Checkpoint{
 		Cluster: c.ClusterID, Node: c.NodeID, Category: c.category.String(), Time: now(),
 		Seq: h.seq, Hash: string(h.hash[:]), Index: h.checkpoint.Index,
-		Bytes: h.bytes + int64(len(b)), FirstSeq: h.checkpoint.FirstSeq, Key: c.publicKey(),
+		Bytes: h.bytes + int64(len(b)), FirstSeq: h.checkpoint.FirstSeq, File: h.file, Usage: previous, Key: c.publicKey(),
 	}
 	h.checkpoint.Signature = ed25519.Sign(c.Key, h.checkpoint.message())
-	c.buf = h.appendLine(b, []byte(checkpointPrefix+h.checkpoint.String()))
-	h.bytes += int64(len(c.buf))
-	h.size += int64(len(c.buf))
-	return c.buf, &h
+	b = h.appendLine(b, []byte(checkpointPrefix+h.checkpoint.String()))
+	h.bytes += int64(len(b))
+	h.size += int64(len(b))
+	if len(b) <= 2*c.batchBytes() { // a batch of copies is rare, and too large to keep
+		c.buf = b
+	}
+	return b, &h
 }
 
 // write durably appends records that complete the Raft log up to index. After an error, the chain
@@ -79,7 +85,7 @@ func (c *chain) commit(h head, records []byte) error {
 	if err := c.rollBack(); err != nil {
 		return err
 	}
-	batch, next := c.seal(h, records)
+	batch, next := c.seal(h, records, nil)
 	_, err := c.active.WriteAt(batch, h.size)
 	if err == nil {
 		err = c.active.Sync()
@@ -89,6 +95,10 @@ func (c *chain) commit(h head, records []byte) error {
 		c.dirty = true
 		_ = c.rollBack() // repeated before the next write
 		return err
+	}
+	for raw := range bytes.Lines(batch[:bytes.LastIndexByte(batch[:len(batch)-1], '\n')+1]) { // without the checkpoint
+		l, _ := parseLine(raw)
+		c.usage.charge(l)
 	}
 	c.head.Store(next)
 	return nil
@@ -104,18 +114,35 @@ func (c *chain) rollBack() error {
 	return err
 }
 
-// rotateIfDue starts a new file and applies retention if the active file is large or old enough.
+// rotateIfDue starts a new file and applies retention if the active file is large or old enough, or if
+// retention is unfinished.
 func (c *chain) rotateIfDue() error {
-	h := *c.head.Load()
-	if c.active != nil && h.size < c.fileBytes() && time.Since(h.created) < c.fileAge() {
+	if !c.isFull() && !c.pruneDue {
 		return nil
 	}
+	if err := c.rotate(); err != nil {
+		return err
+	}
+	if err := c.prune(); err != nil || !c.isFull() {
+		return err
+	}
+	c.pruneDue = true
+	return c.rotate() // a file of copies would otherwise grow each time that it is copied
+}
+
+func (c *chain) isFull() bool {
+	h := c.head.Load()
+	return c.active == nil || h.size >= c.fileBytes() || time.Since(h.created) >= c.fileAge()
+}
+
+func (c *chain) rotate() error {
+	h := *c.head.Load()
 	if err := c.rollBack(); err != nil {
 		return err
 	}
 	c.close()
 	h.file, h.size, h.created = h.seq+1, 0, now()
-	first, next := c.seal(h, nil)
+	first, next := c.seal(h, nil, c.usage.pool(c.minAccountBytes()))
 	path := filePath(c.Dir, c.category, h.file)
 	if err := datadir.WriteFileAtomic(c.Dir, filepath.Base(path), first); err != nil {
 		return err
@@ -124,72 +151,8 @@ func (c *chain) rotateIfDue() error {
 	if err != nil {
 		return err
 	}
-	c.active = active
+	c.active, c.usage = active, ledger{}
 	c.head.Store(next)
-	return c.prune()
-}
-
-// prune deletes the files that exceed the retention limits. It signs the new start of the chain
-// first, which distinguishes retention from removal by anyone else (HF-17.5).
-func (c *chain) prune() error {
-	files, err := listFiles(c.Dir, c.category)
-	if err != nil {
-		return err
-	}
-	h := *c.head.Load()
-	if first, limit := c.firstToKeep(files, &h); first > h.checkpoint.FirstSeq {
-		r := c.ownRecord("audit.prune")
-		r.Reason, r.Details = limit, activity.Details(Range{h.checkpoint.FirstSeq, first - 1})
-		h.checkpoint.FirstSeq = first
-		if err := c.commit(h, appendRecord(nil, &r)); err != nil {
-			return err
-		}
-	}
-	for _, seq := range files {
-		if seq >= h.checkpoint.FirstSeq {
-			break
-		}
-		// Syncing each removal keeps a power loss from restoring an older file without a newer one.
-		if err := errors.Join(os.Remove(filePath(c.Dir, c.category, seq)), datadir.SyncDir(c.Dir)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// firstToKeep returns the sequence number after the newest expired file, and the limit that it
-// exceeds. It relies only on signed values: otherwise someone could make the node delete a file by
-// changing its modification time or by padding another one.
-func (c *chain) firstToKeep(files []uint64, h *head) (first uint64, limit string) {
-	for _, seq := range files {
-		end := c.signedEnd(seq)
-		switch {
-		case end == nil: // damaged, and deleted when a later file expires
-			continue
-		case seq >= h.file:
-			return first, limit
-		case h.bytes-end.Bytes+2*c.fileBytes() > c.MaxBytes: // leaves room for this file and the active one
-			limit = "max_size"
-		case time.Since(end.Time) > c.MaxAge:
-			limit = "max_age"
-		default:
-			return first, limit
-		}
-		first = end.Seq + 2 // the checkpoint itself is line Seq+1
-	}
-	return first, limit
-}
-
-// signedEnd returns the checkpoint that ends a file, or nil if this chain did not write one there.
-func (c *chain) signedEnd(seq uint64) *Checkpoint {
-	f, err := os.Open(filePath(c.Dir, c.category, seq))
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	if end, _, _ := finalCheckpoint(f); end != nil && c.checkOwn(end) == nil {
-		return end
-	}
 	return nil
 }
 

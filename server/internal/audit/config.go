@@ -59,6 +59,9 @@ func (c *Config) setDefaults() {
 func (c *Config) fileBytes() int64       { return min(c.MaxBytes/8, 32<<20) }
 func (c *Config) fileAge() time.Duration { return min(c.MaxAge/8, 24*time.Hour) }
 
+// minAccountBytes is the usage in one file below which an account is pooled with others.
+func (c *Config) minAccountBytes() int64 { return max(c.fileBytes()/256, 4<<10) }
+
 // batchBytes is the size at which a batch is written without waiting for flushInterval.
 func (c *Config) batchBytes() int { return int(min(c.fileBytes()/4, 2<<20)) }
 

@@ -11,6 +11,8 @@ import (
 const (
 	// denialsPerLevel bounds the records of one flush at each level of detail.
 	denialsPerLevel = 50
+	// denialsPerPrincipal is one principal's part of them. Unauthenticated callers count as one principal.
+	denialsPerPrincipal = 10
 	// maxDenialField bounds each string of a denial, since the client controls several of them.
 	maxDenialField = 512
 )
@@ -47,6 +49,7 @@ type denialSet struct {
 	mu        sync.Mutex
 	records   []activity.Record
 	positions map[Denial]int // into records
+	counts    map[string]int // of records, by principal
 }
 
 func (s *denialSet) add(d Denial) {
@@ -65,7 +68,8 @@ func (s *denialSet) add(d Denial) {
 			s.records[i].Count++
 			return
 		}
-		if len(s.records) < (level+1)*denialsPerLevel { // always true at the last level, which has two keys
+		// Both limits always leave room at the last level, which has two keys.
+		if len(s.records) < (level+1)*denialsPerLevel && s.counts[key.Principal] < (level+1)*denialsPerPrincipal {
 			s.insert(key)
 			return
 		}
@@ -84,8 +88,9 @@ func (s *denialSet) insert(key Denial) {
 		r.Locks = []activity.Lock{{Name: key.Name}}
 	}
 	if s.positions == nil {
-		s.positions = map[Denial]int{}
+		s.positions, s.counts = map[Denial]int{}, map[string]int{}
 	}
+	s.counts[key.Principal]++
 	s.positions[key] = len(s.records)
 	s.records = append(s.records, r)
 }
@@ -94,6 +99,6 @@ func (s *denialSet) drain() []activity.Record {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	records := s.records
-	s.records, s.positions = nil, nil
+	s.records, s.positions, s.counts = nil, nil, nil
 	return records
 }

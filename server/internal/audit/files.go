@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
 )
 
 // filePath returns the path of the file whose first line has the given sequence number.
@@ -20,13 +21,34 @@ func filePath(dir string, category activity.Category, seq uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%s-%016d.jsonl", category, seq))
 }
 
+// parseName returns the sequence number in the name of a category's file.
+func parseName(name string, category activity.Category) (seq uint64, ok bool) {
+	digits := strings.TrimSuffix(strings.TrimPrefix(name, category.String()+"-"), ".jsonl")
+	seq, err := strconv.ParseUint(digits, 10, 64)
+	return seq, err == nil && filePath("", category, seq) == name
+}
+
+func isChainFile(name string) bool {
+	for _, category := range activity.Categories {
+		if _, ok := parseName(name, category); ok {
+			return true
+		}
+	}
+	return false
+}
+
+// isStagedFile reports whether a name is the one that a file has while it is being created.
+func isStagedFile(name string) bool {
+	name, ok := strings.CutSuffix(name, datadir.TempSuffix)
+	return ok && isChainFile(name)
+}
+
 // listFiles returns the first sequence number of each file of a category, in ascending order.
 func listFiles(dir string, category activity.Category) ([]uint64, error) {
 	entries, err := os.ReadDir(dir)
 	var files []uint64
 	for _, e := range entries {
-		digits := strings.TrimSuffix(strings.TrimPrefix(e.Name(), category.String()+"-"), ".jsonl")
-		if seq, err := strconv.ParseUint(digits, 10, 64); err == nil && filePath("", category, seq) == e.Name() {
+		if seq, ok := parseName(e.Name(), category); ok {
 			files = append(files, seq)
 		}
 	}
@@ -83,6 +105,16 @@ func linesBackward(r io.ReaderAt, end int64) iter.Seq2[[]byte, error] {
 			}
 		}
 	}
+}
+
+// initialCheckpoint returns the checkpoint on the first line of f, or nil if there is none, and the size
+// of that line.
+func initialCheckpoint(f *os.File) (c *Checkpoint, size int64, err error) {
+	next, stop := iter.Pull2(linesForward(f))
+	defer stop()
+	raw, err, _ := next()
+	l, _ := parseLine(raw)
+	return l.checkpoint, int64(len(raw)), err
 }
 
 // finalCheckpoint returns the size of f and the checkpoint on its last line, or nil if there is none.

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
@@ -21,6 +22,7 @@ import (
 const (
 	seqPrefix        = `{"seq":`
 	checkpointPrefix = `,"checkpoint":`
+	copyPrefix       = `,"copy_of":`
 	hashPrefix       = `,"hash":"`
 	lineSuffix       = "\"}\n"
 	hashLen          = 2 * sha256.Size
@@ -60,7 +62,10 @@ type line struct {
 	link
 	raw, body, members []byte
 	checkpoint         *Checkpoint // nil for a record
+	copyOf             uint64      // see Record.CopyOf, which is the first member
 }
+
+func (l line) originalSeq() uint64 { return cmp.Or(l.copyOf, l.seq) }
 
 var errMalformed = errors.New("the line is malformed or incomplete")
 
@@ -74,12 +79,18 @@ func parseLine(raw []byte) (line, error) {
 	comma := bytes.IndexByte(raw, ',')
 	l := line{raw: raw, body: raw[:end], members: raw[comma:end]}
 	copy(l.hash[:], raw[end+len(hashPrefix):])
+	// No later signature covers the last line, so it must have only one valid spelling.
 	var err error
-	if l.seq, err = strconv.ParseUint(string(raw[len(seqPrefix):comma]), 10, 64); err != nil {
+	if l.seq, err = strconv.ParseUint(string(raw[len(seqPrefix):comma]), 10, 64); err != nil || raw[len(seqPrefix)] == '0' {
 		return line{}, errMalformed
 	}
+	if rest, ok := bytes.CutPrefix(l.members, []byte(copyPrefix)); ok {
+		digits, _, _ := bytes.Cut(rest, []byte(","))
+		if l.copyOf, err = strconv.ParseUint(string(digits), 10, 64); err != nil {
+			return line{}, errMalformed
+		}
+	}
 	if encoded, ok := bytes.CutPrefix(l.members, []byte(checkpointPrefix)); ok {
-		// No later signature covers the last line, so it must not carry anything but signed values.
 		l.checkpoint = &Checkpoint{}
 		if json.Unmarshal(encoded, l.checkpoint) != nil || l.checkpoint.String() != string(encoded) {
 			return line{}, errMalformed
@@ -102,7 +113,11 @@ type Checkpoint struct {
 	// Bytes is the size of those lines, including the ones that retention has removed.
 	Bytes int64 `json:"bytes"`
 	// FirstSeq is the first line that retention has not removed.
-	FirstSeq  uint64            `json:"first_seq"`
+	FirstSeq uint64 `json:"first_seq"`
+	// File is the first line of the file that contains the checkpoint, and thereby its name.
+	File uint64 `json:"file"`
+	// Usage is set on the first line of a file, and describes the previous file.
+	Usage     map[string]Usage  `json:"usage,omitempty"`
 	Key       ed25519.PublicKey `json:"key"`
 	Signature []byte            `json:"signature,omitempty"`
 }

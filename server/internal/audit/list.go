@@ -43,7 +43,8 @@ type Query struct {
 
 // Page is a part of the result of a query.
 type Page struct {
-	// Lines are the matching lines, newest first. There can be none even if more pages follow.
+	// Lines are the matching lines, newest first, and then the copies. There can be none even if more
+	// pages follow.
 	Lines [][]byte
 	// NextToken is empty on the last page.
 	NextToken string
@@ -53,6 +54,7 @@ type Page struct {
 type position struct {
 	file   uint64
 	offset int64
+	copies bool // the second pass, which lists the copies that retention has made
 }
 
 // List returns a page of records, after reading about 1 MiB at most. It does not verify them.
@@ -61,11 +63,11 @@ func (l *Log) List(q Query) (Page, error) {
 		_ = l.requestFlush(false) // what is already on a full disk can still be listed
 	}
 	h := l.chains[q.Category].head.Load()
-	s := search{Query: q, at: position{h.file, h.size}, budget: maxScanBytes}
+	s := search{Query: q, at: position{h.file, h.size, false}, budget: maxScanBytes}
 	tokenPrefix := l.config.NodeID + "/" + q.Category.String() + "/"
 	if q.PageToken != "" {
 		rest, ok := strings.CutPrefix(q.PageToken, tokenPrefix)
-		if _, err := fmt.Sscanf(rest, "%d/%d", &s.at.file, &s.at.offset); err != nil || !ok || s.at.offset < 0 {
+		if _, err := fmt.Sscanf(rest, "%d/%d/%t", &s.at.file, &s.at.offset, &s.at.copies); err != nil || !ok || s.at.offset < 0 {
 			return Page{}, ErrPageToken
 		}
 	}
@@ -73,23 +75,15 @@ func (l *Log) List(q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	for _, seq := range slices.Backward(files) {
-		if seq > s.at.file {
-			continue
-		}
-		if seq < s.at.file {
-			s.at = position{seq, math.MaxInt64}
-		}
-		switch err := s.scan(filePath(l.config.Dir, q.Category, seq)); {
-		case s.exhausted || errors.Is(err, fs.ErrNotExist): // retention may have just removed it
-			return Page{Lines: s.lines}, nil
-		case err != nil:
-			return Page{}, err
-		case s.full():
-			return Page{s.lines, fmt.Sprintf("%s%d/%d", tokenPrefix, s.at.file, s.at.offset)}, nil
-		}
+	more, err := s.scanFiles(l.config.Dir, files)
+	if err == nil && !more && !s.exhausted && !s.at.copies && h.checkpoint.FirstSeq > 1 {
+		s.at = position{h.file, h.size, true}
+		more, err = s.scanFiles(l.config.Dir, files)
 	}
-	return Page{Lines: s.lines}, nil
+	if err != nil || !more {
+		return Page{Lines: s.lines}, err
+	}
+	return Page{s.lines, fmt.Sprintf("%s%d/%d/%t", tokenPrefix, s.at.file, s.at.offset, s.at.copies)}, nil
 }
 
 // search is the state of one call to List.
@@ -98,10 +92,29 @@ type search struct {
 	at        position
 	budget    int
 	lines     [][]byte
-	exhausted bool // all remaining records precede Since
+	exhausted bool // all remaining records precede Since, as do the copies, which are older
 }
 
 func (s *search) full() bool { return len(s.lines) >= s.Limit || s.budget <= 0 }
+
+// scanFiles continues the current pass, and reports whether the page was full before its end.
+func (s *search) scanFiles(dir string, files []uint64) (more bool, err error) {
+	for _, seq := range slices.Backward(files) {
+		if seq > s.at.file {
+			continue
+		}
+		if seq < s.at.file {
+			s.at.file, s.at.offset = seq, math.MaxInt64
+		}
+		switch err := s.scan(filePath(dir, s.Category, seq)); {
+		case s.exhausted || errors.Is(err, fs.ErrNotExist): // retention may have just removed it
+			return false, nil
+		case err != nil || s.full():
+			return true, err
+		}
+	}
+	return false, nil
+}
 
 func (s *search) scan(path string) error {
 	f, err := os.Open(path)
@@ -129,7 +142,7 @@ func (s *search) scan(path string) error {
 			return fmt.Errorf("%s at byte %d: %w", info.Name(), s.at.offset, errMalformed)
 		case l.Checkpoint != nil:
 			s.exhausted = l.Checkpoint.Time.Add(maxClockSkew).Before(s.Since)
-		case s.matches(&l.Record):
+		case (l.CopyOf != 0) == s.at.copies && s.matches(&l.Record):
 			s.lines = append(s.lines, raw)
 		}
 		if s.full() || s.exhausted {

@@ -93,6 +93,9 @@ func (l *Log) open() (err error) {
 		}
 		l.queues[i].index = c.head.Load().checkpoint.Index
 	}
+	if err := removeStagedFiles(l.config.Dir); err != nil {
+		return err
+	}
 	for i := range l.chains {
 		if err := l.chains[i].resume(torn[i]); err != nil {
 			return err

@@ -175,6 +175,22 @@ func TestDenialFloodIsCounted(t *testing.T) {
 	})
 }
 
+// HF-17.2
+func TestDenialFloodLeavesDetailToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newNode(t, "n1").run(func(l *Log) {
+			for i := range 1000 {
+				l.Deny(Denial{Principal: "token:web", Name: fmt.Sprint(i), Remote: fmt.Sprintf("[2001:db8::%x]:1", i)})
+				l.Deny(Denial{Unauthenticated: true, Remote: fmt.Sprintf("[2001:db8::%x]:1", i)})
+			}
+			l.Deny(Denial{Principal: "token:billing", Name: "payroll"})
+			if got := list(t, l, Query{Category: activity.Denials, Principal: "token:billing", Prefix: "payroll"}); len(got) != 1 {
+				t.Errorf("got %v, want the denial with its name", got)
+			}
+		})
+	})
+}
+
 // HF-17.7
 func TestListFiltersWithBoundedWork(t *testing.T) {
 	n := newNode(t, "n1")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/activity"
@@ -20,9 +21,23 @@ func (e *DamagedError) Hint() string {
 	return "check audit.dir and audit.key_file, or move the audit directory aside to keep it as evidence and start a new log"
 }
 
+var errMoved = errors.New("the line belongs to another file: files were renamed, split or joined")
+
+// removeStagedFiles removes what a crash during a rotation has left.
+func removeStagedFiles(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if isStagedFile(e.Name()) {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
+}
+
 // load finds the end of the chain without changing any file. It returns the number of bytes after
 // the last checkpoint, which resume discards.
 func (c *chain) load() (torn int64, err error) {
+	c.usage, c.closed = ledger{}, map[uint64]closedFile{}
 	files, err := listFiles(c.Dir, c.category)
 	if err != nil {
 		return 0, err
@@ -38,21 +53,22 @@ func (c *chain) load() (torn int64, err error) {
 		return 0, err
 	}
 	defer f.Close()
-	size, err := h.scan(f)
+	size, err := h.scan(f, c.usage)
 	if err != nil {
 		return 0, err
 	}
-	if err := c.checkOwn(&h.checkpoint); err != nil {
+	if err := c.checkOwn(&h.checkpoint, h.file); err != nil {
 		return 0, &DamagedError{Problem{File: f.Name(), Message: err.Error()}}
 	}
 	c.head.Store(h)
 	return size - h.size, nil
 }
 
-// scan moves h to the last checkpoint in the intact part of f, and returns the size of f. It
-// tolerates damage only in the last batch, because all others were synced.
-func (h *head) scan(f *os.File) (size int64, err error) {
+// scan moves h to the last checkpoint in the intact part of f, adds the records up to there to usage,
+// and returns the size of f. It tolerates damage only in the last batch, because all others were synced.
+func (h *head) scan(f *os.File, usage ledger) (size int64, err error) {
 	var end link
+	batch := ledger{}
 	var damage *DamagedError
 	number, batchEnded := 0, false
 	for raw, err := range linesForward(f) {
@@ -68,9 +84,16 @@ func (h *head) scan(f *os.File) (size int64, err error) {
 		if damage == nil && err != nil {
 			damage = &DamagedError{Problem{File: f.Name(), Line: number, Message: err.Error()}}
 		}
-		if damage != nil {
+		switch {
+		case damage != nil:
 			batchEnded = l.checkpoint != nil
-		} else if l.checkpoint != nil {
+		case l.checkpoint == nil:
+			batch.charge(l)
+		default:
+			for account, u := range batch {
+				usage.add(account, u)
+			}
+			clear(batch)
 			h.link, h.checkpoint, h.size = end, *l.checkpoint, size
 			h.bytes, h.created = l.checkpoint.Bytes+int64(len(raw)), cmp.Or(h.created, l.checkpoint.Time)
 		}
@@ -81,13 +104,15 @@ func (h *head) scan(f *os.File) (size int64, err error) {
 	return size, nil
 }
 
-// checkOwn returns an error unless this chain wrote the checkpoint.
-func (c *chain) checkOwn(p *Checkpoint) error {
+// checkOwn returns an error unless this chain wrote the checkpoint to the given file.
+func (c *chain) checkOwn(p *Checkpoint, file uint64) error {
 	switch {
 	case p.Cluster != c.ClusterID || p.Node != c.NodeID || p.Category != c.category.String():
 		return fmt.Errorf("the file belongs to the %s log of node %s in cluster %s", p.Category, p.Node, p.Cluster)
 	case !p.signedBy(c.publicKey()):
 		return errors.New("the last checkpoint is not signed with this node's key")
+	case p.File != file:
+		return errMoved
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ type Missing struct {
 // Report is the result of Verify.
 type Report struct {
 	Chains []Summary `json:"chains"`
-	// Problems has the first problem of each chain, and the first disagreement in each category.
+	// Problems has each unexpected file, the first problem of each chain, and the first disagreement in each category.
 	Problems []Problem `json:"problems,omitempty"`
 	Missing  []Missing `json:"missing,omitempty"`
 	// Unproven lists the changes that could not have been detected with the given Trust.
@@ -70,10 +70,15 @@ type Report struct {
 }
 
 // Verify checks the audit directories of one or more nodes of a cluster, which may be running. It
-// checks each chain, that the nodes agree, and that together they cover every entry (HF-17.4). An
-// error means that the files could not be opened.
+// checks each chain, that there are no other files, that the nodes agree, and that together they cover
+// every entry (HF-17.4). An error means that the files could not be opened.
 func Verify(dirs []string, trust Trust) (*Report, error) {
 	v := verifier{Trust: trust, nodes: map[string]string{}}
+	for _, dir := range dirs {
+		if err := v.checkEntries(dir); err != nil {
+			return nil, err
+		}
+	}
 	for _, category := range activity.Categories {
 		if err := v.verifyCategory(dirs, category); err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"iter"
 	"maps"
 	"os"
@@ -16,9 +17,10 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/activity"
 )
 
-// A running node may be in the middle of a write. A reader waits this long for it to finish.
+// A running node may be in the middle of a write, or of deleting expired files. A reader waits this long
+// for it to finish.
 const (
-	settleTimeout  = 300 * time.Millisecond
+	settleTimeout  = 2 * time.Second
 	settleInterval = 20 * time.Millisecond
 )
 
@@ -27,54 +29,79 @@ type chainReader struct {
 	Summary
 	// The files stay open and are read up to fixed sizes, so that a running node's writes and
 	// retention do not interfere.
-	files []*os.File
-	sizes []int64
+	files []openedFile
 
 	at          Problem // location of the current line
 	first, last *Checkpoint
 	exported    map[uint64][]Checkpoint // by Seq; removed when found
+	misplaced   *Problem                // the first copy of an entry that the chain covers
 	inherited   uint64                  // last Raft index before the recovery with which the chain starts, or 0
+}
+
+type openedFile struct {
+	*os.File
+	seq  uint64
+	size int64
 }
 
 func (r *chainReader) open(dir string, category activity.Category) error {
 	r.Category, r.at.File = category.String(), dir
-	files, err := listFiles(dir, category)
-	for i, seq := range files {
-		f, err := os.Open(filePath(dir, category, seq))
-		if err != nil {
+	for start := time.Now(); ; time.Sleep(max(settleInterval, time.Since(start)/4)) {
+		settled, err := r.openFiles(dir, category)
+		if settled || time.Since(start) >= settleTimeout {
 			return err
 		}
-		r.files = append(r.files, f)
-		end, size, err := finalCheckpoint(f)
-		for start := time.Now(); end == nil && i == len(files)-1 && time.Since(start) < settleTimeout; {
-			time.Sleep(settleInterval)
-			end, size, err = finalCheckpoint(f)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.Name(), err)
-		}
-		r.sizes = append(r.sizes, size)
+		r.close()
 	}
-	return err
+}
+
+// openFiles opens the files of the chain, and reports whether they are as a node leaves them between writes.
+func (r *chainReader) openFiles(dir string, category activity.Category) (settled bool, err error) {
+	files, err := listFiles(dir, category)
+	var end *Checkpoint
+	for _, seq := range files {
+		path := filePath(dir, category, seq)
+		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+			continue // checkEntries reports it, and opening a pipe would block
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return !errors.Is(err, fs.ErrNotExist), err
+		}
+		var size int64
+		end, size, err = finalCheckpoint(f)
+		r.files = append(r.files, openedFile{f, seq, size})
+		if err != nil {
+			return false, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return len(r.files) == 0 || end != nil && end.FirstSeq == r.files[0].seq, err
 }
 
 func (r *chainReader) close() {
 	for _, f := range r.files {
 		f.Close()
 	}
+	r.files = nil
 }
 
-// lines yields the lines of all files, checking the hash chain and updating r.at.
+// lines yields the lines of all files, checking the hash chain and the files' names, and updating r.at.
 func (r *chainReader) lines() iter.Seq2[line, error] {
 	return func(yield func(line, error) bool) {
 		var end link
-		for i, f := range r.files {
+		for _, f := range r.files {
 			r.at = Problem{File: f.Name()}
-			for raw, err := range linesForward(io.NewSectionReader(f, 0, r.sizes[i])) {
+			if f.size == 0 && !yield(line{}, errors.New("the file is empty")) {
+				return
+			}
+			for raw, err := range linesForward(io.NewSectionReader(f, 0, f.size)) {
 				r.at.Line++
 				var l line
 				if err == nil {
 					l, err = end.follow(raw)
+				}
+				if err == nil && (r.at.Line == 1 && l.seq != f.seq || l.checkpoint != nil && l.checkpoint.File != f.seq) {
+					err = errMoved
 				}
 				if !yield(l, err) {
 					return
@@ -107,6 +134,12 @@ func (r *chainReader) verify(trust Trust) error {
 	case r.first.Seq+1 > r.last.FirstSeq:
 		r.at = Problem{File: r.files[0].Name(), Line: 1}
 		return fmt.Errorf("sequence numbers %d to %d were removed, and not by retention", r.last.FirstSeq, r.first.Seq)
+	case r.first.Seq+1 < r.last.FirstSeq:
+		r.at = Problem{File: r.files[0].Name()}
+		return errors.New("retention has removed the file: it was restored, or the node crashed and has not restarted")
+	case r.misplaced != nil:
+		r.at = *r.misplaced
+		return errors.New("the record is marked as a copy, but retention has not removed its entry")
 	}
 	r.Node, r.Entries, r.Signed = r.last.Node, Range{r.first.Index + 1, r.last.Index}, r.last.Time
 	return r.checkExportedFound()
@@ -114,23 +147,37 @@ func (r *chainReader) verify(trust Trust) error {
 
 func (r *chainReader) addRecord(l line) error {
 	r.Records++
-	if !bytes.Contains(l.members, []byte(`"action":"`+actionGap+`"`)) &&
-		!bytes.Contains(l.members, []byte(`"action":"`+actionRecover+`"`)) { // avoids decoding most lines
-		return nil
-	}
-	var record struct {
-		Action  string
-		Index   uint64
-		Details Range
-	}
-	err := json.Unmarshal(l.raw, &record)
+	record, err := decodeRecord(l)
 	switch {
+	case err != nil:
+	case l.copyOf != 0:
+		// Copies are not compared with other nodes, so they must not concern the entries that are. This is
+		// reported last, because a restored file would also explain it.
+		if record.Index > r.first.Index && r.misplaced == nil {
+			r.misplaced = &Problem{File: r.at.File, Line: r.at.Line}
+		}
 	case record.Action == actionGap:
-		r.Gaps = append(r.Gaps, record.Details)
+		var gap Range
+		err = json.Unmarshal(record.Details, &gap)
+		r.Gaps = append(r.Gaps, gap)
 	case record.Action == actionRecover && slices.Equal(r.Gaps, []Range{{1, record.Index - 1}}):
 		r.inherited = record.Index - 1
 	}
 	return err
+}
+
+// decodeRecord accepts only the spelling that a node writes. JSON parsers disagree about others, such as
+// duplicate keys and keys in another case.
+func decodeRecord(l line) (r activity.Record, err error) {
+	// Invalid UTF-8 is written as an escaped U+FFFD, which is not escaped when it is encoded again.
+	normalize := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(`\ufffd`), []byte("\ufffd")) }
+	if json.Unmarshal(l.raw, &r) != nil {
+		return r, errMalformed
+	}
+	if encoded := r.AppendMembers(make([]byte, 0, len(l.members))); !bytes.Equal(encoded, l.members) && !bytes.Equal(normalize(encoded), normalize(l.members)) {
+		return r, errors.New("the record has an unknown or duplicate key, or is not in the form that a node writes")
+	}
+	return r, nil
 }
 
 func (r *chainReader) checkCheckpoint(c *Checkpoint, trust Trust) error {

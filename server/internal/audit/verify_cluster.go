@@ -61,7 +61,7 @@ func (c *cursor) advance() *Problem {
 		if err := cmp.Or(err, json.Unmarshal(l.raw, &r)); err != nil {
 			return &Problem{c.at.File, c.at.Line, err.Error()}
 		}
-		if r.Index != 0 {
+		if r.Index != 0 && l.copyOf == 0 { // each node makes its own copies
 			c.index, c.members = r.Index, string(l.members)
 			return nil
 		}

@@ -46,18 +46,20 @@ func TestVerifyDetectsTampering(t *testing.T) {
 			":2: found sequence number 3 instead of 2":    slices.Replace(fresh(), 1, 3, original[2], original[1]),
 			":4: found sequence number 3 instead of 4":    slices.Insert(fresh(), 2, original[2]),
 			":1: the file does not start":                 original[1:],
-			":1: sequence numbers 1 to 5 were removed":    original[5:],
+			":1: the line belongs to another file":        original[5:],
 			":6: the checkpoint signs different lines":    rechain(editLine3(fresh()), nil),
 			":6: invalid signature":                       rechain(editLine3(fresh()), relink),
 			":1: the checkpoint is not signed with a tru": rechain(editLine3(fresh()), resign(newNode(t, "other").Key)),
 			":11: the checkpoint differs from the export": rechain(editLine3(fresh()), resign(n.Key)),
 			":13: the last 1 records are not signed":      rechain(append(fresh(), original[1]), nil),
 			":6: the exported checkpoint of":              original[:6],
-			": there are no locks files":                  nil,
+			": the file is empty":                         nil,
 		} {
 			writeLines(t, path, lines...)
 			wantProblem(t, verify(t, exported, n), path+want)
 		}
+		check(t, os.Remove(path))
+		wantProblem(t, verify(t, exported, n), n.Dir+": there are no locks files")
 	})
 }
 

@@ -18,10 +18,10 @@ func newAuditVerifyCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify DIR...",
 		Short: "Check audit files for tampering and gaps",
-		Long: `Check that no line in a node's audit directory was modified, removed or reordered. With
-the directories of several nodes, also check that they agree and that together they have
-the records of every committed entry. The command reads only files, and the nodes may be
-running. It exits with 1 if it finds a problem or a gap.
+		Long: `Check that no line in a node's audit directory was modified, removed or reordered, and that
+no file was added or renamed. With the directories of several nodes, also check that they
+agree and that together they have the records of every committed entry. The command reads
+only files, and the nodes may be running. It exits with 1 if it finds a problem or a gap.
 
 Without --public-key, it cannot detect files that were rewritten and signed with another key.
 Without --checkpoints, it cannot detect that the newest records were removed.`,

@@ -19,11 +19,13 @@ import (
 //
 // After a crash in one of the last two states, whoever locks the directory next finishes the work.
 const (
-	stageWriting   = ".install-writing"
-	stageComplete  = ".install-complete"
-	stageMoving    = ".install-moving"
-	replacedPrefix = "replaced-for-"
+	stageWriting  = ".install-writing"
+	stageComplete = ".install-complete"
+	stageMoving   = ".install-moving"
 )
+
+// ReplacedPrefix starts the name of a subdirectory with the files of a node that another has replaced.
+const ReplacedPrefix = "replaced-for-"
 
 // nodeFiles belong to one node ID. Other files, such as the audit signing key, stay in place.
 var nodeFiles = []string{
@@ -70,7 +72,7 @@ func Install(ctx context.Context, path string, opts Options, replace bool, write
 		return "", &StartError{Failure: Inaccessible, Dir: path, Problem: "was not changed, because the new node could not be written", Err: err}
 	}
 	if target.has(NodeFile) {
-		movedTo = target.file(replacedPrefix + nodeID)
+		movedTo = target.file(ReplacedPrefix + nodeID)
 	}
 	if err := renameDurably(target.file(stageWriting), target.file(stageComplete)); err != nil {
 		return "", &StartError{Failure: Inaccessible, Dir: path, Problem: "cannot be written", Err: err}
@@ -108,7 +110,7 @@ func (d *Dir) moveOldFiles() error {
 	if err := staged.readIdentity(); err != nil {
 		return err
 	}
-	aside := d.file(replacedPrefix + staged.NodeID())
+	aside := d.file(ReplacedPrefix + staged.NodeID())
 	for _, name := range nodeFiles {
 		if !d.has(name) {
 			continue
@@ -163,5 +165,5 @@ func Identify(path string) (nodeID string, in Incarnation, err error) {
 // MayReplace reports whether the node is new in an existing cluster and has not started yet, so that it may
 // find a predecessor's files outside this directory. name is the subdirectory to move them to.
 func (d *Dir) MayReplace() (name string, ok bool) {
-	return replacedPrefix + d.NodeID(), !d.id.Started && (d.Joining() || d.id.Epoch > 0)
+	return ReplacedPrefix + d.NodeID(), !d.id.Started && (d.Joining() || d.id.Epoch > 0)
 }

@@ -57,7 +57,7 @@ func TestInstallIsAtomic(t *testing.T) {
 			t.Errorf("after %d renames, the directory counts as empty", len(replaced))
 		}
 		current := openWhole(t, path)
-		if current != old && openWhole(t, filepath.Join(path, replacedPrefix+current)) != old {
+		if current != old && openWhole(t, filepath.Join(path, ReplacedPrefix+current)) != old {
 			t.Errorf("after %d renames, the old node is lost", len(replaced))
 		}
 		replaced = append(replaced, current != old)

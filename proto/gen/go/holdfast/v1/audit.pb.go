@@ -69,7 +69,9 @@ type AuditRecord struct {
 	// Further values that depend on the action.
 	Details *structpb.Struct `protobuf:"bytes,20,opt,name=details,proto3" json:"details,omitempty"`
 	// SHA-256 hash that chains the line to its predecessor, in hexadecimal.
-	Hash          string `protobuf:"bytes,21,opt,name=hash,proto3" json:"hash,omitempty"`
+	Hash string `protobuf:"bytes,21,opt,name=hash,proto3" json:"hash,omitempty"`
+	// Set if retention copied the record from a file that it removed (HF-17.5): the `seq` of the original.
+	CopyOf        uint64 `protobuf:"varint,22,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,6 +251,13 @@ func (x *AuditRecord) GetHash() string {
 		return x.Hash
 	}
 	return ""
+}
+
+func (x *AuditRecord) GetCopyOf() uint64 {
+	if x != nil {
+		return x.CopyOf
+	}
+	return 0
 }
 
 // AuditLock is a lock in an audit record.
@@ -446,7 +455,8 @@ func (x *ListAuditRecordsRequest) GetPageToken() string {
 // ListAuditRecordsResponse is a page of records.
 type ListAuditRecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records, newest first. A call searches about 1 MiB, so any page can be short or empty.
+	// Records, newest first, and then those with `copy_of`. A call searches about 1 MiB, so any page can
+	// be short or empty.
 	Records []*AuditRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	// Value of `page_token` for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -594,7 +604,7 @@ var File_holdfast_v1_audit_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x17holdfast/v1/audit.proto\x12\vholdfast.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\x04\n" +
+	"\x17holdfast/v1/audit.proto\x12\vholdfast.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x81\x05\n" +
 	"\vAuditRecord\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
@@ -619,7 +629,8 @@ const file_holdfast_v1_audit_proto_rawDesc = "" +
 	"\x06remote\x18\x12 \x01(\tR\x06remote\x12\x14\n" +
 	"\x05count\x18\x13 \x01(\x04R\x05count\x121\n" +
 	"\adetails\x18\x14 \x01(\v2\x17.google.protobuf.StructR\adetails\x12\x12\n" +
-	"\x04hash\x18\x15 \x01(\tR\x04hash\"G\n" +
+	"\x04hash\x18\x15 \x01(\tR\x04hash\x12\x17\n" +
+	"\acopy_of\x18\x16 \x01(\x04R\x06copyOf\"G\n" +
 	"\tAuditLock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x12\n" +
