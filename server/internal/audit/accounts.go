@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -46,7 +45,7 @@ func (l ledger) add(account string, u Usage) {
 
 // charge adds a record.
 func (l ledger) charge(record line) {
-	l.add(accountOf(record.members), Usage{int64(len(record.raw)), record.originalSeq()})
+	l.add(accountOf(record), Usage{int64(len(record.raw)), record.originalSeq()})
 }
 
 // pool returns a copy in which the accounts below minBytes are combined by source. It bounds the size of
@@ -63,14 +62,12 @@ func (l ledger) pool(minBytes int64) ledger {
 }
 
 // accountOf returns the principal of a record, as it is written, or else an account for its action.
-func accountOf(members []byte) string {
-	before, action, _ := bytes.Cut(members, []byte(`,"action":"`)) // quotes within strings are escaped
-	action, _, _ = bytes.Cut(action, []byte(`"`))
-	_, principal, ok := bytes.Cut(before, []byte(`,"principal":"`))
-	if !ok || string(action) == actionNotify {
+func accountOf(record line) string {
+	principal, action := record.leading(principalKey), record.leading(actionKey)
+	if len(principal) == 0 || string(action) == actionNotify {
 		return actionSource + string(action)
 	}
-	return string(bytes.TrimSuffix(principal, []byte(`"`)))
+	return string(principal)
 }
 
 // sourceOf returns the prefix that an account has in common with the others of its issuer.

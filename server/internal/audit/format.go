@@ -67,6 +67,32 @@ type line struct {
 
 func (l line) originalSeq() uint64 { return cmp.Or(l.copyOf, l.seq) }
 
+// Keys of the string members up to a record's action, which every record has.
+const (
+	timeKey      = `,"time":"`
+	principalKey = `,"principal":"`
+	actionKey    = `,"action":"`
+)
+
+// leading returns the value of one of those members, still escaped, or nil. It is much cheaper than
+// decoding the record. Quotes within strings are escaped, so a value cannot imitate a key.
+func (l line) leading(key string) []byte {
+	start := bytes.Index(l.members, []byte(key))
+	if start < 0 || start > bytes.Index(l.members, []byte(actionKey)) {
+		return nil
+	}
+	value := l.members[start+len(key):]
+	for i := 0; i < len(value); i++ {
+		switch value[i] {
+		case '\\':
+			i++
+		case '"':
+			return value[:i]
+		}
+	}
+	return nil
+}
+
 var errMalformed = errors.New("the line is malformed or incomplete")
 
 // parseLine splits a line, which includes its newline. It does not check the hash.

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"strconv"
@@ -110,7 +109,7 @@ func (c *chain) expire(files []closedFile, h *head) (first uint64, limit string,
 func (c *chain) appendCopies(copies []byte, f closedFile, over map[string]int64) []byte {
 	before := len(copies)
 	err := c.readSigned(f.end, func(l line) {
-		account := accountOf(l.members)
+		account := accountOf(l)
 		if _, ok := f.usage[account]; !ok {
 			account = sourceOf(account) + pooled
 		}
@@ -118,11 +117,8 @@ func (c *chain) appendCopies(copies []byte, f closedFile, over map[string]int64)
 			over[account] -= int64(len(l.raw))
 			return
 		}
-		var r struct {
-			Time   time.Time
-			Action string
-		}
-		if json.Unmarshal(l.raw, &r) != nil || r.Action == actionPrune || !r.Time.IsZero() && time.Since(r.Time) > c.MaxAge {
+		at, err := time.Parse(time.RFC3339Nano, string(l.leading(timeKey))) // the first Raft entry has no time
+		if err == nil && time.Since(at) > c.MaxAge || string(l.leading(actionKey)) == actionPrune {
 			return
 		}
 		if l.copyOf == 0 {
