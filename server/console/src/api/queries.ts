@@ -1,6 +1,7 @@
 import type { DescMessage, DescMethodUnary, Message, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { createConnectQueryKey } from "@connectrpc/connect-query";
+import { AdminService } from "@gen/admin_pb";
 import { AuthService } from "@gen/auth_pb";
 import { BrowseService } from "@gen/browse_pb";
 import { ClusterService } from "@gen/cluster_pb";
@@ -138,3 +139,7 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
 export const useStatus = () => useRead(ClusterService.method.getStatus, {});
 export const useIdentity = () => useRead(AuthService.method.whoAmI, {}, Refresh.slow);
 export const useNamespaces = () => useRead(BrowseService.method.listNamespaces, { pageSize: 1000 }, Refresh.medium);
+
+/** The freezes of a namespace, ordered by prefix. The list is empty until it has been read. */
+export const useFreezes = (namespace: string) =>
+  useRead(AdminService.method.listFreezes, { namespace }, Refresh.medium).data?.freezes ?? [];

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { type Wait, WaitSchema } from "@gen/browse_pb";
-import { BlockerKind } from "@gen/types_pb";
+import { BlockerKind, FreezeSchema } from "@gen/types_pb";
 import { expect, test } from "@playwright/test";
 import { findRootBlockers } from "./waits";
 
@@ -9,7 +9,7 @@ const queued = (owner: string) => ({ owner, grantId: 0n, kind: BlockerKind.WAITE
 const wait = (owner: string, ...blockers: ReturnType<typeof holder>[]) =>
   create(WaitSchema, { waiter: { owner }, blockers: blockers.map((blocker) => ({ blocker })) });
 const roots = (...waits: Wait[]) =>
-  findRootBlockers(waits).map((root) => `${root.step.blocker?.owner}: ${[...root.blocked].map((w) => w.owner)}`);
+  findRootBlockers(waits, []).map((root) => `${root.step.blocker?.owner}: ${[...root.blocked].map((w) => w.owner)}`);
 
 test("a chain is attributed to the holder that is not waiting", () => {
   expect(roots(wait("a", holder("b", 1n)), wait("b", holder("c", 2n)))).toEqual(["c: a,b"]);
@@ -28,4 +28,20 @@ test("a request counts once however many paths lead to the holder", () => {
 
 test("a cycle has no root", () => {
   expect(roots(wait("a", holder("b", 1n)), wait("b", holder("a", 2n)))).toEqual([]);
+});
+
+test("freezes with the same reason are separate blockers", () => {
+  const reason = "migration";
+  const frozen = (name: string) =>
+    create(WaitSchema, {
+      waiter: { owner: name },
+      blockers: [{ blocker: { kind: BlockerKind.FREEZE, name, reason } }],
+    });
+  const freezes = ["db/a", "db/ab"].map((prefix) => create(FreezeSchema, { prefix, reason }));
+  const found = findRootBlockers(["db/a/1", "db/ab/1", "db/a/2", "db", "unlisted"].map(frozen), freezes);
+  expect(found.map((root) => [...root.blocked].map((w) => w.owner))).toEqual([
+    ["db/a/1", "db/a/2", "db"],
+    ["db/ab/1"],
+    ["unlisted"],
+  ]);
 });

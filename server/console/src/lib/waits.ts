@@ -1,6 +1,6 @@
 import type { Wait } from "@gen/browse_pb";
 import type { Waiter, WaitStep } from "@gen/lock_pb";
-import { BlockerKind } from "@gen/types_pb";
+import { BlockerKind, type Freeze } from "@gen/types_pb";
 import { millis } from "./format";
 
 /** Identifies an owner, which is a node of the wait-for graph (HF-2.4). */
@@ -17,8 +17,23 @@ export const isTombstone = (step: WaitStep) => step.blocker?.kind === BlockerKin
 export const nestedWaits = (waits: Wait[], { blocker, waiting }: WaitStep) =>
   waiting && blocker?.grantId ? waits.filter((wait) => wait.parentGrantIds.includes(blocker.grantId)) : [];
 
-/** A grant or tombstone at the end of a chain of waits. */
+const inSubtree = (name: string, prefix: string) => prefix === "" || `${name}/`.startsWith(`${prefix}/`);
+
+/**
+ * Identifies the grant, tombstone or freeze that a step refers to. A blocker has the reason of its
+ * freeze but not the prefix, so it is matched with the namespace's freezes, in their order (HF-28.7).
+ * A freeze also stops a request for an ancestor of its prefix. A namespace move has only a reason.
+ */
+export function blockerKey(step: WaitStep, freezes: Freeze[]): string {
+  if (!isFreeze(step)) return `grant ${step.blocker?.grantId}`;
+  const { name = "", reason } = step.blocker ?? {};
+  const freeze = freezes.find((f) => f.reason === reason && (inSubtree(name, f.prefix) || inSubtree(f.prefix, name)));
+  return freeze ? `freeze ${freeze.prefix}` : `reason ${reason}`;
+}
+
+/** A grant, tombstone or freeze at the end of a chain of waits. */
 export interface RootBlocker {
+  key: string;
   step: WaitStep;
   /** The requests that it blocks, directly or through others, longest wait first. */
   blocked: Set<Waiter>;
@@ -30,7 +45,7 @@ export interface RootBlocker {
  * C, the result is C with two blocked requests. A chain that leaves the list ends at its last known
  * holder. The result is ordered by the longest wait, as `waits` is.
  */
-export function findRootBlockers(waits: Wait[]): RootBlocker[] {
+export function findRootBlockers(waits: Wait[], freezes: Freeze[]): RootBlocker[] {
   const waitsByOwner = new Map<string, Wait[]>();
   for (const wait of waits) {
     const key = ownerKey(wait.waiter);
@@ -49,7 +64,7 @@ export function findRootBlockers(waits: Wait[]): RootBlocker[] {
       }),
   );
 
-  const roots = new Map<bigint | string | undefined, RootBlocker>();
+  const roots = new Map<string, RootBlocker>();
   for (const start of waits) {
     if (!start.waiter) continue;
     // Iterating a set also visits the elements that are added along the way.
@@ -59,8 +74,9 @@ export function findRootBlockers(waits: Wait[]): RootBlocker[] {
         const next = successors.get(step) ?? [];
         for (const other of next) reached.add(other);
         if (next.length > 0 || isQueued(step)) continue;
-        const key = isFreeze(step) ? step.blocker?.reason : step.blocker?.grantId;
+        const key = blockerKey(step, freezes);
         const root = roots.get(key) ?? {
+          key,
           step,
           blocked: new Set(),
           longestWaitMs: millis(start.waiter.age),

@@ -1,5 +1,4 @@
-import { AdminService } from "@gen/admin_pb";
-import { Refresh, useRead } from "@/api/queries";
+import { useFreezes } from "@/api/queries";
 import { describePrefix, ThawButton } from "@/components/Controls";
 import { Clipped } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
@@ -8,8 +7,8 @@ import { useNamespace } from "@/lib/location";
 
 /** The frozen prefixes of the namespace, or nothing if it has none. */
 export function Freezes() {
-  const freezes = useRead(AdminService.method.listFreezes, { namespace: useNamespace() }, Refresh.medium).data?.freezes;
-  if (!freezes?.length) return null;
+  const freezes = useFreezes(useNamespace());
+  if (freezes.length === 0) return null;
   return (
     <Panel title="Freezes" description="No new locks are granted under these prefixes">
       <DataTable

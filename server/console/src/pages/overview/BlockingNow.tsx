@@ -3,7 +3,7 @@ import { Box, Group } from "@mantine/core";
 import { useElementSize, useViewportSize } from "@mantine/hooks";
 import { type ReactNode, useState } from "react";
 import { Link } from "react-router";
-import { useNamespaces, useRead } from "@/api/queries";
+import { useFreezes, useNamespaces, useRead } from "@/api/queries";
 import { Advice, BlockerClaims, BlockerWho, Clipped, clientName, Since } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Tag } from "@/components/layout";
@@ -72,7 +72,7 @@ function SteadyHeight({ children }: { children: ReactNode }) {
 }
 
 function Blockers({ response: { waits, waitsTotal, incomplete } }: { response: ListWaitsResponse }) {
-  const roots = findRootBlockers(waits);
+  const roots = findRootBlockers(waits, useFreezes(useNamespace()));
   const empty =
     waitsTotal > 0 || incomplete ? (
       <Empty title="No blocking holder was found">The requests wait behind others that are not listed here.</Empty>
@@ -87,7 +87,7 @@ function Blockers({ response: { waits, waitsTotal, incomplete } }: { response: L
         columns={columns}
         rows={roots.slice(0, MAX_ROWS)}
         total={roots.length}
-        rowKey={({ step }) => step.blocker?.reason || step.blocker?.grantId}
+        rowKey={({ key }) => key}
         maxHeight="21rem"
         empty={empty}
       />

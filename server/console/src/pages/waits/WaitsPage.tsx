@@ -1,6 +1,7 @@
 import { BrowseService, type Wait } from "@gen/browse_pb";
 import type { WaitStep } from "@gen/lock_pb";
-import { useRead } from "@/api/queries";
+import type { Freeze } from "@gen/types_pb";
+import { useFreezes, useRead } from "@/api/queries";
 import { BlockerWho, Who } from "@/components/cells";
 import { FilterInput } from "@/components/FilterInput";
 import { Graph, type GraphEdge, type GraphNode } from "@/components/Graph";
@@ -9,13 +10,23 @@ import { Empty, Loaded, Notice } from "@/components/states";
 import { WaitsTable } from "@/components/WaitsTable";
 import { formatCount, formatDuration } from "@/lib/format";
 import { useNamespace, useParam } from "@/lib/location";
-import { isFreeze, isGracePeriod, isQueued, isTombstone, mainBlockers, nestedWaits, ownerKey } from "@/lib/waits";
+import {
+  blockerKey,
+  isFreeze,
+  isGracePeriod,
+  isQueued,
+  isTombstone,
+  mainBlockers,
+  nestedWaits,
+  ownerKey,
+} from "@/lib/waits";
 
 const MAX_DRAWN_WAITS = 30;
 
 export function WaitsPage() {
   const [prefix] = useParam("prefix");
   const read = useRead(BrowseService.method.listWaits, { namespace: useNamespace(), prefix });
+  const freezes = useFreezes(useNamespace());
   return (
     <Page
       title="Wait-for graph"
@@ -41,7 +52,7 @@ export function WaitsPage() {
               {waits.length === 0 ? (
                 <Empty title="No request is waiting">The graph appears as soon as one client waits for another.</Empty>
               ) : (
-                <Graph label="Wait-for graph" {...buildGraph(waits.slice(0, MAX_DRAWN_WAITS))} />
+                <Graph label="Wait-for graph" {...buildGraph(waits.slice(0, MAX_DRAWN_WAITS), freezes)} />
               )}
               {waitsTotal > MAX_DRAWN_WAITS && (
                 <Footnote>
@@ -72,7 +83,7 @@ function blockerState(step: WaitStep): Pick<GraphNode, "tone" | "status"> {
   return { tone: "info", status: step.age ? `Holding for ${formatDuration(step.age)}` : "Holding" };
 }
 
-function buildGraph(waits: Wait[]) {
+function buildGraph(waits: Wait[], freezes: Freeze[]) {
   const nodes = new Map<string, GraphNode>();
   const add = (node: GraphNode) => nodes.has(node.id) || nodes.set(node.id, node);
   for (const { waiter } of waits) {
@@ -86,10 +97,7 @@ function buildGraph(waits: Wait[]) {
   const edges: GraphEdge[] = [];
   for (const wait of waits) {
     for (const step of mainBlockers(wait)) {
-      const id =
-        isTombstone(step) || isFreeze(step)
-          ? `grant ${step.blocker?.grantId} ${step.blocker?.reason}`
-          : ownerKey(step.blocker);
+      const id = isTombstone(step) || isFreeze(step) ? blockerKey(step, freezes) : ownerKey(step.blocker);
       add({ id, ...blockerState(step), content: <BlockerWho step={step} /> });
       edges.push({ from: ownerKey(wait.waiter), to: id, lock: step.blocker?.name });
       for (const { waiter } of nestedWaits(waits, step)) {
