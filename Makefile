@@ -78,6 +78,9 @@ MINUTES  ?= 60
 deploy-test: ## Test the packages, image, Helm chart, AWS module, proxies and documentation site. Requires Linux and root.
 	@+$(call run-steps,1,$(DEPLOY_TESTS))
 
+.PHONY: govulncheck
+govulncheck: go-vulncheck ## Check the Go dependencies and the release's toolchain for known vulnerabilities. Requires the network.
+
 .PHONY: race
 race: go-race ## Run the Go tests with the race detector. Requires a C compiler.
 

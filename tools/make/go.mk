@@ -49,6 +49,16 @@ go-race:
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	exit $$status
 
+# VULN_DB can be the URL of a mirror, or the file:// URL of a copy.
+GOVULNCHECK = .bin/govulncheck $(if $(VULN_DB),-db '$(VULN_DB)')
+
+# The query separates a database failure from the result of the scan.
+.PHONY: go-vulncheck
+go-vulncheck: .bin/govulncheck
+	@$(GOVULNCHECK) -mode query -format json stdlib@$(RELEASE_GO:go%=v%) > /dev/null || \
+		{ echo "NOTHING WAS CHECKED: the vulnerability database is unreachable; set VULN_DB to use a mirror or a copy" >&2; exit 1; }
+	CGO_ENABLED=0 $(GOVULNCHECK) -C server ./... ../sdk-go/... ../conformance/...
+
 FUZZTIME ?= 1m
 
 # Minimization is disabled because it pauses fuzzing for up to a minute per new input.

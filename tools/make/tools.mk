@@ -32,6 +32,9 @@ plugins: .bin/protoc-gen-go .bin/protoc-gen-go-vtproto .bin/protoc-gen-connect-g
 .bin/benchstat: tools/benchstat/go.mod tools/benchstat/go.sum
 	$(BUILD_TOOL) golang.org/x/perf/cmd/benchstat
 
+.bin/govulncheck: tools/govulncheck/go.mod tools/govulncheck/go.sum
+	$(BUILD_TOOL) golang.org/x/vuln/cmd/govulncheck
+
 .bin/dashboards: $(wildcard tools/dashboards/*)
 	$(BUILD_TOOL) .
 

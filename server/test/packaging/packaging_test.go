@@ -2,6 +2,7 @@ package packaging
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -37,6 +38,34 @@ func TestVersionsAgree(t *testing.T) {
 	} {
 		if want := strings.Replace(pattern, "VERSION", version, 1); !strings.Contains(read(t, name), want) {
 			t.Errorf("%s does not contain %q", name, want)
+		}
+	}
+}
+
+func TestReleaseRefusesOlderGo(t *testing.T) {
+	// This go command reports the version that GOTOOLCHAIN selects.
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "go"), []byte("#!/bin/sh\necho $GOTOOLCHAIN\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	runMake := func(args ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-C", "../../..", "RELEASE_GO=go1.26.12"}, args...)...)
+		cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "GOTOOLCHAIN=local"}
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	const refusal = "a release requires go1.26.12"
+	for version, accepted := range map[string]bool{"go1.26.8": false, "go1.26.12": true, "go1.26.100": true, "go1.27.0": false, "go1.26rc1": false} {
+		if out, err := runMake("release-go", "GOTOOLCHAIN="+version); (err == nil) != accepted || strings.Contains(out, refusal) == accepted {
+			t.Errorf("%s: got %v, want it accepted: %t\n%s", version, err, accepted, out)
+		}
+	}
+	if out, err := runMake("release-go"); err != nil {
+		t.Errorf("the pinned toolchain was not selected: %v\n%s", err, out)
+	}
+	for target, checked := range map[string]bool{"release": true, "image-context": true, "run": false} {
+		if out, err := runMake("--dry-run", target); err != nil || strings.Contains(out, refusal) != checked {
+			t.Errorf("make %s: got %v, want it to check the toolchain: %t\n%s", target, err, checked, out)
 		}
 	}
 }

@@ -3,6 +3,11 @@
 export RELEASE_VERSION := 0.1.0
 export RELEASE_LDFLAGS := -s -w -X main.version=$(RELEASE_VERSION)
 
+# The Go release that compiles the artifacts and the image. The go command downloads it if necessary.
+# `make release GOTOOLCHAIN=local` uses the installed Go, unless that is older.
+export RELEASE_GO := go1.26.12
+release-go release-build image-context govulncheck: export GOTOOLCHAIN := $(RELEASE_GO)
+
 # The inputs of GoReleaser, which requires dist to be empty when it starts.
 RELEASE_STAGE := .cache/release
 RELEASE_SDKS  := $(ROOT)/$(RELEASE_STAGE)/sdk-$(RELEASE_VERSION)
@@ -11,8 +16,16 @@ NOTICES       := $(RELEASE_STAGE)/THIRD_PARTY_NOTICES
 
 DEPLOY_TESTS += release-test image-test
 
+# A later minor release is refused too, because its version does not show which security fixes it has.
+.PHONY: release-go
+release-go:
+	@found=$$(go env GOVERSION); patch=$${found#$(basename $(RELEASE_GO)).}; \
+	if [[ ! $$patch =~ ^[0-9]+$$ ]] || (( patch < $(subst .,,$(suffix $(RELEASE_GO))) )); then \
+		echo "a release requires $(RELEASE_GO) or a later patch release, but GOTOOLCHAIN=$$GOTOOLCHAIN selects $$found" >&2; exit 1; \
+	fi
+
 .PHONY: release-build
-release-build: release-tools release-notices release-manuals release-python release-ts release-java
+release-build: release-go release-tools release-notices release-manuals release-python release-ts release-java
 	RELEASE_DATE=$$(git log -1 --format=%cI) GOGC=400 goreleaser release --snapshot --clean --timeout 2h
 	cp $(RELEASE_SDKS)/* dist/
 
@@ -71,7 +84,7 @@ $(CERTIFI)/ready: | $(RELEASE_PIP)
 	@touch $@
 
 .PHONY: image-context
-image-context: release-notices $(CERTIFI)/ready
+image-context: release-go release-notices $(CERTIFI)/ready
 	rm -rf $(IMAGE_CONTEXT)/{root,state}
 	mkdir -p $(IMAGE_CONTEXT)/root/{etc/ssl/certs,tmp,usr/bin,usr/share/licenses/{holdfast,certifi},var/lib} $(IMAGE_CONTEXT)/state/holdfast
 	cp server/deploy/container/{passwd,group} $(IMAGE_CONTEXT)/root/etc/

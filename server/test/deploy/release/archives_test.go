@@ -74,6 +74,9 @@ func TestArchivesHavePortableBinariesNoticesAndSBOMs(t *testing.T) {
 				if err != nil || len(info.Deps) == 0 {
 					t.Fatalf("the binary lists no modules; error: %v", err)
 				}
+				if want := os.Getenv("RELEASE_GO"); info.GoVersion != want {
+					t.Errorf("the binary was compiled with %s, want RELEASE_GO, which is %q", info.GoVersion, want)
+				}
 				notices, sbom := read(t, dir+"/THIRD_PARTY_NOTICES"), readSBOM(t, archive+".spdx.json")
 				for _, m := range info.Deps {
 					if strings.HasPrefix(m.Path, "github.com/holdfast-dev/") {
