@@ -109,7 +109,7 @@ chaos-moves: ## Move namespaces between real clusters under kills, partitions an
 
 .PHONY: drill
 drill: LOCKS = 0
-drill: chaos-build ## Rehearse the recovery runbooks under load. LOCKS=1000000 measures the recovery targets.
+drill: chaos-build failpoints-build ## Rehearse the recovery runbooks under load. LOCKS=1000000 measures the recovery targets.
 	bin/holdfast-chaos drill --locks $(LOCKS)
 
 .PHONY: fuzz

@@ -34,6 +34,10 @@ sim-leaders:
 chaos-build: build
 	go -C server/test build -o $(ROOT)/bin/ ./cmd/holdfast-chaos
 
+.PHONY: failpoints-build
+failpoints-build: console-build
+	go -C server build -tags failpoints -o $(ROOT)/bin/holdfast-failpoints ./cmd/holdfast
+
 # Inject the main faults with a fixed seed, and then other faults with a random seed.
 .PHONY: chaos-quick
 chaos-quick: chaos-build
@@ -43,8 +47,7 @@ chaos-quick: chaos-build
 # Crash a node at each failpoint, TIMES times.
 .PHONY: chaos-failpoints
 chaos-failpoints: TIMES = 50
-chaos-failpoints: chaos-build
-	go -C server build -tags failpoints -o $(ROOT)/bin/holdfast-failpoints ./cmd/holdfast
+chaos-failpoints: chaos-build failpoints-build
 	$(CHAOS) --minutes $(MINUTES) --times $(TIMES) --fault-duration 100ms --fault-interval 200ms --server bin/holdfast-failpoints --failpoints --faults kill-at-failpoint
 
 # Simulate a power loss on all nodes simultaneously, TIMES times.

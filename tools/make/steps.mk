@@ -13,6 +13,7 @@ step-%:
 
 step-server-test step-server-e2e step-go-test step-openapi-test: build
 step-chaos-quick step-drill: build chaos-build
+step-drill: failpoints-build
 step-python-test step-python-e2e: build python-setup
 step-java-test step-java-e2e: build java-driver
 # Two Maven builds must not compile the same module at the same time.

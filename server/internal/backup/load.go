@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -97,6 +98,9 @@ func (r *Repository) Load(ctx context.Context, o LoadOptions) (*State, error) {
 			return nil, state.replayError(r.root.Join(segment.Key), err)
 		}
 		more, err := state.replay(entries, o)
+		if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
+			return nil, errorf(fmt.Sprintf("--to-index %d restores the state before this entry", failed.Index-1), "%s: %w", r.root.Join(segment.Key), err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", r.root.Join(segment.Key), contentError(err))
 		}
@@ -266,9 +270,9 @@ func (s *State) replayError(location string, err error) error {
 
 // replay applies the entries that follow s.Index. more is false once an entry is after the target.
 func (s *State) replay(entries []raftnode.CommittedEntry, o LoadOptions) (more bool, err error) {
-	defer func() {
+	defer func() { // decoding and hashing can panic too
 		if p := recover(); p != nil {
-			err = fmt.Errorf("entry %d cannot be applied: %v", s.Index, p)
+			err = &raftnode.EntryError{Index: s.Index, Panic: p, Commands: "its commands are unknown"}
 		}
 	}()
 	var frames logcodec.Decoder
@@ -287,7 +291,9 @@ func (s *State) replay(entries []raftnode.CommittedEntry, o LoadOptions) (more b
 		if err != nil {
 			return false, fmt.Errorf("entry %d: %w", e.Index, err)
 		}
-		s.Table.Apply(locktable.Batch{Index: e.Index, Stamp: entry.Stamp, Version: entry.Version, Commands: entry.Commands, SkipBlockers: true})
+		if _, err := raftnode.ApplyEntry(s.Table, e.Index, entry, true); err != nil {
+			return false, err
+		}
 		if e.Hash != 0 && s.Table.Hash() != e.Hash {
 			return false, fmt.Errorf("the state after entry %d differs from the one that the cluster had", e.Index)
 		}

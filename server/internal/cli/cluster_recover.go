@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -23,17 +24,23 @@ import (
 
 type recoverFlags struct {
 	recovery.Options
-	source string
-	force  bool
+	source                string
+	before                uint64
+	force, discardChanges bool
+	graceSet              bool // --grace was given
 }
 
 func newRecoverCommand(a *app) *cobra.Command {
 	f := recoverFlags{Options: recovery.Options{Key: encryption.KeySource{OpenKMS: awskms.Open}}}
 	cmd := &cobra.Command{
-		Use: "recover --dir DIR", Short: "Rebuild a cluster that has lost its majority from one stopped node", Args: cobra.NoArgs,
+		Use: "recover --dir DIR", Short: "Rebuild a cluster that cannot continue from one stopped node", Args: cobra.NoArgs,
 		Long: `Rebuild a cluster from the data directory of a surviving node. Use this only if a majority
 of the voters cannot be brought back. All sessions end, and commands that the node did not
 receive are lost. Fencing tokens continue above all earlier ones.
+
+If every node stops because a log entry cannot be applied, --before-index discards that entry
+and all later ones. Without --grace, the grace period then covers the locks that they may
+have granted.
 
 Stop every old node, and compare the survivors with --dry-run. Then recover exactly one: the
 one with the highest term and, among those, the highest index. Start it with its usual flags,
@@ -41,19 +48,23 @@ and start the other nodes with empty data directories.
 
 The old files are kept in a subdirectory. See docs/guides/disaster-recovery.md.`,
 		Example: `  holdfast cluster recover --dir /var/lib/holdfast --dry-run
-  holdfast cluster recover --dir /var/lib/holdfast --grace 2m`,
+  holdfast cluster recover --dir /var/lib/holdfast --grace 2m
+  holdfast cluster recover --dir /var/lib/holdfast --before-index 4711`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.source == "" {
 				return exitErrorf(exitUsage, "name the data directory of a stopped node", "--dir is required")
 			}
 			f.Key.Location = cmp.Or(f.Key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY"))
 			f.Replace, f.Dir = f.Dir == "", cmp.Or(f.Dir, f.source)
+			f.graceSet = cmd.Flags().Changed("grace")
 			return a.recoverCluster(cmd.Context(), f)
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.source, "dir", "", "data directory of the surviving node (required)")
 	flags.StringVar(&f.Dir, "to", "", "write the new node to this empty directory, and leave --dir unchanged")
+	flags.Func("before-index", "discard the log entry with this `index` and all later ones", setLogIndex(&f.before))
+	flags.BoolVar(&f.discardChanges, "discard-changes", false, "let --before-index discard policy changes, token revocations and other administrative changes")
 	addRecoveryFlags(cmd, &f.Options)
 	flags.BoolVar(&f.force, "force", false, "recover even if the old cluster may be running or has already been recovered")
 	flags.StringVar(&f.Key.Location, "encryption-key", "", "key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
@@ -72,32 +83,72 @@ func addRecoveryFlags(cmd *cobra.Command, f *recovery.Options) {
 }
 
 func (a *app) recoverCluster(ctx context.Context, f recoverFlags) error {
-	source, state, err := recovery.ReadDir(ctx, f.source, f.Key)
+	source, state, err := recovery.ReadDir(ctx, f.source, f.Key, f.before)
+	if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
+		return exitErrorf(exitFailed, fmt.Sprintf("nothing was changed; to discard this entry and all later ones, repeat the command with --before-index %d",
+			failed.Index), "%v", err)
+	}
 	if err != nil {
 		return err
 	}
 	members := probeOldMembers(ctx, state)
-	objection := recoveryObjection(f.source, members)
-	if objection != nil && !f.force && !f.DryRun {
-		return objection
+	grace, graceErr := source.Discarded.DefaultGrace()
+	if !f.graceSet {
+		f.Grace = grace
+	}
+	var warnings []string
+	for _, check := range []struct {
+		objection error
+		flag      string
+		overruled bool
+	}{
+		{recoveryObjection(f.source, members), "--force", f.force},
+		{source.Discarded.CheckChanges(), "--discard-changes", f.discardChanges},
+		{graceErr, "--grace", f.graceSet},
+	} {
+		if check.objection == nil {
+			continue
+		}
+		if !check.overruled && !f.DryRun {
+			return check.objection
+		}
+		warnings = append(warnings, fmt.Sprintf("This recovery requires %s, because %v.", check.flag, check.objection))
 	}
 	f.Name = raftnode.Member{ID: state.NodeID}.Name()
 	report, err := recovery.Run(ctx, source, f.Options)
 	if err != nil {
 		return err
 	}
-	if objection != nil {
-		report.Warnings = append(report.Warnings, "This recovery requires --force, because "+objection.Error()+".")
-	}
+	report.Warnings = append(report.Warnings, warnings...)
 	if a.format == outputJSON {
-		return a.printRecoveredJSON(f.Options, report, map[string]any{
+		described := map[string]any{
 			"nodeId": state.NodeID, "epoch": report.PreviousEpoch, "term": state.Term, "index": state.Index,
 			"time": state.Appended.UTC(), "members": members,
-		})
+		}
+		if d := source.Discarded; d != nil {
+			described["discarded"] = map[string]any{
+				"firstIndex": d.First, "lastIndex": d.Last, "commands": d.Commands.Lines(), "changes": d.Changes.Lines(), "unreadable": d.Unreadable,
+			}
+		}
+		return a.printRecoveredJSON(f.Options, report, described)
 	}
 	a.printSurvivor(state, members)
+	a.printDiscarded(source.Discarded)
 	a.printRecovered(f.Options, report)
 	return nil
+}
+
+func (a *app) printDiscarded(d *recovery.Discarded) {
+	if d == nil {
+		return
+	}
+	fmt.Fprintf(a.stdout, "discarded:    entries %d to %d\n", d.First, d.Last)
+	for _, line := range d.Commands.Lines() {
+		fmt.Fprintf(a.stdout, "              %s\n", line)
+	}
+	for _, line := range d.Changes.Lines() {
+		fmt.Fprintf(a.stdout, "lost change:  %s\n", line)
+	}
 }
 
 // oldMember is a member of the configuration that a recovery replaces.

@@ -11,6 +11,13 @@ const DirEnv = "HOLDFAST_FAILPOINTS"
 // control file knows that no failpoint will fire.
 const ReachedSuffix = ".reached"
 
+// If a process has failpoints and DirEnv, an acquire with one of these owner keys causes a panic whenever its
+// entry is applied: in the lock table, or in the consumers of the entry, which only a running node has.
+const (
+	PanicInTable    = "failpoint-panic-in-table"
+	PanicInConsumer = "failpoint-panic-in-consumer"
+)
+
 // Names lists all failpoints.
 var Names = []string{
 	"before-snapshot", "during-snapshot-write", "after-snapshot-checksum", "during-snapshot-prune", "before-snapshot-close",

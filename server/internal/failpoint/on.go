@@ -11,6 +11,9 @@ import (
 	"syscall"
 )
 
+// Enabled reports whether the process has failpoints and a control directory.
+var Enabled = os.Getenv(DirEnv) != ""
+
 var controlFile = filepath.Join(os.Getenv(DirEnv), fmt.Sprint(os.Getpid()))
 
 // Reach kills the process with SIGKILL if the named failpoint is armed.

@@ -145,5 +145,9 @@ func (t *Table) BlockedAfterGrace() (count int, longest Millis) {
 	return count, longest
 }
 
+// Interrupted returns the position in its batch of the command during which Apply panicked. ok is false if
+// there was no panic, or if it occurred before the first command or after the last.
+func (t *Table) Interrupted() (offset uint32, ok bool) { return t.at.Offset, t.result != nil }
+
 // HasAccessState reports whether a policy or an API token is stored.
 func (t *Table) HasAccessState() bool { return t.policy != nil || len(t.tokens) > 0 }

@@ -1,9 +1,9 @@
 package raftnode
 
 import (
+	"errors"
 	"fmt"
 	"io"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,7 +48,8 @@ type fsm struct {
 	checkpoint      func(index, hash uint64)
 	onApplied       func(bytes int)
 	onConfiguration func(index uint64, c raft.Configuration)
-	beforeInstall   func() error // called before the leader's snapshot replaces the state
+	onEntryError    func(*EntryError) // called before the error stops the node
+	beforeInstall   func() error      // called before the leader's snapshot replaces the state
 
 	mu    sync.RWMutex // guards table and index
 	table *locktable.Table
@@ -73,39 +74,56 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.halted.Load() {
 		return nil
 	}
-	entry, err := f.decoder.Decode(l.Data)
+	err := f.process(l)
+	if failed, ok := errors.AsType[*EntryError](err); ok {
+		f.onEntryError(failed)
+	}
 	if err != nil {
-		return f.failStop.Check(fmt.Errorf("log entry %d: %w", l.Index, err))
+		return f.failStop.Check(err)
+	}
+	return appliedResponse{}
+}
+
+// process applies an entry and reports it to its consumers. A panic leaves the table or a consumer
+// inconsistent, so it becomes an *EntryError.
+func (f *fsm) process(l *raft.Log) (err error) {
+	var entry logcodec.Entry
+	defer func() {
+		if p := recover(); p != nil {
+			f.mu.RLock()
+			defer f.mu.RUnlock()
+			err = newEntryError(f.table, l.Index, entry.Commands, p)
+		}
+	}()
+	entry, err = f.decoder.Decode(l.Data)
+	if err != nil {
+		return fmt.Errorf("log entry %d: %w", l.Index, err)
 	}
 	failpoint.Reach("before-apply")
 	skipBlockers := !f.own.contains(entry.Proposal)
 	effects, err := f.apply(l.Index, entry, skipBlockers)
 	if err != nil {
-		return f.failStop.Check(err)
+		return err
 	}
 	failpoint.Reach("after-apply")
 	applied := Applied{Proposal: entry.Proposal, Appended: l.AppendedAt, Commands: entry.Commands, Effects: effects, SkipBlockers: skipBlockers}
 	f.journal.applied(applied)
 	f.observer.Applied(applied)
+	panicForOwner(failpoint.PanicInConsumer, entry.Commands)
 	failpoint.Reach("after-observer")
 	f.applied.advance(l.Index)
 	f.onApplied(len(l.Data) + commandCost*len(entry.Commands))
-	return appliedResponse{}
+	return nil
 }
 
-// apply runs the entry under the table lock. A panic leaves the table inconsistent, so it becomes
-// an error that stops the node.
-func (f *fsm) apply(index uint64, e logcodec.Entry, skipBlockers bool) (effects locktable.Effects, err error) {
+// apply runs the entry under the table lock.
+func (f *fsm) apply(index uint64, e logcodec.Entry, skipBlockers bool) (locktable.Effects, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("log entry %d cannot be applied: %v\n%s", index, p, debug.Stack())
-		}
-	}()
-	effects = f.table.Apply(locktable.Batch{
-		Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: skipBlockers,
-	})
+	effects, err := ApplyEntry(f.table, index, e, skipBlockers)
+	if err != nil {
+		return effects, err
+	}
 	f.index = index
 	if index%checkpointInterval == 0 {
 		f.checkpoint(index, f.table.Hash())

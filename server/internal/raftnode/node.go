@@ -183,7 +183,7 @@ func newNode(cfg Config) *Node {
 	n.fsm = &fsm{
 		failStop: n.failStop, stopped: n.stopped, observer: n.observer, table: locktable.New(),
 		checkpoint: n.hashes.add, onApplied: n.trigger.addEntry, onConfiguration: n.onConfiguration,
-		beforeInstall: n.truncateForInstall, journal: journal{cfg.Journal, n, cfg.BeforeSnapshot},
+		onEntryError: n.onEntryError, beforeInstall: n.truncateForInstall, journal: journal{cfg.Journal, n, cfg.BeforeSnapshot},
 	}
 	return n
 }

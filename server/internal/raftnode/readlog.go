@@ -102,11 +102,13 @@ func readRecord(store raft.LogStore, cipher encryption.Cipher, index uint64) Log
 	switch l.Type {
 	case raft.LogCommand:
 		r.Kind = "commands"
-		e, err := logcodec.Decode(l.Data)
-		if err == nil {
-			r.Entry = &e
-		}
-		r.Err = errors.Join(r.Err, err)
+		r.Err = errors.Join(r.Err, datadir.Guard("decode", func() error {
+			e, err := logcodec.Decode(l.Data)
+			if err == nil {
+				r.Entry = &e
+			}
+			return err
+		}))
 	case raft.LogConfiguration:
 		r.Kind = "configuration"
 		if r.Err == nil {

@@ -31,22 +31,30 @@ type StoredState struct {
 	Appended time.Time
 	// Members is the last configuration, in the form of LogRecord.Members.
 	Members []string
+	// Discarded holds the entries from the index at which the replay was asked to stop. Of the other
+	// fields, only Members reflects them.
+	Discarded []LogRecord
 }
 
 // errStaleLog ends the replay of a log that an installed snapshot has replaced; see LogStore.Verify.
 var errStaleLog = errors.New("the log conflicts with the snapshot")
 
 // ReadState replays the snapshot and the log of a stopped node without modifying its directory. It returns
-// a *datadir.StartError if the node is running, or if anything after the snapshot is missing or corrupt.
-func ReadState(ctx context.Context, dir string, key encryption.KeySource) (*StoredState, error) {
+// a *datadir.StartError if the node is running, or if anything after the snapshot is missing or corrupt,
+// and an *EntryError if an entry cannot be applied.
+//
+// If before is not 0, the replay stops before that index. Discarded is then empty if the log ends earlier.
+// If the snapshot already covers the index, Index is at least before.
+func ReadState(ctx context.Context, dir string, key encryption.KeySource, before uint64) (*StoredState, error) {
 	s := &StoredState{Table: locktable.New()}
 	var err error
 	if s.NodeID, s.Incarnation, err = datadir.Identify(dir); err != nil {
 		return nil, err
 	}
 	if err = s.readSnapshot(ctx, dir, key); err == nil {
-		err = ReadLog(ctx, dir, key, func(r LogRecord) error { return errors.Join(ctx.Err(), s.replay(r)) })
+		err = ReadLog(ctx, dir, key, func(r LogRecord) error { return errors.Join(ctx.Err(), s.replay(r, before)) })
 	}
+	var failed *EntryError
 	var start *datadir.StartError
 	var unsupported datadir.UnsupportedVersionError
 	switch {
@@ -54,6 +62,9 @@ func ReadState(ctx context.Context, dir string, key encryption.KeySource) (*Stor
 		return nil, context.Cause(ctx)
 	case err == nil, errors.Is(err, errStaleLog):
 		return s, nil
+	case errors.As(err, &failed):
+		failed.dir, failed.key = dir, key.Location
+		return nil, failed
 	case errors.As(err, &start):
 		return nil, start
 	case errors.As(err, &unsupported):
@@ -85,10 +96,12 @@ func (s *StoredState) readSnapshot(ctx context.Context, dir string, key encrypti
 	return err
 }
 
-func (s *StoredState) replay(r LogRecord) error {
+func (s *StoredState) replay(r LogRecord, before uint64) error {
 	switch {
 	case r.Index < s.Index:
 		return nil
+	case before != 0 && r.Index >= before && r.Index > s.Index:
+		return s.discard(r, before)
 	case r.Err != nil:
 		return fmt.Errorf("log entry %d: %w", r.Index, r.Err)
 	case r.Index > s.Index+1:
@@ -97,13 +110,24 @@ func (s *StoredState) replay(r LogRecord) error {
 		return errStaleLog
 	case r.Index == s.Index: // the snapshot's last entry supplies only the time
 	case r.Entry != nil:
-		s.Table.Apply(locktable.Batch{
-			Index: r.Index, Stamp: r.Entry.Stamp, Version: r.Entry.Version, Commands: r.Entry.Commands, SkipBlockers: true,
-		})
+		if _, err := ApplyEntry(s.Table, r.Index, *r.Entry, true); err != nil {
+			return err
+		}
 	case r.Members != nil:
 		s.Members = r.Members
 	}
 	s.Index, s.Term, s.Appended = r.Index, r.Term, r.Appended
+	return nil
+}
+
+func (s *StoredState) discard(r LogRecord, before uint64) error {
+	if s.Index+1 < before {
+		return fmt.Errorf("log entries %d to %d are missing", s.Index+1, r.Index-1)
+	}
+	if r.Members != nil {
+		s.Members = r.Members
+	}
+	s.Discarded = append(s.Discarded, r)
 	return nil
 }
 

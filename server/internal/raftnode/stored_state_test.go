@@ -22,8 +22,24 @@ func TestReplayChecksContinuity(t *testing.T) {
 		{LogRecord{Index: 13, Term: 3}, 10, "log entries 11 to 12 are missing"},
 	} {
 		s := StoredState{Index: 10, Term: 3}
-		if err := s.replay(c.record); fmt.Sprint(err) != c.wantErr || s.Index != c.wantIndex {
+		if err := s.replay(c.record, 0); fmt.Sprint(err) != c.wantErr || s.Index != c.wantIndex {
 			t.Errorf("%+v: got index %d and %v, want %d and %s", c.record, s.Index, err, c.wantIndex, c.wantErr)
 		}
+	}
+}
+
+// HF-23.8: discarded entries may be corrupt, but the entries before them must be complete.
+func TestReplayStopsBeforeIndex(t *testing.T) {
+	s := StoredState{Index: 10, Term: 3}
+	if err := s.replay(LogRecord{Index: 12, Term: 3}, 12); fmt.Sprint(err) != "log entries 11 to 11 are missing" {
+		t.Errorf("got %v, want a gap", err)
+	}
+	for _, r := range []LogRecord{{Index: 11, Term: 3}, {Index: 12, Err: errors.New("checksum mismatch")}, {Index: 13, Term: 4, Members: []string{"n2"}}} {
+		if err := s.replay(r, 12); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if s.Index != 11 || s.Term != 3 || len(s.Discarded) != 2 || len(s.Members) != 1 {
+		t.Errorf("got %+v, want index 11 of term 3, two discarded entries and the last members", s)
 	}
 }

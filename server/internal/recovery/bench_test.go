@@ -23,7 +23,7 @@ func BenchmarkMillionLocks(b *testing.B) {
 				if err != nil || report.Grants != locks {
 					b.Fatalf("got %+v, %v", report, err)
 				}
-				if loaded, _, err = ReadDir(b.Context(), dir, encryption.KeySource{}); err != nil {
+				if loaded, _, err = ReadDir(b.Context(), dir, encryption.KeySource{}, 0); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
 )
 
 // The default and the limit of the grace period (HF-23.3).
@@ -41,16 +42,24 @@ type Source struct {
 	Time time.Time
 	// Description says where the state came from, for the audit log.
 	Description string
+	// Discarded is set if the source has later entries, which Table does not include.
+	Discarded *Discarded
 }
 
-// ReadDir reads the snapshot and the whole log of a stopped node without modifying its directory. key is
-// required if the directory is encrypted.
-func ReadDir(ctx context.Context, dir string, key encryption.KeySource) (Source, *raftnode.StoredState, error) {
-	state, err := raftnode.ReadState(ctx, dir, key)
+// ReadDir reads the snapshot and the log of a stopped node without modifying its directory. key is required
+// if the directory is encrypted. If before is not 0, the entries from that index on are discarded (HF-23.8).
+func ReadDir(ctx context.Context, dir string, key encryption.KeySource, before uint64) (Source, *raftnode.StoredState, error) {
+	state, err := raftnode.ReadState(ctx, dir, key, before)
+	if err == nil && before != 0 {
+		err = checkBeforeIndex(state, before)
+	}
 	if err != nil {
 		return Source{}, nil, err
 	}
-	return Source{Table: state.Table, Time: state.Appended, Description: "data directory of node " + state.NodeID}, state, nil
+	return Source{
+		Table: state.Table, Time: state.Appended, Description: "data directory of node " + state.NodeID,
+		Discarded: describeDiscarded(state.Table, state.Discarded),
+	}, state, nil
 }
 
 // Options configures Run.
@@ -136,7 +145,7 @@ func Run(ctx context.Context, src Source, opts Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	report, err := apply(src.Table, epoch, opts.Grace)
+	report, err := apply(src, epoch, opts.Grace)
 	if err != nil {
 		return nil, err
 	}
@@ -182,23 +191,35 @@ func validate(src Source, opts Options) error {
 }
 
 // apply executes the recovery command and all of its deferred work, without advancing cluster time.
-func apply(table *locktable.Table, epoch uint32, grace time.Duration) (*Report, error) {
+func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
+	table := src.Table
 	before, longestTTL := table.Status(), duration(table.LongestTTL())
 	var random [12]byte
 	_, _ = rand.Read(random[:]) // never fails
 	key, offset := binary.BigEndian.Uint64(random[:])|1, binary.BigEndian.Uint32(random[8:])%tokenOffsets
-	batch := locktable.Batch{
-		Index: before.Index + 1, Stamp: before.Time, Version: table.SemanticsVersion(),
+	index := before.Index + 1
+	if src.Discarded != nil { // so that repeating the recovery cannot discard entries of the new epoch
+		index = src.Discarded.Last + 1
+	}
+	entry := logcodec.Entry{
+		Stamp: before.Time, Version: table.SemanticsVersion(),
 		Commands: []locktable.Command{&locktable.Recover{
 			Epoch: epoch, SessionKey: key, TokenOffset: offset, Grace: (grace + time.Millisecond - 1).Milliseconds(),
 		}},
 	}
-	effects := table.Apply(batch)
-	if effects.Results[0].Outcome != locktable.Done {
+	effects, err := raftnode.ApplyEntry(table, index, entry, true)
+	if err == nil && effects.Results[0].Outcome != locktable.Done {
 		return nil, fmt.Errorf("epoch %d is not from %d to %d", epoch, table.MinNextEpoch(), locktable.MaxEpoch)
 	}
-	for batch.Commands = nil; effects.Backlog; {
-		effects = table.Apply(batch)
+	entry.Commands = nil
+	for err == nil && effects.Backlog {
+		effects, err = raftnode.ApplyEntry(table, index, entry, true)
+	}
+	if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
+		return nil, &Error{
+			fmt.Sprintf("the sessions in the state at index %d cannot be ended: %v", before.Index, failed.Panic),
+			"recover an earlier state, with --before-index for a node or --to-index for a backup; the data is unchanged",
+		}
 	}
 	blocked, blockedFor := table.BlockedAfterGrace()
 	report := &Report{
@@ -215,6 +236,10 @@ func apply(table *locktable.Table, epoch uint32, grace time.Duration) (*Report, 
 			"A lock acquired after index %d may be granted again while its holder still trusts it; --grace %[1]v prevents that.",
 			longestTTL, report.Grace, report.Index))
 	}
+	if d := src.Discarded; d != nil && d.Grace > report.Grace {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("The discarded entries may have granted locks that need a grace period of %v, "+
+			"but it is %v. Only fencing protects them after that.", d.Grace, report.Grace))
+	}
 	if mib := blocked * tombstoneBytes >> 20; mib >= minReportedMiB {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("Each node needs about %d MiB for the blocked names until they expire.", mib))
 	}
@@ -230,9 +255,13 @@ func duration(ms locktable.Millis) time.Duration { return time.Duration(ms) * ti
 // auditRecord returns the first command of the new log. The recovery itself is part of the snapshot, so
 // that no node can ever serve the state from before it.
 func auditRecord(src Source, opts Options, r *Report) locktable.Command {
+	var discarded string
+	if d := src.Discarded; d != nil {
+		discarded = fmt.Sprintf("; entries discarded: %d to %d", d.First, d.Last)
+	}
 	return &locktable.RecordAction{
 		Principal: opts.Principal, Action: "cluster.recover", Target: r.Incarnation.String(), Result: "done",
-		Reason: fmt.Sprintf("from %q at index %d of epoch %d; sessions ended: %d, grants ended: %d, grace period: %v",
-			src.Description, r.Index, r.PreviousEpoch, r.Sessions, r.Grants, r.Grace),
+		Reason: fmt.Sprintf("from %q at index %d of epoch %d; sessions ended: %d, grants ended: %d, grace period: %v%s",
+			src.Description, r.Index, r.PreviousEpoch, r.Sessions, r.Grants, r.Grace, discarded),
 	}
 }

@@ -49,7 +49,7 @@ func TestRecoverTwiceInPlace(t *testing.T) {
 	if first.Grants != locks || first.Blocked != locks || first.BlockedFor != time.Minute || len(first.Warnings) != 1 {
 		t.Errorf("first report: %+v", first)
 	}
-	src, state, err := ReadDir(t.Context(), dir, encryption.KeySource{})
+	src, state, err := ReadDir(t.Context(), dir, encryption.KeySource{}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestRecoverTwiceInPlace(t *testing.T) {
 	if !strings.Contains(strings.Join(second.Warnings, " "), "cannot be shortened") {
 		t.Errorf("the warnings %q do not explain the grace period", second.Warnings)
 	}
-	if _, old, err := ReadDir(t.Context(), second.MovedTo, encryption.KeySource{}); err != nil || old.NodeID != first.NodeID {
+	if _, old, err := ReadDir(t.Context(), second.MovedTo, encryption.KeySource{}, 0); err != nil || old.NodeID != first.NodeID {
 		t.Errorf("the replaced node is %+v (%v), want %s", old, err, first.NodeID)
 	}
 }

@@ -30,7 +30,7 @@ func wipe(nodes ...*testNode) {
 // recoverTo recovers the cluster of the stopped node in from.
 func recoverTo(t *testing.T, from, to string) {
 	t.Helper()
-	source, _, err := recovery.ReadDir(t.Context(), from, encryption.KeySource{})
+	source, _, err := recovery.ReadDir(t.Context(), from, encryption.KeySource{}, 0)
 	if err == nil {
 		_, err = recovery.Run(t.Context(), source, recovery.Options{Dir: to})
 	}

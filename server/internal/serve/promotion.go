@@ -80,10 +80,14 @@ func (s *Server) completePromotion(ctx context.Context) error {
 	}
 	if err := s.promote(ctx, p.won, opts); err != nil {
 		s.log.Error("promotion failed", "error", err)
-		s.promotionError = strings.ToValidUTF8(err.Error(), "?")
+		s.promotionError = err.Error()
 		if advised, ok := errors.AsType[*recovery.Error](err); ok {
 			s.promotionError += "; " + advised.Hint()
 		}
+		if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
+			s.promotionError += "; " + failed.Hint()
+		}
+		s.promotionError = strings.ToValidUTF8(s.promotionError, "?")
 	}
 	return ctx.Err()
 }
@@ -91,7 +95,7 @@ func (s *Server) completePromotion(ctx context.Context) error {
 // promote reads the state from disk, because a standby that has restarted without a leader has not
 // applied its log.
 func (s *Server) promote(ctx context.Context, won *peerv1.CampaignRequest, opts datadir.Options) error {
-	source, state, err := recovery.ReadDir(ctx, s.config.Dir, opts.Key)
+	source, state, err := recovery.ReadDir(ctx, s.config.Dir, opts.Key, 0)
 	if err != nil {
 		return err
 	}

@@ -93,10 +93,11 @@ type Server struct {
 	pollNow          chan struct{}
 	keysRotated      chan struct{} // wakes retireKeys
 
-	stopOnce sync.Once
-	stopped  chan struct{} // closed after shutdown, once stopErr is set
-	stopErr  error
-	failed   chan error // receives the first fatal error
+	stopOnce   sync.Once
+	finishOnce sync.Once
+	stopped    chan struct{} // closed after shutdown, once stopErr is set
+	stopErr    error
+	failed     chan error // receives the first fatal error
 }
 
 // Start starts a node and returns once it accepts requests. It may not have a leader yet; see

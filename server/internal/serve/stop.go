@@ -118,9 +118,17 @@ func (s *Server) close(err error) {
 		s.peers.close()
 	}
 	s.history.close()
-	s.stopErr = cmp.Or(err, s.closeAudit())
+	err = cmp.Or(err, s.closeAudit())
 	s.closeTracing()
-	close(s.stopped)
+	s.finish(err)
+}
+
+// finish makes Wait return err. Only the first call has an effect.
+func (s *Server) finish(err error) {
+	s.finishOnce.Do(func() {
+		s.stopErr = err
+		close(s.stopped)
+	})
 }
 
 // Wait blocks until the node has stopped. It returns the fatal error that stopped it or, after

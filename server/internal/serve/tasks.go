@@ -17,6 +17,9 @@ import (
 // start, it must first catch up completely, because one entry can hold thousands of commands.
 const maxReadyLag = 1024
 
+// abortTimeout is the time after which Wait returns a fatal error even if the shutdown has not finished.
+const abortTimeout = 10 * time.Second
+
 // startTasks starts the background goroutines.
 func (s *Server) startTasks() {
 	s.tasks.Go(func() { s.pollMembers(s.background) })
@@ -57,6 +60,8 @@ func (s *Server) supervise() {
 		s.stopForPromotion(err)
 	} else if err != nil {
 		s.log.Error("fatal error; shutting down", "error", err)
+		// A consumer that panicked may have left a mutex locked, on which the shutdown would block forever.
+		defer time.AfterFunc(abortTimeout, func() { s.finish(err) }).Stop()
 		s.abort(err)
 	}
 }

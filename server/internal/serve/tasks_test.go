@@ -1,9 +1,13 @@
 package serve
 
 import (
+	"errors"
+	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
 )
 
 // HF-10.7: the cluster uses the highest version that every member supports.
@@ -25,4 +29,23 @@ func TestCommonSemantics(t *testing.T) {
 			t.Errorf("own %d, others %v: got %d, want %d", c.own, c.others, got, c.want)
 		}
 	}
+}
+
+// HF-23.8: the process exits even if a panic has left a component locked.
+func TestFatalErrorIsReturnedIfShutdownHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locked := make(chan struct{})
+		s := &Server{log: slog.New(slog.DiscardHandler), node: new(raftnode.Node), failed: make(chan error, 1), stopped: make(chan struct{})}
+		s.cancelBackground = func() {
+			<-locked
+			s.node = nil // it was never opened
+		}
+		go s.supervise()
+		want := errors.New("fatal")
+		s.fail(want)
+		if got := s.Wait(); !errors.Is(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+		close(locked)
+	})
 }

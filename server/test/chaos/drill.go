@@ -22,6 +22,8 @@ const (
 // DrillConfig configures a drill. Of Config, it uses the binaries, the directories, Seed and Out.
 type DrillConfig struct {
 	Config
+	// FailpointBinary is a server that was built with the failpoints tag.
+	FailpointBinary string
 	// Locks, if positive, measures the recovery targets with this many held locks.
 	Locks int
 	// LockTTL is the TTL of the sessions that hold them. Above 30s, a recovery turns them into tombstones.
@@ -61,7 +63,7 @@ func Drill(ctx context.Context, config DrillConfig) (err error) {
 		name string
 		run  func(context.Context, *round) error
 	}
-	stages := []stage{{"local", d.rehearseLocal}, {"regions", d.rehearsePromotion}, {"control", d.control}}
+	stages := []stage{{"local", d.rehearseLocal}, {"entry", d.rehearseBadEntry}, {"regions", d.rehearsePromotion}, {"control", d.control}}
 	if d.Locks > 0 {
 		stages = []stage{{"local", d.measureBackups}, {"regions", d.measurePromotion}}
 	}

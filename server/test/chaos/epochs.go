@@ -73,7 +73,7 @@ func (r *round) readEpoch() error {
 	if e.source.epoch == nil {
 		return nil
 	}
-	state, err := raftnode.ReadState(context.Background(), r.node(0).Dir, r.key)
+	state, err := raftnode.ReadState(context.Background(), r.node(0).Dir, r.key, 0)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
@@ -25,6 +26,8 @@ import (
 const (
 	tokenName       = "chaos-client"
 	clientPrincipal = "token:" + tokenName
+	// tenantName is the token of a second client, which only commitBadEntry creates.
+	tenantName = "chaos-tenant"
 
 	// Client processes receive their credentials in these variables.
 	tokenEnv  = "HOLDFAST_AUTH_TOKEN"
@@ -65,7 +68,7 @@ func (r *round) authorizeClients(ctx context.Context) error {
 	}
 	client := holdfastv1connect.NewAuthServiceClient(r.cluster.AdminClient(), r.node(0).ClientURL)
 	_, err := client.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: &v1.Policy{
-		Roles: []*v1.Role{{Name: "worker", Subjects: []string{clientPrincipal},
+		Roles: []*v1.Role{{Name: "worker", Subjects: []string{clientPrincipal, "token:" + tenantName},
 			Rules: []*v1.Rule{{Actions: []string{"lock"}, Namespace: "default"}}}},
 		Audit: []*v1.AuditRule{{Namespace: "default"}},
 	}})
@@ -115,7 +118,7 @@ func attributeCommands(h *check.History, secured bool) {
 	}
 	for _, e := range h.Log {
 		for _, c := range e.Commands {
-			if c.Principal != clientPrincipal && (c.Kind == "SetPolicy" || c.Kind == "CreateToken" || c.Kind == "RecordAction") {
+			if c.Principal != clientPrincipal && slices.Contains([]string{"SetPolicy", "CreateToken", "RevokeToken", "RecordAction"}, c.Kind) {
 				h.Attempts = append(h.Attempts, check.Attempt{Client: "harness", Command: c, Status: check.Unknown, Return: now()})
 			}
 		}

@@ -92,6 +92,8 @@ type Dir struct {
 	id   identity
 	keys *encryption.Keyring // nil if the directory is not encrypted
 
+	keyLocation string // see KeyLocation
+
 	closeMu sync.Mutex // held while the keyset is saved
 	closed  bool
 }
@@ -183,6 +185,7 @@ func checkContents(path string) error {
 }
 
 func (d *Dir) load(ctx context.Context, opts Options) error {
+	d.keyLocation = opts.Key.Location
 	reason, err := os.ReadFile(d.file(CorruptionMarker))
 	if err == nil {
 		err = errors.New(strings.TrimSpace(string(reason)))

@@ -13,6 +13,9 @@ import (
 // Keyring returns the directory's data keys, or nil if it is not encrypted.
 func (d *Dir) Keyring() *encryption.Keyring { return d.keys }
 
+// KeyLocation returns the path or URI of the wrapping key, or "" if the directory is not encrypted.
+func (d *Dir) KeyLocation() string { return d.keyLocation }
+
 // Cipher returns the cipher for the log and the snapshots, which may be encryption.None.
 func (d *Dir) Cipher() encryption.Cipher {
 	if d.keys == nil {

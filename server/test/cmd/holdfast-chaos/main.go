@@ -85,6 +85,7 @@ func drillCommand() *cobra.Command {
 			if err := setDefaults(&config.Config); err != nil {
 				return err
 			}
+			config.FailpointBinary = config.Binary + "-failpoints"
 			return chaos.Drill(cmd.Context(), config)
 		},
 	}
@@ -92,7 +93,8 @@ func drillCommand() *cobra.Command {
 	flags.IntVar(&config.Locks, "locks", 0, "measure the recovery targets with this many held locks; requires an idle machine")
 	flags.DurationVar(&config.LockTTL, "lock-ttl", 30*time.Second, "session TTL of --locks; above 30s, a recovery turns them into tombstones")
 	flags.DurationVar(&config.Window, "window", 8*time.Second, "length of each throughput and latency measurement with --locks")
-	flags.StringVar(&config.Binary, "server", "", "path of the holdfast binary (default: next to this binary)")
+	flags.StringVar(&config.Binary, "server", "",
+		"path of the holdfast binary (default: next to this binary); PATH-failpoints must be a build with failpoints")
 	flags.StringVar(&config.Dir, "dir", "", "existing directory for data and logs, which are removed on success (default: $TMPDIR)")
 	return cmd
 }

@@ -22,7 +22,7 @@ const timeout = time.Minute
 
 var binary string
 
-func TestMain(m *testing.M) { testbinary.Main(m, &binary) }
+func TestMain(m *testing.M) { testbinary.Main(m, &binary, "failpoints") }
 
 func check(t *testing.T, err error) {
 	t.Helper()
