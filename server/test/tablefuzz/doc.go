@@ -2,9 +2,9 @@
 // output. See docs/design/testing.md.
 //
 // An input is a script, and any string is a valid one. An upper-case letter starts a step, a lower-case letter
-// starts an option of that step, and any other byte except a space is a value from 0 to 15 that selects from a
-// short list. A missing value is 0, which selects the most ordinary choice. A mutation therefore changes one step
-// and leaves the meaning of the others alone. For example:
+// starts an option of that step, a byte from 128 abbreviates a whole step, and any other byte except a space is a
+// value from 0 to 15 that selects from a short list. A missing value is 0, which selects the most ordinary choice.
+// A mutation therefore changes one step and leaves the meaning of the others alone. For example:
 //
 //	A004c    session 0 acquires team in IS, and the next name, team/x, in X
 //	F1       an operator freezes team

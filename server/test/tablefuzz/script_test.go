@@ -9,7 +9,7 @@ import (
 // Limits that keep an execution short.
 const (
 	maxScriptBytes = 600
-	maxSteps       = 60
+	maxSteps       = 40
 )
 
 // stepKind describes the steps that start with one letter.
@@ -48,7 +48,7 @@ const (
 	optTTL         = 'y'
 	optSession     = 'z' // any known session, instead of the obvious one
 
-	commonOptions = "ajjjnuz"
+	commonOptions = "anuz"
 )
 
 // expand is the step that stands for a few random steps, which byte mutations would take long to assemble.
@@ -56,12 +56,12 @@ const expand = 'Z'
 
 // stepKinds is indexed by letter. The comment of each function names the values that it takes.
 var stepKinds = ['Z' + 1]stepKind{
-	'A': {(*world).acquire, 40, "ccccdeeeggghikmlooopprssstvwx"},
+	'A': {(*world).acquire, 40, "cccccccccdeeegggghiklmoooopprssstvwx"},
 	'B': {(*world).abandon, 1, "q"},
 	'C': {(*world).cancel, 3, "kr"},
 	'D': {(*world).clearTombstone, 1, ""},
 	'E': {(*world).closeSession, 2, "f"},
-	'F': {(*world).freeze, 4, "t"},
+	'F': {(*world).freeze, 6, "t"},
 	'G': {(*world).revokeGrant, 2, "t"},
 	'H': {(*world).shard, 2, "bf"},
 	'I': {(*world).acquireSessionless, 4, "cdeghlmopqstvwxy"},
@@ -77,7 +77,7 @@ var stepKinds = ['Z' + 1]stepKind{
 	'S': {(*world).revokeSession, 1, "t"},
 	'T': {(*world).tick, 5, ""},
 	'U': {(*world).thaw, 3, ""},
-	'V': {(*world).convert, 12, "ggkprvw"},
+	'V': {(*world).convert, 20, "ggkprvw"},
 	'W': {(*world).recoverCluster, 1, "b"},
 	'X': {(*world).administer, 1, "t"},
 	'Y': {(*world).retry, 2, ""},
@@ -149,7 +149,9 @@ func parse(input string) (s script) {
 	steps := []step{{}} // the first one collects the tuning
 	for _, b := range []byte(input) {
 		last := &steps[len(steps)-1]
-		switch b &= 0x7f; {
+		switch {
+		case b >= 128:
+			steps = append(steps, abbreviations[b-128], step{}) // values and options that follow are ignored
 		case b == ' ':
 		case b >= 'A' && b <= 'Z':
 			steps = append(steps, step{item: item{letter: b}})
@@ -165,7 +167,9 @@ func parse(input string) (s script) {
 	s.tuning = steps[0].values
 	for _, st := range steps[1:] {
 		if st.letter != expand {
-			s.steps = append(s.steps, st)
+			if st.letter != 0 {
+				s.steps = append(s.steps, st)
+			}
 			continue
 		}
 		seed := uint64(len(st.values))
@@ -204,37 +208,73 @@ func (s script) String() string {
 
 func randomScript(seed uint64) script {
 	r := rand.New(rand.NewPCG(seed, 1))
-	s := script{steps: randomSteps(r, 5+r.IntN(maxSteps-5))}
+	s := script{steps: randomSteps(r, 5+r.IntN(30))}
 	for range r.IntN(2) * 12 {
 		s.tuning = append(s.tuning, r.IntN(2)*r.IntN(6))
 	}
 	return s
 }
 
-// randomSteps first draws a subset of the steps and options, and a range of values. Features meet far more often
-// in many narrow scripts than in uniform ones.
+// randomSteps first draws a subset of the steps and options, and two options that most steps get. Features meet
+// far more often in many narrow scripts than in uniform ones.
 func randomSteps(r *rand.Rand, n int) (steps []step) {
-	var letters []byte
+	letters := []byte{'A'}
 	for letter, kind := range stepKinds {
 		letters = append(letters, slices.Repeat([]byte{byte(letter)}, kind.weight*pick(r.IntN(4), 0, 1, 1, 3))...)
 	}
-	letters = append(letters, 'A')
-	enabled, spread, density := r.Uint32()|r.Uint32()&r.Uint32(), pick(r.IntN(4), 3, 5, 8, 16), 2+r.IntN(6)
-	random := func(letter byte) item {
-		return item{letter, values{r.IntN(spread), r.IntN(spread), r.IntN(16), r.IntN(spread), r.IntN(spread)}[:1+max(r.IntN(5), r.IntN(5))]}
-	}
+	const themes = "ccceeggghimooopsssvx"
+	enabled, favorites := r.Uint32(), []byte{themes[r.IntN(len(themes))], themes[r.IntN(len(themes))]}
 	for range n {
-		s := step{item: random(pick(r.IntN(len(letters)), letters...))}
-		own := strings.Repeat(stepKinds[s.letter].options, 3) + commonOptions + strings.Repeat("j", 8)
-		for range r.IntN(density) {
-			if letter := own[r.IntN(len(own))]; enabled>>(letter-'a')&1 != 0 {
-				s.options = append(s.options, random(letter))
+		s := randomStep(r, letters[r.IntN(len(letters))], enabled)
+		for _, option := range favorites {
+			if r.IntN(3) > 0 && strings.Contains("AIV", string(s.letter)) {
+				s.options = append(s.options, randomItem(r, option))
 			}
 		}
 		steps = append(steps, s)
 	}
 	return steps
 }
+
+func randomItem(r *rand.Rand, letter byte) item {
+	v := make(values, 5)
+	for i := range v {
+		v[i] = r.IntN(pick(r.IntN(5), 1, 1, 3, 6, 16)) // favors the ordinary choices
+	}
+	return item{letter, v}
+}
+
+// randomStep returns a step with a few of the enabled options, which is a bit set of letters.
+func randomStep(r *rand.Rand, letter byte, enabled uint32) step {
+	s := step{item: randomItem(r, letter)}
+	if letter == 'A' || letter == 'I' { // any session, name and mode, so that grants can coexist and conflict
+		s.values[0], s.values[1], s.values[2] = r.IntN(4+r.IntN(3)), pick(r.IntN(6), 0, 2, 4, 1, 0, r.IntN(len(names))), r.IntN(len(modes))
+	}
+	own := strings.Repeat(stepKinds[letter].options, 3) + commonOptions
+	for range r.IntN(6) {
+		if option := own[r.IntN(len(own))]; enabled>>(option-'a')&1 != 0 && (r.IntN(4) == 0 || !strings.ContainsRune(commonOptions, rune(option))) {
+			s.options = append(s.options, randomItem(r, option))
+		}
+	}
+	if r.IntN(6) == 0 {
+		s.options = append(s.options, randomItem(r, optJoin))
+	}
+	return s
+}
+
+// abbreviations are the steps that the bytes from 128 stand for. Half of the bytes that a mutation inserts are
+// therefore whole steps, in the proportions of their weights.
+var abbreviations = func() (steps [128]step) {
+	var letters []byte
+	for letter, kind := range stepKinds {
+		letters = append(letters, slices.Repeat([]byte{byte(letter)}, kind.weight)...)
+	}
+	r := rand.New(rand.NewPCG(0, 2))
+	for i := range steps {
+		steps[i] = randomStep(r, letters[i*len(letters)/len(steps)], r.Uint32())
+	}
+	return steps
+}()
 
 // shrink removes steps, options and values for as long as keep accepts the result.
 func shrink(s script, keep func(script) bool) script {
