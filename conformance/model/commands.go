@@ -118,7 +118,7 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 	case "SetLimits":
 		t.Limits = c.Limits
 		return nil, done, nil
-	case "RecordAction":
+	case "RecordAction", "SetCapacity": // the model does not count bytes (HF-16.11)
 		return nil, done, nil
 	case "SetMemoryFull":
 		t.MemoryFull = c.Full

@@ -18,10 +18,6 @@ const (
 	// memoryLimitRatio is the fraction of available memory used as GOMEMLIMIT. The remainder is left
 	// for the executable, socket buffers and dirty pages.
 	memoryLimitRatio = 0.8
-
-	// minMonitoredLimit is the smallest GOMEMLIMIT at which a node rejects new locks when memory is
-	// full. Below it, log entries and watch events alone can fill most of a busy node's heap.
-	minMonitoredLimit = 200 << 20
 )
 
 // setGCPercent applies defaultGCPercent unless GOGC is set in the environment.
@@ -42,13 +38,9 @@ func setMemoryLimit(log *slog.Logger, available memlimit.Provider) {
 	}
 }
 
-// memoryInUse returns a function that reports live memory as a fraction of the memory limit. It
-// returns nil, which disables the memory-full check, if the limit is below minMonitoredLimit.
+// memoryInUse returns a function that reports live memory as a fraction of the memory limit.
 func memoryInUse() func() float64 {
 	limit := debug.SetMemoryLimit(-1)
-	if limit < minMonitoredLimit {
-		return nil
-	}
 	return func() float64 { return float64(liveBytes()) / float64(limit) }
 }
 

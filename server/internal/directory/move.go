@@ -238,9 +238,9 @@ func (n *Node) finishMove(ctx context.Context, namespace string, seen *dirv1.Ent
 	return err
 }
 
-func abort(entry *dirv1.Entry, reason string) {
+func abort(entry *dirv1.Entry, cause dirv1.AbortCause) {
 	entry.Generation++
-	entry.Move.Phase, entry.Move.Error = phaseAborting, reason
+	entry.Move.Phase, entry.AbortCause = phaseAborting, cause
 }
 
 func (n *Node) abortMove(ctx context.Context, req *v1.AbortMoveRequest) (*v1.AbortMoveResponse, error) {
@@ -254,7 +254,7 @@ func (n *Node) abortMove(ctx context.Context, req *v1.AbortMoveRequest) (*v1.Abo
 		case move == nil:
 			return invalidf("namespace", "%s is not moving", namespace)
 		case isUndecided(move):
-			abort(entry, "an operator aborted the move")
+			abort(entry, dirv1.AbortCause_ABORT_CAUSE_OPERATOR)
 		case move.GetPhase() == phaseActivating || move.GetPhase() == phaseCompleted:
 			return invalidf("namespace", "the move of %s to %s is already committed", namespace, move.GetTarget())
 		}
@@ -274,7 +274,7 @@ func (n *Node) enforceDeadlines(ctx context.Context, s state) error {
 	slices.Sort(due)
 	for _, namespace := range due {
 		seen := s.dir.GetEntries()[namespace]
-		action, change := "namespace.abort", func(entry *dirv1.Entry) { abort(entry, "the deadline passed") }
+		action, change := "namespace.abort", func(entry *dirv1.Entry) { abort(entry, dirv1.AbortCause_ABORT_CAUSE_DEADLINE) }
 		if seen.GetMove().GetRevoke() {
 			action, change = "namespace.revoke", func(entry *dirv1.Entry) { entry.Move.Phase = phaseRevoking }
 		}

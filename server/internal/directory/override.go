@@ -141,7 +141,7 @@ func takeOver(d *dirv1.Directory, lost string, epoch uint32) {
 				entry.Arrival = entry.GetGeneration()
 			}
 		case isUndecided(move) && move.GetTarget() == lost:
-			abort(entry, "the target was declared lost")
+			abort(entry, dirv1.AbortCause_ABORT_CAUSE_TARGET_LOST)
 		}
 	}
 }

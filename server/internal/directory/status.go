@@ -37,12 +37,20 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 	return resp
 }
 
+var abortMessages = map[dirv1.AbortCause]string{
+	dirv1.AbortCause_ABORT_CAUSE_OPERATOR:    "an operator aborted the move",
+	dirv1.AbortCause_ABORT_CAUSE_DEADLINE:    "the deadline passed",
+	dirv1.AbortCause_ABORT_CAUSE_TARGET_LOST: "the target was declared lost",
+}
+
 func (n *Node) describeEntry(namespace string, entry *dirv1.Entry) *v1.DirectoryEntry {
-	move := entry.GetMove()
+	move := proto.CloneOf(entry.GetMove())
+	if phase := move.GetPhase(); phase == phaseAborting || phase == phaseAborted {
+		move.Error = abortMessages[entry.GetAbortCause()]
+	}
 	if inProgress(move) {
 		last := n.lastPoll(entry.GetHome())
 		p := findPlacement(last.report, namespace)
-		move = proto.CloneOf(move)
 		move.RemainingGrants, move.RemainingTombstones = p.GetGrants(), p.GetTombstones()
 		move.Error = cmp.Or(move.GetError(), errorText(last.failures[namespace]), errorText(last.err))
 	}

@@ -113,7 +113,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	if s.tenant.isLimited() && !t.checkQuotas(&s.tenant, c.usage(claims)) {
+	if t.isLimited(&s.tenant) && !t.checkQuotas(&s.tenant, c.usage(claims)) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}

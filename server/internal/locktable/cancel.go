@@ -44,6 +44,7 @@ func (t *Table) cancelByNonce(c *Cancel) {
 	n := t.nonces[key]
 	switch {
 	case n == nil && !t.requireNamespace(c, c.Namespace):
+	case n == nil && !t.checkByteQuotas(c.Namespace, c.Principal, key.bytes()):
 	case n == nil:
 		n = &nonce{
 			nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset),

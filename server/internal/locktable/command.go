@@ -249,6 +249,9 @@ type (
 	// configured limits are not changed.
 	SetMemoryFull struct{ Full bool }
 
+	// SetCapacity sets the counted bytes that the principals share (HF-16.11). It ends nothing.
+	SetCapacity struct{ Capacity }
+
 	// RecordAction changes nothing. It puts an administrative action that is not a command, such as
 	// a leadership transfer, into every node's audit log (HF-17.1). Only nodes can propose it.
 	RecordAction struct {

@@ -34,6 +34,7 @@ func (c *SetLimits) Sender() (string, []string)     { return "", nil }
 func (c *SetSemantics) Sender() (string, []string)  { return "", nil }
 func (c *Recover) Sender() (string, []string)       { return "", nil }
 func (c *SetMemoryFull) Sender() (string, []string) { return "", nil }
+func (c *SetCapacity) Sender() (string, []string)   { return "", nil }
 
 func (c *Bootstrap) Kind() string       { return "bootstrap" }
 func (c *Bootstrap) Subject() Subject   { return Subject{} }
@@ -285,6 +286,14 @@ func (c *SetMemoryFull) Size() int          { return commandOverhead }
 func (c *SetMemoryFull) MinVersion() uint32 { return initialVersion }
 func (c *SetMemoryFull) keepAlive(*Table)   {}
 func (c *SetMemoryFull) apply(t *Table)     { t.setMemoryFull(c) }
+
+func (c *SetCapacity) Kind() string       { return "set_capacity" }
+func (c *SetCapacity) Subject() Subject   { return Subject{} }
+func (c *SetCapacity) Idempotent() bool   { return false }
+func (c *SetCapacity) Size() int          { return commandOverhead }
+func (c *SetCapacity) MinVersion() uint32 { return initialVersion }
+func (c *SetCapacity) keepAlive(*Table)   {}
+func (c *SetCapacity) apply(t *Table)     { t.setCapacity(c) }
 
 func (c *SetPolicy) Kind() string       { return "set_policy" }
 func (c *SetPolicy) Subject() Subject   { return Subject{} }

@@ -41,7 +41,8 @@ func (t *Table) convert(c *Convert) {
 		t.downgrade(s, c, g, Claim{Name: claim.Name, Mode: c.Mode}, claim.Mode == c.Mode, digest)
 		return
 	}
-	if !t.requireLock(&c.Caller, s.namespace, []Claim{claim}) {
+	// The first upgrade allocates the grant's extras.
+	if !t.requireLock(&c.Caller, s.namespace, []Claim{claim}) || g.newToken == 0 && !t.checkShare(&s.tenant, grantSize) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}

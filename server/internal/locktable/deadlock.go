@@ -33,8 +33,9 @@ import (
 // all replicas choose the same victim.
 
 const (
-	maxDeadlockReports = 1000 // reports retained across all namespaces (HF-8.5)
-	maxCycleSteps      = 100  // longer cycles are truncated in reports
+	maxDeadlockReports = 1000    // reports retained across all namespaces (HF-8.5)
+	maxReportBytes     = 4 << 20 // limit on their total size
+	maxCycleSteps      = 100     // longer cycles are truncated in reports
 )
 
 // resolveDeadlock breaks one deadlock and reports whether it found one (HF-8.2, HF-27.7).
@@ -225,8 +226,11 @@ func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
 	}
 	t.reports.push(d)
 	t.store.add(d)
-	if t.reports.len() > maxDeadlockReports {
-		t.store.drop(t.reports.pop())
+	t.reportBytes += d.bytes()
+	for t.reports.len() > maxDeadlockReports || t.reportBytes > maxReportBytes {
+		oldest := t.reports.pop()
+		t.reportBytes -= oldest.bytes()
+		t.store.drop(oldest)
 	}
 	t.emit(Event{Kind: EventDeadlock, Namespace: ns.name, Cycle: steps, Victim: victim})
 }

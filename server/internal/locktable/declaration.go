@@ -25,7 +25,7 @@ type Declaration struct {
 // Names counts the declared names and their ancestors.
 func (d *Declaration) Names() int { return len(expandClaims(nil, d.Claims)) }
 
-// bytes is the charge for each grant and request that carries the declaration (HF-16.2). d may be nil.
+// bytes is the size of the declaration itself. d may be nil.
 func (d *Declaration) bytes() int {
 	if d == nil {
 		return 0

@@ -137,7 +137,7 @@ func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind
 	}
 	t.attachDedupEntry(s, entry)
 	t.store.register(entry.header())
-	t.limitResults(s)
+	t.limitResults(s, entry.bytes())
 }
 
 // attachDedupEntry adds an entry to its session's list and to the index.

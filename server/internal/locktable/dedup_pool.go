@@ -41,28 +41,31 @@ func (a *account) removeFromPool(s *session) {
 	}
 }
 
-// limitResults makes room for the result that a session has just stored.
-func (t *Table) limitResults(s *session) {
+// limitResults makes room for the result of the given size that a session has just stored. An account that is
+// out of bytes frees at least as many, which takes at most 11 evictions.
+func (t *Table) limitResults(s *session, size int64) {
+	before := [scopeCount]int64{s.tenant[NamespaceScope].Bytes - size, s.tenant[PrincipalScope].Bytes - size}
 	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
 		t.evictOldestEntry(s)
+	}
+	if t.tuning.MaxResults == 0 {
 		return
 	}
-	for _, a := range &s.tenant {
-		if t.hasTooManyResults(a) {
+	for scope, a := range &s.tenant {
+		for a.Bytes > before[scope] && t.hasTooManyResults(a) {
 			t.evictOldestEntry(t.oldestInPool(a))
 		}
 	}
 }
 
 func (t *Table) hasTooManyResults(a *account) bool {
-	if a.Results <= int64(t.tuning.ReservedResults) || t.tuning.MaxResults == 0 {
-		return false
-	}
-	if limit := a.quota.MaxBytes; limit > 0 && uint64(a.Bytes) > limit {
-		return true
+	reserved := int64(t.tuning.ReservedResults)
+	if t.exceedsShare(a, 0) {
+		return a.Results > min(reserved, max(1, int64(t.globals.capacity.MinShare)/bytesPerReservedResult))
 	}
 	// Without a quota only principals are limited, because a client can use any number of namespaces.
-	return a.scope == PrincipalScope && (t.globals.memoryFull || a.Results > int64(t.tuning.MaxResults))
+	return a.Results > reserved &&
+		(t.isOutOfBytes(a, 0) || a.scope == PrincipalScope && (t.globals.memoryFull || a.Results > int64(t.tuning.MaxResults)))
 }
 
 // oldestInPool returns the session with the account's oldest result. Among results of the same

@@ -96,7 +96,7 @@ func (t *Table) NextDeadline() (at Millis, ok bool) {
 		return t.globals.graceEnd, true
 	case len(t.deadlines) > 0:
 		return t.deadlines[0].at, true
-	case t.globals.memoryFull, t.hasByteQuota && t.endedSessions.len()+t.cancelledNonces.len() > 0:
+	case t.globals.memoryFull, t.mayRunOutOfBytes() && t.endedSessions.len()+t.cancelledNonces.len() > 0:
 		// Time must advance so that ended sessions are evicted.
 		return t.globals.time + endedSessionRetention, true
 	}

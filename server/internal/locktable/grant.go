@@ -74,6 +74,9 @@ func (t *Table) newGrant(spec *grantSpec) *grant {
 	if spec.parents != nil {
 		t.nest(g, spec.parents, spec.expanded)
 	}
+	if g.mayLeaveTombstone() {
+		g.reserved = delayedClaimSize * int64(len(spec.expanded))
+	}
 	t.attachGrant(g, spec.named, spec.expanded, spec.locks)
 	t.store.register(g.header())
 	return g
@@ -90,6 +93,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 		s.ns.holding.PushBack(s)
 	}
 	s.tenant.charge(Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
+	t.memory.Reserved += g.reserved
 	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
 	g.owner.updateBranching()
@@ -203,6 +207,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	info.Deadlines = Deadlines{}
 	g.ended = reason
 	g.setDetail(detail)
+	t.reserve(g, -g.reserved)
 	t.stopTimers(g)
 	t.grantIndex.Remove(grantHash(g.id), g.slot)
 	t.grantCount--

@@ -41,6 +41,9 @@ func (t *Table) checkTokens() error {
 
 // checkAccounts verifies the usage of every namespace and principal (HF-16.1, HF-16.2).
 func (t *Table) checkAccounts() error {
+	if err := t.checkTotals(); err != nil {
+		return err
+	}
 	for scope, want := range t.recomputeUsage() {
 		if got := len(t.accounts[scope]); got != len(want) {
 			return fmt.Errorf("found %d %s accounts, want %d", got, QuotaScope(scope), len(want))
@@ -53,6 +56,27 @@ func (t *Table) checkAccounts() error {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkTotals verifies the sums over all principals and deadlock reports (HF-16.11, HF-8.5).
+func (t *Table) checkTotals() error {
+	var want MemoryUsage
+	for _, a := range t.accounts[PrincipalScope] {
+		want.Bytes += a.Bytes
+	}
+	for _, s := range t.sessions {
+		for g := range s.eachGrant() {
+			want.Reserved += g.reserved
+		}
+	}
+	reportBytes := 0
+	for _, r := range t.reports.all() {
+		reportBytes += r.bytes()
+	}
+	if t.memory != want || t.reportBytes != reportBytes {
+		return fmt.Errorf("the table has %+v and %d bytes of reports, want %+v and %d", t.memory, t.reportBytes, want, reportBytes)
 	}
 	return nil
 }

@@ -25,6 +25,12 @@ func (g *grant) blockedAfter(reason EndReason) Millis {
 	return g.minHoldLeft()
 }
 
+// checkRenewal rejects the command and returns false if the grant may not have the new durations.
+func (t *Table) checkRenewal(g *grant, c *Renew) bool {
+	return !t.rejectViolation(t.changeViolation(g, c.Lease, c.MinHold)) &&
+		(c.MinHold == 0 || t.checkQuotas(&g.session().tenant, Usage{Bytes: g.missingReservation()}))
+}
+
 // changeDurations applies the options of a renewal (HF-28.3).
 func (t *Table) changeDurations(g *grant, c *Renew) {
 	if c.Lease > 0 && g.Lease > 0 {
@@ -32,6 +38,7 @@ func (t *Table) changeDurations(g *grant, c *Renew) {
 		g.Lease = c.Lease
 	}
 	if c.MinHold > 0 {
+		t.reserve(g, g.missingReservation())
 		t.store.touch(g.header())
 		g.mutableExtras().MinHold = t.globals.time - g.grantedAt + c.MinHold
 	}

@@ -29,21 +29,24 @@ const (
 	ResourceGrants
 	ResourceWaiters
 	ResourceBytes
+	ResourceMemory // a principal's share of the capacity, in bytes (HF-16.11)
 )
 
 func (r Resource) String() string {
-	return [...]string{"", "sessions", "grants", "waiters", "bytes"}[r]
+	return [...]string{"", "sessions", "grants", "waiters", "bytes", "bytes of memory"}[r]
 }
 
-// QuotaLimit is one limit of a quota in the policy (HF-16.1).
+// QuotaLimit is one limit of a quota in the policy (HF-16.1), or a share of memory.
 type QuotaLimit struct {
 	Scope    QuotaScope
 	Resource Resource
 	Max      uint64
 }
 
-// isLimited reports whether a quota applies to the tenant.
-func (tn *tenant) isLimited() bool { return tn[NamespaceScope].limited || tn[PrincipalScope].limited }
+// isLimited reports whether a quota or a share of memory applies to the tenant.
+func (t *Table) isLimited(tn *tenant) bool {
+	return t.globals.capacity.Bytes > 0 || tn[NamespaceScope].limited || tn[PrincipalScope].limited
+}
 
 // checkQuotas rejects the command and returns false if the tenant may not add to its usage. A
 // resource that the command does not need may be over its limit (HF-16.1).
@@ -55,7 +58,7 @@ func (t *Table) checkQuotas(tn *tenant, need Usage) bool {
 			return false
 		}
 	}
-	return true
+	return t.checkShare(tn, need.Bytes)
 }
 
 // firstExceeded returns the first limit that the additional usage would exceed, or zero.
@@ -82,6 +85,13 @@ func (t *Table) checkOpenQuotas(namespace, principal string, need Usage) bool {
 	tn := t.ensureTenant(namespace, principal)
 	defer t.removeIfUnused(tn)
 	return t.checkSessionQuota(tn[PrincipalScope]) && t.checkQuotas(&tn, need)
+}
+
+// checkByteQuotas is checkQuotas for state that belongs to no session.
+func (t *Table) checkByteQuotas(namespace, principal string, need int64) bool {
+	tn := t.ensureTenant(namespace, principal)
+	defer t.removeIfUnused(tn)
+	return t.checkQuotas(&tn, Usage{Bytes: need})
 }
 
 // updateQuotas applies a new policy to the existing accounts. It ends nothing.

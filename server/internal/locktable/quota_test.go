@@ -18,7 +18,7 @@ func liveHeapGrowth(f func()) int64 {
 	return int64(heapBytes() - before)
 }
 
-// HF-16.2: the byte quota bounds real memory, whichever kind of state a tenant creates.
+// HF-16.2: the byte quota bounds real memory to about twice its size, whichever kind of state a tenant creates.
 func TestByteQuotaBoundsMemory(t *testing.T) {
 	const quota = 8 << 20
 	large, deep := strings.Repeat("m", 4096), strings.Repeat("/x", 31)
@@ -47,6 +47,23 @@ func TestByteQuotaBoundsMemory(t *testing.T) {
 		"tombstones": func(i int) []Command {
 			return []Command{acquire(i, fmt.Sprint(i, deep), X, GrantOptions{MaxHold: 1, LockDelay: 60_000})}
 		},
+		"cancelled nonces": func(i int) []Command {
+			return []Command{&Cancel{Namespace: fmt.Sprint("n", i), Nonce: fmt.Sprint(i)}}
+		},
+		"namespaces of tombstones": func(i int) []Command {
+			return []Command{&Acquire{
+				Namespace: fmt.Sprint("n", i), TTL: 1, Claims: []Claim{{Name: "a", Mode: X}}, GrantOptions: GrantOptions{MinHold: day},
+			}}
+		},
+		"listeners": func(i int) []Command {
+			return []Command{acquire(i, fmt.Sprint(i/2, deep), S, GrantOptions{NotifyContention: true})}
+		},
+		"declarations": func(i int) []Command {
+			c := acquire(i, fmt.Sprint(i), X, GrantOptions{Declaration: &Declaration{ID: "job"}})
+			c.Session, c.Request, c.Namespace, c.TTL = 0, 0, fmt.Sprint("n", i), day
+			c.Declaration.Claims = []Claim{c.Claims[0], {Name: "a" + deep, Mode: X}, {Name: "b" + deep[2:], Mode: X}}
+			return []Command{c}
+		},
 		"ended grants": func(i int) []Command {
 			return []Command{acquire(i, "a", X, GrantOptions{Metadata: large}), &RevokeGrant{Grant: GrantID(i), Reason: large}}
 		},
@@ -55,13 +72,13 @@ func TestByteQuotaBoundsMemory(t *testing.T) {
 		f.mustApply(t, &SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{{Principal: "*", MaxBytes: quota}}}}, Done)
 		growth := liveHeapGrowth(func() {
 			for i := 1; f.apply(step(i)).Results[0].Quota.Resource != ResourceBytes; i++ {
-				if i > quota/1024 {
+				if i > quota/512 {
 					t.Fatalf("%s: the quota was never reached", name)
 				}
 			}
 		})
 		t.Logf("%s: %.2f bytes of memory per counted byte", name, float64(growth)/quota)
-		if growth > 3*quota {
+		if growth > quota*9/4 {
 			t.Errorf("%s: the heap grew by %d bytes under a quota of %d", name, growth, quota)
 		}
 		if err := f.CheckInvariants(); err != nil {

@@ -33,6 +33,7 @@ type account struct {
 	scope   QuotaScope
 	name    string
 	quota   policy.Quota
+	total   *MemoryUsage            // the table's
 	pool    *btree.BTreeG[poolItem] // see dedup_pool.go; allocated on first use
 }
 
@@ -47,7 +48,7 @@ func (t *Table) ensureTenant(namespace, principal string) tenant {
 func (t *Table) ensureAccount(scope QuotaScope, name string) *account {
 	a := t.accounts[scope][name]
 	if a == nil {
-		a = &account{scope: scope, name: strings.Clone(name)}
+		a = &account{scope: scope, name: strings.Clone(name), total: &t.memory}
 		a.setQuota(t.auth.Policy)
 		t.accounts[scope][a.name] = a
 	}
@@ -66,12 +67,14 @@ func (t *Table) removeIfUnused(tn tenant) {
 func (tn *tenant) charge(delta Usage) {
 	tn[NamespaceScope].add(delta)
 	tn[PrincipalScope].add(delta)
+	tn[PrincipalScope].total.Bytes += delta.Bytes
 }
 
 // chargeBytes is a cheaper form of charge.
 func (tn *tenant) chargeBytes(delta int64) {
 	tn[NamespaceScope].Bytes += delta
 	tn[PrincipalScope].Bytes += delta
+	tn[PrincipalScope].total.Bytes += delta
 }
 
 // chargeByName is chargeBytes for an entity that may be the tenant's only one.
@@ -92,20 +95,23 @@ func (u *Usage) add(delta Usage) {
 // Sizes in bytes, not counting strings (HF-16.2). They approximate the memory that is used, but are
 // part of the semantics, so they must not follow changes to the data structures.
 //
-// A waiter is larger than the grant and result that replace it, and a tombstone is no larger than
-// its grant. Those transitions therefore need no quota check.
+// A waiter uses about as much memory as the grant or tombstone that replaces it, and a grant reserves
+// the bytes of its tombstone. Those transitions therefore need no quota check.
 const (
-	sessionSize    = 1024
-	grantSize      = 256
-	holdSize       = 256 // for each name and ancestor of a grant or tombstone
-	waiterSize     = 768
-	queueEntrySize = 512 // for each name and ancestor of a waiter
-	semaphoreSize  = 512 // in addition, for each claim for permits
-	parentSize     = 8
-	resultSize     = 128
-	causeSize      = 128 // in addition, for a result with a Cause
-	tombstoneSize  = 256
-	nonceSize      = 256 // only for a cancelled nonce; other nonces are part of their session
+	sessionSize      = 1024
+	grantSize        = 256
+	holdSize         = 256 // for each name and ancestor of a grant or tombstone
+	waiterSize       = 768
+	queueEntrySize   = 512 // for each name and ancestor of a waiter
+	semaphoreSize    = 512 // in addition, for each claim for permits
+	cycleStepSize    = 80
+	parentSize       = 8
+	resultSize       = 128
+	causeSize        = 128 // in addition, for a result with a Cause
+	tombstoneSize    = 256
+	delayedClaimSize = 640 // in addition, for each name and ancestor of a tombstone
+	declaredNameSize = 768 // for each declared name and ancestor
+	nonceSize        = 512 // only for a cancelled nonce; other nonces are part of their session
 )
 
 func sessionBytes(namespace, principal, metadata, nonce string) int64 {
@@ -122,7 +128,20 @@ func grantBytes(owner, metadata string, parents int) int64 {
 
 // bytes excludes the holds, because an ended grant is retained without them.
 func (g *grant) bytes() int64 {
-	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail)+g.Declaration.bytes()) + g.notice.bytes()
+	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail)+g.Declaration.charge()) + g.notice.bytes() + g.reserved
+}
+
+// charge is counted for each grant and request that carries the declaration, because any of them may be the
+// last member of its job. d may be nil.
+func (d *Declaration) charge() int {
+	if d == nil {
+		return 0
+	}
+	names := 0
+	for _, c := range d.Claims {
+		names += 1 + strings.Count(c.Name, "/")
+	}
+	return d.bytes() + declaredNameSize*min(names, MaxDeclaredNames)
 }
 
 func holdBytes(name string) int64 { return int64(holdSize + len(name)) }
@@ -139,12 +158,16 @@ func claimBytes(expanded []Claim) (n int64) {
 
 // usage returns what the acquire needs for a new grant.
 func (c *Acquire) usage(expanded []Claim) Usage {
-	return Usage{Grants: 1, Bytes: grantBytes(c.Owner, c.Metadata, len(c.Parents)) + int64(c.Declaration.bytes()) + claimBytes(expanded)}
+	n := grantBytes(c.Owner, c.Metadata, len(c.Parents)) + int64(c.Declaration.charge()) + claimBytes(expanded)
+	if c.mayLeaveTombstone() {
+		n += delayedClaimSize * int64(len(expanded))
+	}
+	return Usage{Grants: 1, Bytes: n}
 }
 
 // bytes is valid while the request is queued.
 func (r *request) bytes() int64 {
-	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents) + r.Declaration.bytes()
+	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents) + r.Declaration.charge()
 	for _, group := range r.groups {
 		n += len(group)
 	}
@@ -161,8 +184,18 @@ func (entry *dedupEntry) bytes() int64 {
 	return int64(resultSize+len(entry.detail())) + entry.cause().bytes()
 }
 
-func (ts *tombstone) bytes() int64 { return tombstoneSize + claimBytes(ts.claims) }
+func (ts *tombstone) bytes() int64 {
+	return tombstoneSize + claimBytes(ts.claims) + delayedClaimSize*int64(len(ts.claims))
+}
 
-func (n *nonce) bytes() int64 {
+func (n nonceKey) bytes() int64 {
 	return int64(nonceSize + len(n.namespace) + len(n.principal) + len(n.nonce))
+}
+
+// bytes counts toward maxReportBytes. Reports belong to no tenant.
+func (r *deadlockReport) bytes() (n int) {
+	for _, step := range r.cycle {
+		n += cycleStepSize + len(step.Owner) + len(step.Name)
+	}
+	return n
 }

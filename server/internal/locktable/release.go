@@ -1,7 +1,5 @@
 package locktable
 
-import "strings"
-
 // heldGrant returns a live grant of the session. Otherwise it rejects the command with NotHolder
 // and returns nil (HF-5.3).
 func (t *Table) heldGrant(s *session, id GrantID) *grant {
@@ -78,7 +76,7 @@ func (t *Table) renew(c *Renew) {
 	if t.deduplicate(s, &c.Caller, digest, dedupImmediate) {
 		return
 	}
-	if g := t.heldGrant(s, c.Grant); g != nil && !t.rejectViolation(t.changeViolation(g, c.Lease, c.MinHold)) {
+	if g := t.heldGrant(s, c.Grant); g != nil && t.checkRenewal(g, c) {
 		t.renewLease(g, c.Lease)
 		t.changeDurations(g, c)
 		t.succeed()
@@ -96,7 +94,7 @@ func (t *Table) revokeGrant(c *RevokeGrant) {
 	t.succeed()
 	t.result.Grant = t.grantInfo(g)
 	s := g.session()
-	t.endGrant(g, RevokedByOperator, strings.Clone(c.Reason))
+	t.endGrant(g, RevokedByOperator, t.reasonToStore(c, s, c.Reason))
 	t.setResultSession(s)
 	t.grantWaitersOrDefer(s.ns)
 }

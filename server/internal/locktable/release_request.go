@@ -36,6 +36,9 @@ func (t *Table) requestRelease(c *RequestRelease) {
 	if g == nil {
 		return
 	}
+	if s := g.session(); t.actsOnItself(c, s) && !t.checkQuotas(&s.tenant, Usage{Bytes: grantSize + int64(len(c.Reason))}) {
+		return
+	}
 	notice := &ReleaseNotice{ByOperator: true, Reason: strings.Clone(c.Reason)}
 	if c.RevokeAfter > 0 {
 		notice.Deadline = t.globals.time + c.RevokeAfter

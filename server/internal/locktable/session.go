@@ -169,7 +169,7 @@ func (t *Table) revokeSession(c *RevokeSession) {
 		t.rejectExpired(s)
 	default:
 		t.result.Namespace = s.namespace
-		t.endByCommand(s, RevokedByOperator, strings.Clone(c.Reason))
+		t.endByCommand(s, RevokedByOperator, t.reasonToStore(c, s, c.Reason))
 	}
 }
 

@@ -24,6 +24,7 @@ type globals struct {
 	sessionKey     uint64 // see NthSessionID
 	limits         Limits
 	memoryFull     bool
+	capacity       Capacity
 	version        uint32 // active semantics version
 	frontSeq       int64  // lowest backlog sequence number assigned so far
 	backSeq        int64  // highest backlog sequence number assigned so far
@@ -136,6 +137,7 @@ type grantExtras struct {
 	detail   string
 	parents  []GrantID // ascending, never modified; may include grants that have ended (HF-5.4)
 	notice   *ReleaseNotice
+	reserved int64 // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
 
 	// Derived.
 	pendingConvert *request  // the grant's waiting conversion, if any
@@ -148,7 +150,7 @@ var noExtras grantExtras
 // isDefault reports whether no field is set.
 func (x *grantExtras) isDefault() bool {
 	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.detail == "" &&
-		x.parents == nil && x.notice == nil && x.pendingConvert == nil && x.timers == nil
+		x.parents == nil && x.notice == nil && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil
 }
 
 // mutableExtras returns the grant's own extras and allocates them if necessary.

@@ -92,7 +92,7 @@ func (d *decoder) parents() (ids []GrantID) {
 func (d *decoder) quotaLimit() (q QuotaLimit) {
 	if d.extension(extQuota) {
 		q = QuotaLimit{QuotaScope(d.uint()), Resource(d.uint()), d.uint()}
-		d.failed = d.failed || q.Scope >= scopeCount || q.Resource == NoResource || q.Resource > ResourceBytes
+		d.failed = d.failed || q.Scope >= scopeCount || q.Resource == NoResource || q.Resource > ResourceMemory
 	}
 	return q
 }
@@ -122,6 +122,9 @@ func (g *globals) decode(d *decoder) {
 		g.graceEnd = d.int()
 	}
 	g.decodeSharding(d)
+	if d.extension(extCapacity) {
+		g.capacity = Capacity{d.uint(), d.uint()}
+	}
 }
 
 func (s *session) decode(d *decoder) {
@@ -190,6 +193,9 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	extras.GrantOptions = d.grantOptions()
 	extras.parents = d.parents()
 	extras.notice = d.releaseNotice()
+	if d.extension(extReserved) {
+		extras.reserved = d.int()
+	}
 	return sessionID
 }
 

@@ -138,6 +138,10 @@ func (g *globals) encode(to []byte) []byte {
 		e.int(g.graceEnd)
 	}
 	g.encodeSharding(&e)
+	if e.extension(extCapacity, g.capacity != Capacity{}) {
+		e.uint(g.capacity.Bytes)
+		e.uint(g.capacity.MinShare)
+	}
 	return e
 }
 
@@ -202,6 +206,9 @@ func (g *grant) encode(to []byte) []byte {
 	e.grantOptions(&g.GrantOptions)
 	e.parents(g.parents)
 	e.releaseNotice(g.notice)
+	if e.extension(extReserved, g.reserved != 0) {
+		e.int(g.reserved)
+	}
 	return e
 }
 

@@ -47,6 +47,8 @@ const (
 	extDeclaration
 	extSharding
 	extCause
+	extCapacity
+	extReserved
 
 	firstUnknownTag
 )

@@ -233,6 +233,7 @@ func (l *loader) build() error {
 	sort.Slice(l.reports, func(i, j int) bool { return l.reports[i].seq < l.reports[j].seq })
 	for _, r := range l.reports {
 		t.reports.push(r)
+		t.reportBytes += r.bytes()
 		t.store.add(r)
 	}
 	if err := l.buildBacklog(); err != nil {

@@ -50,12 +50,14 @@ type Table struct {
 	holdGroups      slab.Slab[ownerHoldsRef, ownerHolds]
 	owners          slab.Slab[ownerRef, *owner]
 	accounts        [scopeCount]map[string]*account // by namespace, and by principal
+	memory          MemoryUsage
 	deadlines       timerHeap
 	purgeQueue      fifo[*session] // ended sessions that still have deduplication entries
 	endedSessions   fifo[*session] // in eviction order
 	cancelledNonces fifo[*nonce]   // in eviction order
 	backlog         backlog
 	reports         fifo[*deadlockReport]
+	reportBytes     int // sum over reports
 
 	policy        *storedPolicy           // nil until the first SetPolicy
 	tokens        map[string]*storedToken // by ID; includes retained revoked tokens

@@ -159,6 +159,8 @@ func (s *script) read(in *inputLine) locktable.Command {
 		}}
 	case "memory":
 		return &locktable.SetMemoryFull{Full: in.next() == "full"}
+	case "capacity":
+		return &locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: uint64(in.number("bytes", 0)), MinShare: uint64(in.number("min-share", 0))}}
 	case "semantics":
 		return &locktable.SetSemantics{Version: uint32(in.parseInt(in.next()))}
 	case "epoch":

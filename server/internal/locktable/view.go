@@ -31,6 +31,8 @@ type Status struct {
 	Freezes          int
 	Limits           Limits
 	MemoryFull       bool
+	Memory           MemoryUsage
+	Capacity         Capacity
 	GraceRemaining   Millis
 }
 
@@ -44,7 +46,7 @@ func (t *Table) Status() Status {
 		ClusterID: t.globals.clusterID, Index: t.globals.index, Time: t.globals.time, Epoch: t.globals.epoch,
 		SemanticsVersion: t.globals.version, Sessions: sessions, Grants: t.grantCount, Waiting: t.waiterCount,
 		Limits: t.globals.limits, MemoryFull: t.globals.memoryFull, GraceRemaining: t.GraceRemaining(),
-		Freezes: t.freezeCount,
+		Freezes: t.freezeCount, Memory: t.memory, Capacity: t.globals.capacity,
 	}
 }
 

@@ -80,7 +80,7 @@ func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
 		}
 		return immediate, false
 	case *locktable.RecordAction, *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull,
-		*locktable.SetPolicy, *locktable.RevokeToken:
+		*locktable.SetCapacity, *locktable.SetPolicy, *locktable.RevokeToken:
 		return immediate, true
 	case *locktable.EnableSharding, *locktable.AttachDirectory, *locktable.SetPlacement, *locktable.Reconcile,
 		*locktable.UpdateDirectory, *locktable.SyncTokens:

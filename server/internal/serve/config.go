@@ -106,7 +106,7 @@ type Config struct {
 	SnapshotBytes int64
 	Trailing      uint64
 	// MemoryLimit is the node's memory limit in bytes, from which admission control derives its
-	// budgets. 0 means unlimited.
+	// budgets and the leader the lock table's capacity. 0 means unlimited.
 	MemoryLimit int64
 	// MemoryInUse returns the fraction of the memory limit (0 to 1) in use after the last garbage
 	// collection. If it is nil, this node never sets the memory-full flag.

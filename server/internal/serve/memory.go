@@ -19,9 +19,13 @@ const (
 	memoryLowWatermark  = 0.75
 )
 
+// minFlaggedLimit is the smallest memory limit at which the flag is set. Below it, log entries and watch
+// events alone can fill most of a busy node's heap, so only the capacity limits the table.
+const minFlaggedLimit = 200 << 20
+
 const memoryCheckInterval = 100 * time.Millisecond
 
-// watchMemory maintains the memory-full flag. It checks less often while the flag is set, because
+// watchMemory maintains the capacity and the memory-full flag. It checks less often while the flag is set, because
 // each check then forces a garbage collection.
 func (s *Server) watchMemory(ctx context.Context) {
 	w := memoryMonitor{Server: s}
@@ -41,6 +45,7 @@ func (s *Server) watchMemory(ctx context.Context) {
 // memoryMonitor holds the state of watchMemory.
 type memoryMonitor struct {
 	*Server
+	capacity capacityMonitor
 	peakSize int // max of sessions + grants + waiters since the flag was set
 }
 
@@ -49,6 +54,7 @@ type memoryMonitor struct {
 func (w *memoryMonitor) check(ctx context.Context) (wasFull bool) {
 	var status locktable.Status
 	w.node.View(func(t *locktable.Table) { status = t.Status() })
+	w.updateCapacity(ctx, &status)
 	size := status.Sessions + status.Grants + status.Waiting
 	full := status.MemoryFull
 	if !full || size > w.peakSize {
@@ -58,7 +64,7 @@ func (w *memoryMonitor) check(ctx context.Context) (wasFull bool) {
 		return false
 	}
 	if !full {
-		if w.config.MemoryInUse() > memoryHighWatermark && w.set(ctx, true) {
+		if w.isFull() && w.set(ctx, true) {
 			w.log.Error("memory is full; rejecting new sessions, grants and waiters",
 				"sessions", status.Sessions, "grants", status.Grants, "waiters", status.Waiting)
 		}
@@ -76,6 +82,11 @@ func (w *memoryMonitor) check(ctx context.Context) (wasFull bool) {
 		w.log.Info("memory pressure ended; accepting new sessions, grants and waiters")
 	}
 	return true
+}
+
+func (w *memoryMonitor) isFull() bool {
+	limit := w.config.MemoryLimit
+	return (limit == 0 || limit >= minFlaggedLimit) && w.config.MemoryInUse() > memoryHighWatermark
 }
 
 // set replicates the memory-full flag and reports whether it succeeded.

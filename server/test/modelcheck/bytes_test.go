@@ -12,7 +12,7 @@ import (
 // HF-10.5, HF-16.2: the model does not count bytes or pool results. Both rely on derived state, so
 // a table is compared with one that is restored from a snapshot before every batch instead.
 func TestByteQuotasSurviveRestores(t *testing.T) {
-	rejected := 0
+	rejected := map[locktable.Resource]int{}
 	for seed := range uint64(20) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 3)))
 		tuning := randomTuning(g)
@@ -25,20 +25,21 @@ func TestByteQuotasSurviveRestores(t *testing.T) {
 					c.Policy.Quotas = []policy.Quota{{Namespace: "*", MaxBytes: 25_000}, {Principal: "*", MaxBytes: 25_000}}
 				}
 			}
+			if seed%2 == 1 { // HF-16.11
+				b.Commands = append(b.Commands, &locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: 30_000, MinShare: 512}})
+			}
 			fx := applyWithRestoredCopy(t, table, tuning, b)
 			if t.Failed() {
 				t.Fatalf("seed %d, batch %d", seed, b.Index)
 			}
 			for _, r := range fx.Results {
-				if r.Quota.Resource == locktable.ResourceBytes {
-					rejected++
-				}
+				rejected[r.Quota.Resource]++
 			}
 			g.observe(b, fx)
 		}
 	}
-	if rejected == 0 {
-		t.Error("no command reached a byte quota")
+	if rejected[locktable.ResourceBytes] == 0 || rejected[locktable.ResourceMemory] == 0 {
+		t.Errorf("rejections by resource: %v; want some for byte quotas and for shares of memory", rejected)
 	}
 }
 

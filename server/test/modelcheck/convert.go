@@ -83,6 +83,8 @@ func arguments(command locktable.Command) model.Command {
 		return model.Command{Kind: "SetLimits", Limits: model.Limits(c.Limits)}
 	case *locktable.RecordAction:
 		return model.Command{Kind: "RecordAction"}
+	case *locktable.SetCapacity:
+		return model.Command{Kind: "SetCapacity"}
 	case *locktable.SetMemoryFull:
 		return model.Command{Kind: "SetMemoryFull", Full: c.Full}
 	case *locktable.SetSemantics:

@@ -67,7 +67,7 @@ var stepKinds = ['Z' + 1]stepKind{
 	'I': {(*world).acquireSessionless, 4, "cdeghlmopqstvwxy"},
 	'J': {(*world).snapshot, 1, ""},
 	'K': {(*world).renewSession, 1, "k"},
-	'L': {(*world).setLimits, 1, "f"},
+	'L': {(*world).setLimits, 1, "fs"},
 	'M': {(*world).move, 3, "bf"},
 	'N': {(*world).renew, 2, "klmr"},
 	'O': {(*world).openSession, 2, "qty"},

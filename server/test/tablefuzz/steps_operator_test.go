@@ -139,8 +139,13 @@ func (w *world) administer(s step) {
 
 // The remaining commands have no API message. Nodes build them from the state of the table, as these steps do.
 
-// setLimits takes a value for each limit, where 0 keeps the default. The flag sets the memory-full flag instead.
+// setLimits takes a value for each limit, where 0 keeps the default. The flag sets the memory-full flag instead,
+// and optPermits the capacity and the minimum share.
 func (w *world) setLimits(s step) {
+	if v, ok := s.option(optPermits); ok {
+		w.propose(&locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: uint64(v.at(0)) << 11, MinShare: uint64(v.at(1)) << 8}})
+		return
+	}
 	if s.has(optFlag) {
 		w.propose(&locktable.SetMemoryFull{Full: choose(s, optFlag, false, true, false)})
 		return

@@ -30,7 +30,7 @@ var allCommands = []locktable.Command{
 	&locktable.Acquire{}, &locktable.Release{}, &locktable.Convert{}, &locktable.Renew{}, &locktable.Cancel{},
 	&locktable.RequestRelease{}, &locktable.ClearTombstone{}, &locktable.Freeze{}, &locktable.Thaw{},
 	&locktable.RevokeGrant{}, &locktable.RevokeSession{}, &locktable.SetLimits{}, &locktable.SetSemantics{},
-	&locktable.Recover{}, &locktable.SetMemoryFull{},
+	&locktable.Recover{}, &locktable.SetMemoryFull{}, &locktable.SetCapacity{},
 	&locktable.SetPolicy{}, &locktable.CreateToken{}, &locktable.RevokeToken{}, &locktable.RecordAction{},
 	&locktable.EnableSharding{}, &locktable.AttachDirectory{}, &locktable.SetPlacement{}, &locktable.Reconcile{},
 	&locktable.UpdateDirectory{}, &locktable.SyncTokens{},

@@ -206,6 +206,8 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 			Principal: principal, Groups: groups,
 			Action: d.str(m.Action), Target: d.str(m.Target), Result: d.str(m.Result), Reason: d.str(m.Reason),
 		}
+	case *logv1.Command_SetCapacity:
+		return &locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: c.SetCapacity.Bytes, MinShare: c.SetCapacity.MinShare}}
 	case *logv1.Command_SetMemoryFull:
 		return &locktable.SetMemoryFull{Full: c.SetMemoryFull.Full}
 	case *logv1.Command_SetPolicy:

@@ -173,6 +173,8 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		m.Command = &logv1.Command_RecordAction{RecordAction: &logv1.RecordAction{
 			Action: e.str(c.Action), Target: e.str(c.Target), Result: e.str(c.Result), Reason: e.str(c.Reason),
 		}}
+	case *locktable.SetCapacity:
+		m.Command = &logv1.Command_SetCapacity{SetCapacity: &logv1.SetCapacity{Bytes: c.Bytes, MinShare: c.MinShare}}
 	case *locktable.SetMemoryFull:
 		m.Command = &logv1.Command_SetMemoryFull{SetMemoryFull: &logv1.SetMemoryFull{Full: c.Full}}
 	case *locktable.SetPolicy:

@@ -67,6 +67,12 @@ func policyQuotaError(a Applied) *v1.Error {
 		name = cmp.Or(principal, "(anonymous)")
 	}
 	detail := apierror.New(apierror.QuotaExceeded, fmt.Sprintf("%s %s", q.Scope, name), q.Max, q.Resource)
+	if q.Resource == locktable.ResourceMemory {
+		detail.Message = fmt.Sprintf("principal %s has reached its share of the cluster's memory", name)
+		detail.Limit = fmt.Sprintf("at most %d bytes at present", q.Max)
+		detail.Hint = "release locks, reuse sessions, or give the nodes more memory"
+		return detail
+	}
 	detail.Limit = fmt.Sprintf("at most %d %s", q.Max, q.Resource)
 	detail.Hint = fmt.Sprintf("retry once fewer %[1]s are in use, or ask an administrator to raise max_%[1]s in the policy", q.Resource)
 	return detail

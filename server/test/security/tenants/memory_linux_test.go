@@ -86,17 +86,25 @@ func survive(t *testing.T, attack attack, c *cluster) {
 func (c *cluster) watchMemory(ctx context.Context) (peakMiB uint64) {
 	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil && peakMiB <= containerMiB; {
 		<-tick
-		for _, node := range c.Nodes {
-			process, err := procfs.NewProc(node.PID())
-			if err != nil {
-				return 0
-			}
-			status, err := process.NewStatus()
-			if err != nil {
-				return 0
-			}
-			peakMiB = max(peakMiB, status.VmHWM>>20)
+		if peakMiB = c.peakMemory(); peakMiB == 0 {
+			return 0
 		}
+	}
+	return peakMiB
+}
+
+// peakMemory returns the highest resident memory that any node has had in MiB, or 0 if a node has exited.
+func (c *cluster) peakMemory() (peakMiB uint64) {
+	for _, node := range c.Nodes {
+		process, err := procfs.NewProc(node.PID())
+		if err != nil {
+			return 0
+		}
+		status, err := process.NewStatus()
+		if err != nil {
+			return 0
+		}
+		peakMiB = max(peakMiB, status.VmHWM>>20)
 	}
 	return peakMiB
 }

@@ -92,6 +92,63 @@ func (State) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{0}
 }
 
+// AbortCause is the reason why a move was aborted.
+type AbortCause int32
+
+const (
+	// The move was not aborted.
+	AbortCause_ABORT_CAUSE_UNSPECIFIED AbortCause = 0
+	// An operator aborted it.
+	AbortCause_ABORT_CAUSE_OPERATOR AbortCause = 1
+	// The deadline of the drain passed.
+	AbortCause_ABORT_CAUSE_DEADLINE AbortCause = 2
+	// The target cluster was declared lost.
+	AbortCause_ABORT_CAUSE_TARGET_LOST AbortCause = 3
+)
+
+// Enum value maps for AbortCause.
+var (
+	AbortCause_name = map[int32]string{
+		0: "ABORT_CAUSE_UNSPECIFIED",
+		1: "ABORT_CAUSE_OPERATOR",
+		2: "ABORT_CAUSE_DEADLINE",
+		3: "ABORT_CAUSE_TARGET_LOST",
+	}
+	AbortCause_value = map[string]int32{
+		"ABORT_CAUSE_UNSPECIFIED": 0,
+		"ABORT_CAUSE_OPERATOR":    1,
+		"ABORT_CAUSE_DEADLINE":    2,
+		"ABORT_CAUSE_TARGET_LOST": 3,
+	}
+)
+
+func (x AbortCause) Enum() *AbortCause {
+	p := new(AbortCause)
+	*p = x
+	return p
+}
+
+func (x AbortCause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AbortCause) Descriptor() protoreflect.EnumDescriptor {
+	return file_holdfast_directory_v1_directory_proto_enumTypes[1].Descriptor()
+}
+
+func (AbortCause) Type() protoreflect.EnumType {
+	return &file_holdfast_directory_v1_directory_proto_enumTypes[1]
+}
+
+func (x AbortCause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AbortCause.Descriptor instead.
+func (AbortCause) EnumDescriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{1}
+}
+
 // ForwardRequest contains a request for the leader.
 type ForwardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1337,7 +1394,9 @@ type Entry struct {
 	// Generation in which the home is to import the stored settings, or 0 if there are none.
 	Arrival uint64 `protobuf:"varint,3,opt,name=arrival,proto3" json:"arrival,omitempty"`
 	// The current or last move.
-	Move          *v1.NamespaceMove `protobuf:"bytes,4,opt,name=move,proto3" json:"move,omitempty"`
+	Move *v1.NamespaceMove `protobuf:"bytes,4,opt,name=move,proto3" json:"move,omitempty"`
+	// Why that move was aborted, if it was. The move's own error is never stored.
+	AbortCause    AbortCause `protobuf:"varint,5,opt,name=abort_cause,json=abortCause,proto3,enum=holdfast.directory.v1.AbortCause" json:"abort_cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1398,6 +1457,13 @@ func (x *Entry) GetMove() *v1.NamespaceMove {
 		return x.Move
 	}
 	return nil
+}
+
+func (x *Entry) GetAbortCause() AbortCause {
+	if x != nil {
+		return x.AbortCause
+	}
+	return AbortCause_ABORT_CAUSE_UNSPECIFIED
 }
 
 var File_holdfast_directory_v1_directory_proto protoreflect.FileDescriptor
@@ -1500,14 +1566,16 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12/\n" +
 	"\x05grace\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05grace\x12\x18\n" +
-	"\asettled\x18\x04 \x01(\bR\asettled\"\x85\x01\n" +
+	"\asettled\x18\x04 \x01(\bR\asettled\"\xc9\x01\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\tR\x04home\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x18\n" +
 	"\aarrival\x18\x03 \x01(\x04R\aarrival\x12.\n" +
-	"\x04move\x18\x04 \x01(\v2\x1a.holdfast.v1.NamespaceMoveR\x04move*{\n" +
+	"\x04move\x18\x04 \x01(\v2\x1a.holdfast.v1.NamespaceMoveR\x04move\x12B\n" +
+	"\vabort_cause\x18\x05 \x01(\x0e2!.holdfast.directory.v1.AbortCauseR\n" +
+	"abortCause*{\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_SERVING\x10\x01\x12\x12\n" +
@@ -1515,7 +1583,13 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x0eSTATE_REVOKING\x10\x03\x12\x10\n" +
 	"\fSTATE_SEALED\x10\x04\x12\x0e\n" +
 	"\n" +
-	"STATE_AWAY\x10\x052\x8f\x03\n" +
+	"STATE_AWAY\x10\x05*z\n" +
+	"\n" +
+	"AbortCause\x12\x1b\n" +
+	"\x17ABORT_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14ABORT_CAUSE_OPERATOR\x10\x01\x12\x18\n" +
+	"\x14ABORT_CAUSE_DEADLINE\x10\x02\x12\x1b\n" +
+	"\x17ABORT_CAUSE_TARGET_LOST\x10\x032\x8f\x03\n" +
 	"\x10DirectoryService\x12[\n" +
 	"\bIdentify\x12&.holdfast.directory.v1.IdentifyRequest\x1a'.holdfast.directory.v1.IdentifyResponse\x12p\n" +
 	"\x0fCheckMembership\x12-.holdfast.directory.v1.CheckMembershipRequest\x1a..holdfast.directory.v1.CheckMembershipResponse\x12X\n" +
@@ -1536,80 +1610,82 @@ func file_holdfast_directory_v1_directory_proto_rawDescGZIP() []byte {
 	return file_holdfast_directory_v1_directory_proto_rawDescData
 }
 
-var file_holdfast_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_holdfast_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_holdfast_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_holdfast_directory_v1_directory_proto_goTypes = []any{
 	(State)(0),                      // 0: holdfast.directory.v1.State
-	(*ForwardRequest)(nil),          // 1: holdfast.directory.v1.ForwardRequest
-	(*ForwardResponse)(nil),         // 2: holdfast.directory.v1.ForwardResponse
-	(*Incarnation)(nil),             // 3: holdfast.directory.v1.Incarnation
-	(*IdentifyRequest)(nil),         // 4: holdfast.directory.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),        // 5: holdfast.directory.v1.IdentifyResponse
-	(*CheckMembershipRequest)(nil),  // 6: holdfast.directory.v1.CheckMembershipRequest
-	(*CheckMembershipResponse)(nil), // 7: holdfast.directory.v1.CheckMembershipResponse
-	(*InspectRequest)(nil),          // 8: holdfast.directory.v1.InspectRequest
-	(*InspectResponse)(nil),         // 9: holdfast.directory.v1.InspectResponse
-	(*Placement)(nil),               // 10: holdfast.directory.v1.Placement
-	(*ApplyRequest)(nil),            // 11: holdfast.directory.v1.ApplyRequest
-	(*Attach)(nil),                  // 12: holdfast.directory.v1.Attach
-	(*Place)(nil),                   // 13: holdfast.directory.v1.Place
-	(*Reconcile)(nil),               // 14: holdfast.directory.v1.Reconcile
-	(*ApplyResponse)(nil),           // 15: holdfast.directory.v1.ApplyResponse
-	(*Directory)(nil),               // 16: holdfast.directory.v1.Directory
-	(*Cluster)(nil),                 // 17: holdfast.directory.v1.Cluster
-	(*Loss)(nil),                    // 18: holdfast.directory.v1.Loss
-	(*Entry)(nil),                   // 19: holdfast.directory.v1.Entry
-	nil,                             // 20: holdfast.directory.v1.Directory.ClustersEntry
-	nil,                             // 21: holdfast.directory.v1.Directory.EntriesEntry
-	(*anypb.Any)(nil),               // 22: google.protobuf.Any
-	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
-	(*v1.NamespaceMove)(nil),        // 24: holdfast.v1.NamespaceMove
+	(AbortCause)(0),                 // 1: holdfast.directory.v1.AbortCause
+	(*ForwardRequest)(nil),          // 2: holdfast.directory.v1.ForwardRequest
+	(*ForwardResponse)(nil),         // 3: holdfast.directory.v1.ForwardResponse
+	(*Incarnation)(nil),             // 4: holdfast.directory.v1.Incarnation
+	(*IdentifyRequest)(nil),         // 5: holdfast.directory.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),        // 6: holdfast.directory.v1.IdentifyResponse
+	(*CheckMembershipRequest)(nil),  // 7: holdfast.directory.v1.CheckMembershipRequest
+	(*CheckMembershipResponse)(nil), // 8: holdfast.directory.v1.CheckMembershipResponse
+	(*InspectRequest)(nil),          // 9: holdfast.directory.v1.InspectRequest
+	(*InspectResponse)(nil),         // 10: holdfast.directory.v1.InspectResponse
+	(*Placement)(nil),               // 11: holdfast.directory.v1.Placement
+	(*ApplyRequest)(nil),            // 12: holdfast.directory.v1.ApplyRequest
+	(*Attach)(nil),                  // 13: holdfast.directory.v1.Attach
+	(*Place)(nil),                   // 14: holdfast.directory.v1.Place
+	(*Reconcile)(nil),               // 15: holdfast.directory.v1.Reconcile
+	(*ApplyResponse)(nil),           // 16: holdfast.directory.v1.ApplyResponse
+	(*Directory)(nil),               // 17: holdfast.directory.v1.Directory
+	(*Cluster)(nil),                 // 18: holdfast.directory.v1.Cluster
+	(*Loss)(nil),                    // 19: holdfast.directory.v1.Loss
+	(*Entry)(nil),                   // 20: holdfast.directory.v1.Entry
+	nil,                             // 21: holdfast.directory.v1.Directory.ClustersEntry
+	nil,                             // 22: holdfast.directory.v1.Directory.EntriesEntry
+	(*anypb.Any)(nil),               // 23: google.protobuf.Any
+	(*durationpb.Duration)(nil),     // 24: google.protobuf.Duration
+	(*v1.NamespaceMove)(nil),        // 25: holdfast.v1.NamespaceMove
 }
 var file_holdfast_directory_v1_directory_proto_depIdxs = []int32{
-	22, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
-	22, // 1: holdfast.directory.v1.ForwardResponse.response:type_name -> google.protobuf.Any
-	3,  // 2: holdfast.directory.v1.IdentifyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 3: holdfast.directory.v1.CheckMembershipRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 4: holdfast.directory.v1.CheckMembershipRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	10, // 5: holdfast.directory.v1.CheckMembershipRequest.serving:type_name -> holdfast.directory.v1.Placement
-	10, // 6: holdfast.directory.v1.CheckMembershipResponse.taken_over:type_name -> holdfast.directory.v1.Placement
-	3,  // 7: holdfast.directory.v1.InspectRequest.pinned:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 8: holdfast.directory.v1.InspectResponse.cluster:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 9: holdfast.directory.v1.InspectResponse.directory:type_name -> holdfast.directory.v1.Incarnation
-	10, // 10: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
-	16, // 11: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
+	23, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
+	23, // 1: holdfast.directory.v1.ForwardResponse.response:type_name -> google.protobuf.Any
+	4,  // 2: holdfast.directory.v1.IdentifyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 3: holdfast.directory.v1.CheckMembershipRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 4: holdfast.directory.v1.CheckMembershipRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	11, // 5: holdfast.directory.v1.CheckMembershipRequest.serving:type_name -> holdfast.directory.v1.Placement
+	11, // 6: holdfast.directory.v1.CheckMembershipResponse.taken_over:type_name -> holdfast.directory.v1.Placement
+	4,  // 7: holdfast.directory.v1.InspectRequest.pinned:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 8: holdfast.directory.v1.InspectResponse.cluster:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 9: holdfast.directory.v1.InspectResponse.directory:type_name -> holdfast.directory.v1.Incarnation
+	11, // 10: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
+	17, // 11: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
 	0,  // 12: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
-	3,  // 13: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
-	3,  // 14: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	12, // 15: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
-	13, // 16: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
-	14, // 17: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
-	16, // 18: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
-	10, // 19: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
-	3,  // 20: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
-	20, // 21: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
-	21, // 22: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
-	3,  // 23: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
-	18, // 24: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
-	23, // 25: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
-	24, // 26: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
-	17, // 27: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
-	19, // 28: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
-	4,  // 29: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
-	6,  // 30: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
-	8,  // 31: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
-	11, // 32: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
-	1,  // 33: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
-	5,  // 34: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
-	7,  // 35: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
-	9,  // 36: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
-	15, // 37: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
-	2,  // 38: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
-	34, // [34:39] is the sub-list for method output_type
-	29, // [29:34] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	4,  // 13: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 14: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	13, // 15: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
+	14, // 16: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
+	15, // 17: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
+	17, // 18: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
+	11, // 19: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
+	4,  // 20: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
+	21, // 21: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
+	22, // 22: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
+	4,  // 23: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
+	19, // 24: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
+	24, // 25: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
+	25, // 26: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
+	1,  // 27: holdfast.directory.v1.Entry.abort_cause:type_name -> holdfast.directory.v1.AbortCause
+	18, // 28: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
+	20, // 29: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
+	5,  // 30: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
+	7,  // 31: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
+	9,  // 32: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
+	12, // 33: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
+	2,  // 34: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
+	6,  // 35: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
+	8,  // 36: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
+	10, // 37: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
+	16, // 38: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
+	3,  // 39: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
+	35, // [35:40] is the sub-list for method output_type
+	30, // [30:35] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_directory_v1_directory_proto_init() }
@@ -1629,7 +1705,7 @@ func file_holdfast_directory_v1_directory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_directory_v1_directory_proto_rawDesc), len(file_holdfast_directory_v1_directory_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   2,

@@ -125,6 +125,7 @@ type Command struct {
 	//	*Command_Recover
 	//	*Command_Bootstrap
 	//	*Command_SetMemoryFull
+	//	*Command_SetCapacity
 	//	*Command_SetPolicy
 	//	*Command_CreateToken
 	//	*Command_RevokeToken
@@ -325,6 +326,15 @@ func (x *Command) GetSetMemoryFull() *SetMemoryFull {
 	if x != nil {
 		if x, ok := x.Command.(*Command_SetMemoryFull); ok {
 			return x.SetMemoryFull
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetCapacity() *SetCapacity {
+	if x != nil {
+		if x, ok := x.Command.(*Command_SetCapacity); ok {
+			return x.SetCapacity
 		}
 	}
 	return nil
@@ -535,6 +545,11 @@ type Command_SetMemoryFull struct {
 	SetMemoryFull *SetMemoryFull `protobuf:"bytes,16,opt,name=set_memory_full,json=setMemoryFull,proto3,oneof"`
 }
 
+type Command_SetCapacity struct {
+	// Set the capacity that the principals share.
+	SetCapacity *SetCapacity `protobuf:"bytes,22,opt,name=set_capacity,json=setCapacity,proto3,oneof"`
+}
+
 type Command_SetPolicy struct {
 	// Replace the policy.
 	SetPolicy *SetPolicy `protobuf:"bytes,17,opt,name=set_policy,json=setPolicy,proto3,oneof"`
@@ -634,6 +649,8 @@ func (*Command_Recover) isCommand_Command() {}
 func (*Command_Bootstrap) isCommand_Command() {}
 
 func (*Command_SetMemoryFull) isCommand_Command() {}
+
+func (*Command_SetCapacity) isCommand_Command() {}
 
 func (*Command_SetPolicy) isCommand_Command() {}
 
@@ -2022,6 +2039,61 @@ func (x *SetMemoryFull) GetFull() bool {
 	return false
 }
 
+// SetCapacity sets the counted bytes that the principals share (HF-16.11).
+type SetCapacity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Limit on the sum over all principals. 0 means unlimited.
+	Bytes uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Bytes that each principal may use even if the capacity is exhausted.
+	MinShare      uint64 `protobuf:"varint,2,opt,name=min_share,json=minShare,proto3" json:"min_share,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetCapacity) Reset() {
+	*x = SetCapacity{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetCapacity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetCapacity) ProtoMessage() {}
+
+func (x *SetCapacity) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetCapacity.ProtoReflect.Descriptor instead.
+func (*SetCapacity) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SetCapacity) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *SetCapacity) GetMinShare() uint64 {
+	if x != nil {
+		return x.MinShare
+	}
+	return 0
+}
+
 // SetPolicy replaces the policy (HF-15.4).
 type SetPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2037,7 +2109,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2121,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2134,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetPolicy) GetPolicy() []byte {
@@ -2105,7 +2177,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2189,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2202,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateToken) GetId() string {
@@ -2179,7 +2251,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2263,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2276,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -2231,7 +2303,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2315,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2328,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -2306,7 +2378,7 @@ type RequestRelease struct {
 
 func (x *RequestRelease) Reset() {
 	*x = RequestRelease{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2390,7 @@ func (x *RequestRelease) String() string {
 func (*RequestRelease) ProtoMessage() {}
 
 func (x *RequestRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2403,7 @@ func (x *RequestRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestRelease.ProtoReflect.Descriptor instead.
 func (*RequestRelease) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RequestRelease) GetGrantId() int64 {
@@ -2384,7 +2456,7 @@ type ClearTombstone struct {
 
 func (x *ClearTombstone) Reset() {
 	*x = ClearTombstone{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2396,7 +2468,7 @@ func (x *ClearTombstone) String() string {
 func (*ClearTombstone) ProtoMessage() {}
 
 func (x *ClearTombstone) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2409,7 +2481,7 @@ func (x *ClearTombstone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearTombstone.ProtoReflect.Descriptor instead.
 func (*ClearTombstone) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ClearTombstone) GetGrantId() int64 {
@@ -2448,7 +2520,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2532,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2545,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Freeze) GetNamespace() string {
@@ -2510,7 +2582,7 @@ type Thaw struct {
 
 func (x *Thaw) Reset() {
 	*x = Thaw{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2594,7 @@ func (x *Thaw) String() string {
 func (*Thaw) ProtoMessage() {}
 
 func (x *Thaw) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2607,7 @@ func (x *Thaw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thaw.ProtoReflect.Descriptor instead.
 func (*Thaw) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Thaw) GetNamespace() string {
@@ -2565,7 +2637,7 @@ type Declaration struct {
 
 func (x *Declaration) Reset() {
 	*x = Declaration{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +2649,7 @@ func (x *Declaration) String() string {
 func (*Declaration) ProtoMessage() {}
 
 func (x *Declaration) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +2662,7 @@ func (x *Declaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declaration.ProtoReflect.Descriptor instead.
 func (*Declaration) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{27}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Declaration) GetId() string {
@@ -2620,7 +2692,7 @@ type EnableSharding struct {
 
 func (x *EnableSharding) Reset() {
 	*x = EnableSharding{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2704,7 @@ func (x *EnableSharding) String() string {
 func (*EnableSharding) ProtoMessage() {}
 
 func (x *EnableSharding) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2717,7 @@ func (x *EnableSharding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableSharding.ProtoReflect.Descriptor instead.
 func (*EnableSharding) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{28}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EnableSharding) GetName() string {
@@ -2677,7 +2749,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2761,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2774,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{29}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Fence) GetEpoch() uint32 {
@@ -2741,7 +2813,7 @@ type AttachDirectory struct {
 
 func (x *AttachDirectory) Reset() {
 	*x = AttachDirectory{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2825,7 @@ func (x *AttachDirectory) String() string {
 func (*AttachDirectory) ProtoMessage() {}
 
 func (x *AttachDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2838,7 @@ func (x *AttachDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachDirectory.ProtoReflect.Descriptor instead.
 func (*AttachDirectory) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{30}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AttachDirectory) GetFence() *Fence {
@@ -2813,7 +2885,7 @@ type SetPlacement struct {
 
 func (x *SetPlacement) Reset() {
 	*x = SetPlacement{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2897,7 @@ func (x *SetPlacement) String() string {
 func (*SetPlacement) ProtoMessage() {}
 
 func (x *SetPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +2910,7 @@ func (x *SetPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlacement.ProtoReflect.Descriptor instead.
 func (*SetPlacement) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{31}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetPlacement) GetFence() *Fence {
@@ -2903,7 +2975,7 @@ type Reconcile struct {
 
 func (x *Reconcile) Reset() {
 	*x = Reconcile{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +2987,7 @@ func (x *Reconcile) String() string {
 func (*Reconcile) ProtoMessage() {}
 
 func (x *Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +3000,7 @@ func (x *Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile.ProtoReflect.Descriptor instead.
 func (*Reconcile) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{32}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Reconcile) GetFence() *Fence {
@@ -2958,7 +3030,7 @@ type UpdateDirectory struct {
 
 func (x *UpdateDirectory) Reset() {
 	*x = UpdateDirectory{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +3042,7 @@ func (x *UpdateDirectory) String() string {
 func (*UpdateDirectory) ProtoMessage() {}
 
 func (x *UpdateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +3055,7 @@ func (x *UpdateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDirectory.ProtoReflect.Descriptor instead.
 func (*UpdateDirectory) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{33}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateDirectory) GetExpectedRevision() uint64 {
@@ -3013,7 +3085,7 @@ type DirectoryRecord struct {
 
 func (x *DirectoryRecord) Reset() {
 	*x = DirectoryRecord{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3097,7 @@ func (x *DirectoryRecord) String() string {
 func (*DirectoryRecord) ProtoMessage() {}
 
 func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3110,7 @@ func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRecord.ProtoReflect.Descriptor instead.
 func (*DirectoryRecord) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{34}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DirectoryRecord) GetKey() string {
@@ -3068,7 +3140,7 @@ type SyncTokens struct {
 
 func (x *SyncTokens) Reset() {
 	*x = SyncTokens{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3080,7 +3152,7 @@ func (x *SyncTokens) String() string {
 func (*SyncTokens) ProtoMessage() {}
 
 func (x *SyncTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3093,7 +3165,7 @@ func (x *SyncTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTokens.ProtoReflect.Descriptor instead.
 func (*SyncTokens) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{35}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SyncTokens) GetFence() *Fence {
@@ -3119,7 +3191,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x11semantics_version\x18\x01 \x01(\rR\x10semanticsVersion\x12\x19\n" +
 	"\bstamp_ms\x18\x02 \x01(\x03R\astampMs\x124\n" +
 	"\bcommands\x18\x03 \x03(\v2\x18.holdfast.log.v1.CommandR\bcommands\x12\x1a\n" +
-	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xa9\x0f\n" +
+	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xec\x0f\n" +
 	"\aCommand\x12!\n" +
 	"\tprincipal\x18\x01 \x01(\tH\x01R\tprincipal\x88\x01\x01\x12\x16\n" +
 	"\x06groups\x18\x14 \x03(\tR\x06groups\x12A\n" +
@@ -3139,7 +3211,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\rset_semantics\x18\r \x01(\v2\x1d.holdfast.log.v1.SetSemanticsH\x00R\fsetSemantics\x124\n" +
 	"\arecover\x18\x0e \x01(\v2\x18.holdfast.log.v1.RecoverH\x00R\arecover\x12:\n" +
 	"\tbootstrap\x18\x0f \x01(\v2\x1a.holdfast.log.v1.BootstrapH\x00R\tbootstrap\x12H\n" +
-	"\x0fset_memory_full\x18\x10 \x01(\v2\x1e.holdfast.log.v1.SetMemoryFullH\x00R\rsetMemoryFull\x12;\n" +
+	"\x0fset_memory_full\x18\x10 \x01(\v2\x1e.holdfast.log.v1.SetMemoryFullH\x00R\rsetMemoryFull\x12A\n" +
+	"\fset_capacity\x18\x16 \x01(\v2\x1c.holdfast.log.v1.SetCapacityH\x00R\vsetCapacity\x12;\n" +
 	"\n" +
 	"set_policy\x18\x11 \x01(\v2\x1a.holdfast.log.v1.SetPolicyH\x00R\tsetPolicy\x12A\n" +
 	"\fcreate_token\x18\x12 \x01(\v2\x1c.holdfast.log.v1.CreateTokenH\x00R\vcreateToken\x12A\n" +
@@ -3275,7 +3348,10 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\bgrace_ms\x18\x03 \x01(\x03R\agraceMs\x12!\n" +
 	"\ftoken_offset\x18\x04 \x01(\rR\vtokenOffset\"#\n" +
 	"\rSetMemoryFull\x12\x12\n" +
-	"\x04full\x18\x01 \x01(\bR\x04full\"w\n" +
+	"\x04full\x18\x01 \x01(\bR\x04full\"@\n" +
+	"\vSetCapacity\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x1b\n" +
+	"\tmin_share\x18\x02 \x01(\x04R\bminShare\"w\n" +
 	"\tSetPolicy\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\x12%\n" +
 	"\x0echeck_revision\x18\x02 \x01(\bR\rcheckRevision\x12+\n" +
@@ -3363,7 +3439,7 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*Entry)(nil),           // 0: holdfast.log.v1.Entry
 	(*Command)(nil),         // 1: holdfast.log.v1.Command
@@ -3384,23 +3460,24 @@ var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*SetSemantics)(nil),    // 16: holdfast.log.v1.SetSemantics
 	(*Recover)(nil),         // 17: holdfast.log.v1.Recover
 	(*SetMemoryFull)(nil),   // 18: holdfast.log.v1.SetMemoryFull
-	(*SetPolicy)(nil),       // 19: holdfast.log.v1.SetPolicy
-	(*CreateToken)(nil),     // 20: holdfast.log.v1.CreateToken
-	(*RevokeToken)(nil),     // 21: holdfast.log.v1.RevokeToken
-	(*RecordAction)(nil),    // 22: holdfast.log.v1.RecordAction
-	(*RequestRelease)(nil),  // 23: holdfast.log.v1.RequestRelease
-	(*ClearTombstone)(nil),  // 24: holdfast.log.v1.ClearTombstone
-	(*Freeze)(nil),          // 25: holdfast.log.v1.Freeze
-	(*Thaw)(nil),            // 26: holdfast.log.v1.Thaw
-	(*Declaration)(nil),     // 27: holdfast.log.v1.Declaration
-	(*EnableSharding)(nil),  // 28: holdfast.log.v1.EnableSharding
-	(*Fence)(nil),           // 29: holdfast.log.v1.Fence
-	(*AttachDirectory)(nil), // 30: holdfast.log.v1.AttachDirectory
-	(*SetPlacement)(nil),    // 31: holdfast.log.v1.SetPlacement
-	(*Reconcile)(nil),       // 32: holdfast.log.v1.Reconcile
-	(*UpdateDirectory)(nil), // 33: holdfast.log.v1.UpdateDirectory
-	(*DirectoryRecord)(nil), // 34: holdfast.log.v1.DirectoryRecord
-	(*SyncTokens)(nil),      // 35: holdfast.log.v1.SyncTokens
+	(*SetCapacity)(nil),     // 19: holdfast.log.v1.SetCapacity
+	(*SetPolicy)(nil),       // 20: holdfast.log.v1.SetPolicy
+	(*CreateToken)(nil),     // 21: holdfast.log.v1.CreateToken
+	(*RevokeToken)(nil),     // 22: holdfast.log.v1.RevokeToken
+	(*RecordAction)(nil),    // 23: holdfast.log.v1.RecordAction
+	(*RequestRelease)(nil),  // 24: holdfast.log.v1.RequestRelease
+	(*ClearTombstone)(nil),  // 25: holdfast.log.v1.ClearTombstone
+	(*Freeze)(nil),          // 26: holdfast.log.v1.Freeze
+	(*Thaw)(nil),            // 27: holdfast.log.v1.Thaw
+	(*Declaration)(nil),     // 28: holdfast.log.v1.Declaration
+	(*EnableSharding)(nil),  // 29: holdfast.log.v1.EnableSharding
+	(*Fence)(nil),           // 30: holdfast.log.v1.Fence
+	(*AttachDirectory)(nil), // 31: holdfast.log.v1.AttachDirectory
+	(*SetPlacement)(nil),    // 32: holdfast.log.v1.SetPlacement
+	(*Reconcile)(nil),       // 33: holdfast.log.v1.Reconcile
+	(*UpdateDirectory)(nil), // 34: holdfast.log.v1.UpdateDirectory
+	(*DirectoryRecord)(nil), // 35: holdfast.log.v1.DirectoryRecord
+	(*SyncTokens)(nil),      // 36: holdfast.log.v1.SyncTokens
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -3419,35 +3496,36 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	17, // 13: holdfast.log.v1.Command.recover:type_name -> holdfast.log.v1.Recover
 	2,  // 14: holdfast.log.v1.Command.bootstrap:type_name -> holdfast.log.v1.Bootstrap
 	18, // 15: holdfast.log.v1.Command.set_memory_full:type_name -> holdfast.log.v1.SetMemoryFull
-	19, // 16: holdfast.log.v1.Command.set_policy:type_name -> holdfast.log.v1.SetPolicy
-	20, // 17: holdfast.log.v1.Command.create_token:type_name -> holdfast.log.v1.CreateToken
-	21, // 18: holdfast.log.v1.Command.revoke_token:type_name -> holdfast.log.v1.RevokeToken
-	22, // 19: holdfast.log.v1.Command.record_action:type_name -> holdfast.log.v1.RecordAction
-	23, // 20: holdfast.log.v1.Command.request_release:type_name -> holdfast.log.v1.RequestRelease
-	24, // 21: holdfast.log.v1.Command.clear_tombstone:type_name -> holdfast.log.v1.ClearTombstone
-	25, // 22: holdfast.log.v1.Command.freeze:type_name -> holdfast.log.v1.Freeze
-	26, // 23: holdfast.log.v1.Command.thaw:type_name -> holdfast.log.v1.Thaw
-	28, // 24: holdfast.log.v1.Command.enable_sharding:type_name -> holdfast.log.v1.EnableSharding
-	30, // 25: holdfast.log.v1.Command.attach_directory:type_name -> holdfast.log.v1.AttachDirectory
-	31, // 26: holdfast.log.v1.Command.set_placement:type_name -> holdfast.log.v1.SetPlacement
-	32, // 27: holdfast.log.v1.Command.reconcile:type_name -> holdfast.log.v1.Reconcile
-	33, // 28: holdfast.log.v1.Command.update_directory:type_name -> holdfast.log.v1.UpdateDirectory
-	35, // 29: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
-	3,  // 30: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	8,  // 31: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	27, // 32: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
-	8,  // 33: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	3,  // 34: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
-	29, // 35: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
-	29, // 36: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
-	29, // 37: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
-	34, // 38: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
-	29, // 39: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	19, // 16: holdfast.log.v1.Command.set_capacity:type_name -> holdfast.log.v1.SetCapacity
+	20, // 17: holdfast.log.v1.Command.set_policy:type_name -> holdfast.log.v1.SetPolicy
+	21, // 18: holdfast.log.v1.Command.create_token:type_name -> holdfast.log.v1.CreateToken
+	22, // 19: holdfast.log.v1.Command.revoke_token:type_name -> holdfast.log.v1.RevokeToken
+	23, // 20: holdfast.log.v1.Command.record_action:type_name -> holdfast.log.v1.RecordAction
+	24, // 21: holdfast.log.v1.Command.request_release:type_name -> holdfast.log.v1.RequestRelease
+	25, // 22: holdfast.log.v1.Command.clear_tombstone:type_name -> holdfast.log.v1.ClearTombstone
+	26, // 23: holdfast.log.v1.Command.freeze:type_name -> holdfast.log.v1.Freeze
+	27, // 24: holdfast.log.v1.Command.thaw:type_name -> holdfast.log.v1.Thaw
+	29, // 25: holdfast.log.v1.Command.enable_sharding:type_name -> holdfast.log.v1.EnableSharding
+	31, // 26: holdfast.log.v1.Command.attach_directory:type_name -> holdfast.log.v1.AttachDirectory
+	32, // 27: holdfast.log.v1.Command.set_placement:type_name -> holdfast.log.v1.SetPlacement
+	33, // 28: holdfast.log.v1.Command.reconcile:type_name -> holdfast.log.v1.Reconcile
+	34, // 29: holdfast.log.v1.Command.update_directory:type_name -> holdfast.log.v1.UpdateDirectory
+	36, // 30: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
+	3,  // 31: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
+	8,  // 32: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	28, // 33: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
+	8,  // 34: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	3,  // 35: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
+	30, // 36: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
+	30, // 37: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
+	30, // 38: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
+	35, // 39: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
+	30, // 40: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -3471,6 +3549,7 @@ func file_holdfast_log_v1_log_proto_init() {
 		(*Command_Recover)(nil),
 		(*Command_Bootstrap)(nil),
 		(*Command_SetMemoryFull)(nil),
+		(*Command_SetCapacity)(nil),
 		(*Command_SetPolicy)(nil),
 		(*Command_CreateToken)(nil),
 		(*Command_RevokeToken)(nil),
@@ -3492,7 +3571,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,84 @@
+package serve
+
+import (
+	"context"
+	"math"
+	"runtime"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// The lock table divides a capacity among the principals (HF-16.11, ADR 26). It counts nominal sizes, of which
+// a small lock uses a third and other state up to twice as much. The leader therefore keeps the capacity at
+// the bytes that are counted now, plus those that fit into its free memory in the worst case.
+
+const (
+	capacityWatermark = 0.8 // fraction of the memory limit at which no capacity is free
+	maxBytesPerCount  = 2   // memory per counted byte; see TestByteQuotaBoundsMemory
+
+	// The lowest capacity and the minimum share are these fractions of the memory limit. The former keeps
+	// connections and buffers, which have their own limits, from displacing all locks.
+	minCapacityDivisor = 8
+	minShareDivisor    = 1024
+)
+
+// capacityMonitor holds the state of updateCapacity.
+type capacityMonitor struct {
+	inUse    float64               // Config.MemoryInUse as of the last garbage collection
+	measured locktable.MemoryUsage // the table at the time of that collection
+	previous locktable.MemoryUsage // the table at the last check
+	atShare  bool                  // some principal was at its share at the last check
+}
+
+// estimate returns the capacity of a node with the given memory limit. inUse changes only with a garbage
+// collection, so the table's growth since then is not part of it.
+func (m *capacityMonitor) estimate(limit int64, inUse float64, now locktable.MemoryUsage) locktable.Capacity {
+	if inUse != m.inUse {
+		m.inUse, m.measured = inUse, m.previous
+	}
+	m.previous = now
+	free := int64((capacityWatermark-inUse)*float64(limit)) / maxBytesPerCount
+	// Freed state may have used less than it counted for, so it adds nothing before it has been measured.
+	allocated := min(now.Bytes-now.Reserved, m.measured.Bytes-m.measured.Reserved)
+	return locktable.Capacity{
+		Bytes: uint64(max(allocated+now.Reserved/maxBytesPerCount+free, limit/minCapacityDivisor)), MinShare: uint64(limit / minShareDivisor),
+	}
+}
+
+// isStale reports whether a collection would raise the estimate. A node that rejects requests allocates too
+// little to trigger one.
+func (m *capacityMonitor) isStale() bool {
+	return m.inUse > capacityWatermark/2 && 10*m.previous.Bytes < 9*m.measured.Bytes
+}
+
+// needsUpdate reports whether the free capacity is off by over an eighth, and by more than a minimum share.
+func needsUpdate(current, want locktable.Capacity, used int64) bool {
+	difference, free := int64(want.Bytes)-int64(current.Bytes), int64(want.Bytes)-used
+	return current.MinShare != want.MinShare || max(difference, -difference) > max(free/8, int64(want.MinShare))
+}
+
+// updateCapacity replicates the capacity if this node is the leader. A follower only tracks its usage.
+func (w *memoryMonitor) updateCapacity(ctx context.Context, status *locktable.Status) {
+	var want locktable.Capacity
+	if limit := w.config.MemoryLimit; limit > 0 && limit < math.MaxInt64 {
+		want = w.capacity.estimate(limit, w.config.MemoryInUse(), status.Memory)
+	}
+	if !w.proposer.IsLeader() {
+		return
+	}
+	if needsUpdate(status.Capacity, want, status.Memory.Bytes) {
+		if err := w.submit(ctx, &locktable.SetCapacity{Capacity: want}); err != nil {
+			w.log.Debug("failed to update the capacity", "error", err)
+		}
+	}
+	if w.capacity.isStale() {
+		w.capacity.measured = status.Memory
+		runtime.GC()
+	}
+	var principal string
+	wasAtShare := w.capacity.atShare
+	w.node.View(func(t *locktable.Table) { principal, w.capacity.atShare = t.LargestPrincipal() })
+	if w.capacity.atShare && !wasAtShare {
+		w.log.Warn("a principal has reached its share of memory; rejecting its new sessions, grants and waiters", "principal", principal)
+	}
+}

@@ -1,0 +1,50 @@
+package serve
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+func TestCapacityEstimate(t *testing.T) {
+	const limit, unit = 1000 << 20, 1 << 20
+	var m capacityMonitor
+	for _, step := range []struct {
+		name                  string
+		inUse                 float64
+		bytes, reserved, want int64
+	}{
+		{"half of the free memory", 0.1, 0, 0, 350},
+		{"growth that has not been measured", 0.1, 300, 0, 350},
+		{"the state used less than it counted for", 0.2, 300, 0, 600},
+		{"reserved bytes will need memory", 0.2, 500, 200, 700},
+		{"freed state that has not been measured", 0.2, 100, 0, 400},
+		{"memory is used by something else", 0.9, 100, 0, 125},
+	} {
+		got := m.estimate(limit, step.inUse, locktable.MemoryUsage{Bytes: step.bytes * unit, Reserved: step.reserved * unit})
+		if units := int64(got.Bytes+unit/2) / unit; units != step.want {
+			t.Errorf("%s: capacity = %d MiB, want %d", step.name, units, step.want)
+		}
+	}
+}
+
+// HF-16.11: the capacity follows the free memory, even on a small node.
+func TestLeaderReplicatesCapacity(t *testing.T) {
+	t.Parallel()
+	const limit = 64 << 20
+	var percent atomic.Int32
+	s := startNode(t, Config{
+		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
+		MemoryLimit: limit, MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
+	})
+	status := func() (status locktable.Status) {
+		s.node.View(func(table *locktable.Table) { status = table.Status() })
+		return status
+	}
+	waitFor(t, "a capacity", func() bool { return status().Capacity.Bytes > limit/3 })
+	percent.Store(95)
+	waitFor(t, "the lowest capacity", func() bool { return status().Capacity.Bytes == limit/minCapacityDivisor })
+	percent.Store(0)
+	waitFor(t, "a higher capacity", func() bool { return status().Capacity.Bytes > limit/3 })
+}
