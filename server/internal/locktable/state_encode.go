@@ -25,6 +25,8 @@ const (
 	recordFreeze
 	recordPlacement
 	recordDirectory
+
+	firstUnknownRecord
 )
 
 // encoder appends fields to a record. Integers are varints, with zigzag encoding if they are

@@ -20,8 +20,8 @@ import "fmt"
 //     Do not reorder existing extensions.
 //  3. Increase MaxSemanticsVersion and keep the field zero under older versions, usually by
 //     returning the new version from Command.MinVersion when the command sets the field.
-//
-// TestGoldenSnapshot must keep passing without changes to its data.
+//  4. Set the field in a new golden log. The golden files may only gain lines; see
+//     docs/design/adding-a-command.md.
 
 // extensionTag identifies an optional field. Tags are shared by all record kinds. They are stored on
 // disk, so they must never be renumbered or reused.

@@ -1,0 +1,114 @@
+package locktable
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// layoutSubjects returns an empty entity of each record kind, and an empty command of each kind that has a digest.
+func layoutSubjects() []any {
+	return []any{
+		&globals{}, &session{}, &dedupEntry{session: &session{}}, &grant{owner: &owner{session: &session{}}, grantExtras: &grantExtras{}},
+		&request{session: &session{}}, &tombstone{}, &nonce{}, &backlogItem{}, &deadlockReport{}, &storedPolicy{}, &storedToken{},
+		&frozenPrefix{}, &storedPlacement{}, &storedDirectoryRecord{},
+		&OpenSession{}, &Acquire{}, &Release{}, &Convert{}, &Renew{},
+	}
+}
+
+// HF-10.7: a snapshot cannot show that two fields have changed places if their values happen to be equal. This
+// test sets the fields of each record and digest one after another, in the order of the golden file, and
+// compares the encoding after each. A new extension only appends a line.
+func TestGoldenLayout(t *testing.T) {
+	const path = "testdata/layout.golden"
+	var listed []string
+	for line := range strings.Lines(readGolden(t, path)) {
+		listed = append(listed, strings.Fields(line)[0])
+	}
+	var got strings.Builder
+	kinds := map[recordKind]bool{}
+	for _, subject := range layoutSubjects() {
+		v := reflect.ValueOf(subject).Elem()
+		setters := map[string]func(reflect.Value, int){}
+		fields := collectSetters(v.Type(), v.Type().Name(), func(v reflect.Value) reflect.Value { return v }, setters)
+		known := slices.DeleteFunc(slices.Clone(listed), func(field string) bool { return setters[field] == nil })
+		added := slices.DeleteFunc(fields, func(field string) bool { return slices.Contains(known, field) })
+		for i, field := range slices.Concat(known, added) {
+			setters[field](v, i+1)
+			var e encoder
+			if record, ok := subject.(entity); ok {
+				e = record.encode(nil)
+				kinds[recordKind(e[0])] = true
+			} else {
+				subject.(deduplicated).encodeDigest(&e)
+			}
+			fmt.Fprintf(&got, "%s %08x\n", field, uint32(xxhash.Sum64(e)))
+		}
+	}
+	for kind := recordGlobals; kind < firstUnknownRecord; kind++ {
+		if !kinds[kind] {
+			t.Errorf("layoutSubjects has no record of kind %d", kind)
+		}
+	}
+	compareGolden(t, path, got.String())
+}
+
+// referenceFields are the fields by which a record refers to another entity.
+var referenceFields = map[string][]string{"session": {"id"}, "owner": {"session", "key"}}
+
+// collectSetters adds a function for each scalar within a type, which sets it to a value that depends on n. It
+// returns their paths. locate finds the value of that type within the subject, and allocates it if necessary.
+func collectSetters(
+	typ reflect.Type, path string, locate func(reflect.Value) reflect.Value, setters map[string]func(reflect.Value, int),
+) (paths []string) {
+	descend := func(typ reflect.Type, path string, step func(reflect.Value) reflect.Value) {
+		paths = append(paths, collectSetters(typ, path, func(v reflect.Value) reflect.Value { return step(locate(v)) }, setters)...)
+	}
+	switch typ.Kind() {
+	case reflect.Struct:
+		only := referenceFields[typ.Name()]
+		isReference := only != nil && strings.Contains(path, ".")
+		for field := range typ.Fields() {
+			isDerived := field.Name == "entityHeader" || slices.Contains(derivedFields[typ.Name()], field.Name)
+			if !isDerived && (!isReference || slices.Contains(only, field.Name)) {
+				descend(field.Type, path+"."+field.Name, func(v reflect.Value) reflect.Value { return writable(v.FieldByIndex(field.Index)) })
+			}
+		}
+	case reflect.Pointer:
+		descend(typ.Elem(), path, func(v reflect.Value) reflect.Value {
+			if v.IsNil() {
+				v.Set(reflect.New(typ.Elem()))
+			}
+			return v.Elem()
+		})
+	case reflect.Slice:
+		descend(typ.Elem(), path, func(v reflect.Value) reflect.Value {
+			if v.Len() == 0 {
+				v.Set(reflect.MakeSlice(typ, 1, 1))
+			}
+			return v.Index(0)
+		})
+	case reflect.Array:
+		for i := range min(typ.Len(), 4) {
+			descend(typ.Elem(), fmt.Sprintf("%s[%d]", path, i), func(v reflect.Value) reflect.Value { return v.Index(i) })
+		}
+	default:
+		setters[path] = func(subject reflect.Value, n int) {
+			switch v := locate(subject); v.Kind() {
+			case reflect.Bool:
+				v.SetBool(true)
+			case reflect.String:
+				v.SetString(strconv.Itoa(n))
+			default:
+				v.Set(reflect.ValueOf(n).Convert(typ))
+			}
+		}
+		paths = append(paths, path)
+	}
+	return paths
+}
