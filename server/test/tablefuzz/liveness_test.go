@@ -39,7 +39,14 @@ func (w *world) releaseIdleGrants() bool {
 	for _, namespace := range namespaces {
 		waits, _, _ := w.table.LongestWaits(namespace, func(locktable.Claim) bool { return true }, len(w.waiters))
 		for _, wait := range waits {
-			enclosing = append(enclosing, wait.Waiter.Parents...)
+			for _, parent := range wait.Waiter.Parents {
+				// An owner never waits for itself (HF-8.1), so it must list the parent in all of its requests.
+				if !slices.ContainsFunc(waits, func(other locktable.WaitView) bool {
+					return other.Waiter.Session == wait.Waiter.Session && other.Waiter.Owner == wait.Waiter.Owner && !slices.Contains(other.Waiter.Parents, parent)
+				}) {
+					enclosing = append(enclosing, parent)
+				}
+			}
 		}
 	}
 	for _, g := range w.grants {

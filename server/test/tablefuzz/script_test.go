@@ -51,7 +51,8 @@ const (
 	commonOptions = "anuz"
 )
 
-// expand is the step that stands for a few random steps, which byte mutations would take long to assemble.
+// expand is the step that stands for 1 to 31 random steps, which byte mutations would take long to assemble. Its
+// first value sets their number, and all of its values are the seed.
 const expand = 'Z'
 
 // stepKinds is indexed by letter. The comment of each function names the values that it takes.
@@ -176,7 +177,7 @@ func parse(input string) (s script) {
 		for _, v := range st.values {
 			seed = seed*17 + uint64(v)
 		}
-		s.steps = append(s.steps, randomSteps(rand.New(rand.NewPCG(seed, 0)), 1+st.at(0)%4)...)
+		s.steps = append(s.steps, randomSteps(rand.New(rand.NewPCG(seed, 0)), 1+2*st.at(0))...)
 	}
 	s.steps = s.steps[:min(len(s.steps), maxSteps)]
 	return s
