@@ -211,7 +211,7 @@ func randomScript(seed uint64) script {
 	r := rand.New(rand.NewPCG(seed, 1))
 	s := script{steps: randomSteps(r, 5+r.IntN(30))}
 	for range r.IntN(2) * 12 {
-		s.tuning = append(s.tuning, r.IntN(2)*r.IntN(6))
+		s.tuning = append(s.tuning, r.IntN(2)*r.IntN(pick(r.IntN(2), 5, 13)))
 	}
 	return s
 }

@@ -11,11 +11,16 @@ import (
 )
 
 // lowered returns a struct of numeric limits in which each nonzero value replaces the field at its position.
+// The values from 8 stand for the powers of two from 16.
 func lowered[T any](limits T, v values) T {
 	fields := reflect.ValueOf(&limits).Elem()
 	for i := range fields.NumField() {
-		if field := fields.Field(i); v.at(i) != 0 {
-			field.Set(reflect.ValueOf(v.at(i)).Convert(field.Type()))
+		limit := v.at(i)
+		if limit >= 8 {
+			limit = 1 << (limit - 4)
+		}
+		if field := fields.Field(i); limit != 0 {
+			field.Set(reflect.ValueOf(limit).Convert(field.Type()))
 		}
 	}
 	return limits
