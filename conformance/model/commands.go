@@ -317,6 +317,9 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 	case c.Kind == "Convert":
 		return t.convert(g, c)
 	case c.Kind == "Renew":
+		if name := t.deniedRenewal(g, c); name != "" {
+			return denied(name), nil
+		}
 		if field := t.renewalViolation(g, c); field != "" {
 			return violates(field), nil
 		}
@@ -356,6 +359,7 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 		return violates(field), nil
 	}
 	r.defaults = t.strictestDefaults(r)
+	t.inherit(r)
 	r.PureConversion = !slices.ContainsFunc(c.Claims, func(c Claim) bool {
 		m := t.effectiveMode(r.Owner, c.Name)
 		return c.Take > 0 || m == None || covers(m, c.Mode)
@@ -387,6 +391,8 @@ func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 		return result, nil
 	case !t.allows(c, "lock", g.Session.Namespace, g.convertedName(c)):
 		return denied(g.convertedName(c)), nil
+	case t.claimSettings(g.Session, r.named()[0]) != t.claimSettings(g.Session, claimOn(g.Explicit, g.convertedName(c))):
+		return violates("mode"), nil
 	}
 	r.Claims = without(claims, func(n Claim) bool { return modeOf(g.Claims, n.Name) == n.Mode })
 	for i, n := range r.Claims { // the grant already has its permits
@@ -441,7 +447,7 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 		return rejection, nil
 	}
 	t.changed = true
-	r.WaitDeadline = t.T + r.Command.Wait
+	r.Since, r.WaitDeadline = t.T, earliest(t.T+r.Command.Wait, r.inherited.due())
 	t.emitRequestEvent(r, "queued", Result{})
 	t.move(r, i)
 	t.enforcePassLimit()

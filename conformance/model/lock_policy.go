@@ -35,6 +35,17 @@ func (t *Table) lockSettings(namespace, name string) (s LockSettings) {
 	return s
 }
 
+// claimSettings adds the max_hold of the entries below a subtree lock to the settings of its name.
+func (t *Table) claimSettings(s *Session, c Claim) LockSettings {
+	settings := t.lockSettings(s.Namespace, c.Name)
+	for _, p := range t.Policy.Locks {
+		if (p.Namespace == "*" || p.Namespace == s.Namespace) && !isIntention(c.Mode) && strings.HasPrefix(p.Prefix, c.Name+"/") {
+			settings.MaxHold = earliest(settings.MaxHold, p.MaxHold)
+		}
+	}
+	return settings
+}
+
 // atMost returns a value reduced to a limit, where a limit of 0 means none.
 func atMost[T Millis | uint32](value, limit T) T { return min(value, cmp.Or(limit, value)) }
 
@@ -45,7 +56,7 @@ func violates(field string) Result {
 // violation returns the first field of c that the policies of the claims do not allow, or "" (HF-28.6).
 func (t *Table) violation(s *Session, claims []Claim, c Command, withTTL bool) string {
 	for _, claim := range sorted(claims, byName) {
-		p, ttl := t.lockSettings(s.Namespace, claim.Name), atMost(s.TTL, c.Lease)
+		p, ttl := t.claimSettings(s, claim), atMost(s.TTL, c.Lease)
 		badTTL := withTTL && (ttl < p.MinTTL || atMost(ttl, p.MaxTTL) != ttl)
 		switch {
 		case badTTL && ttl == s.TTL:
@@ -70,7 +81,7 @@ func (t *Table) renewalViolation(g *Grant, c Command) string {
 
 func (t *Table) strictestDefaults(r *Request) (d LockSettings) {
 	for _, c := range r.Command.Claims {
-		p := t.lockSettings(r.Session.Namespace, c.Name)
+		p := t.claimSettings(r.Session, c)
 		d.MinHold, d.LockDelay = max(d.MinHold, p.MinHold), max(d.LockDelay, p.LockDelay)
 		if p.MaxHold > 0 {
 			d.MaxHold = atMost(p.MaxHold, d.MaxHold)

@@ -5,13 +5,26 @@ import "cmp"
 // leaveTombstone blocks the claims of a grant that is being removed until the later of the end of
 // its minimum hold and that of its lock delay (HF-4.11, HF-28.1).
 func (t *Table) leaveTombstone(g *Grant) {
-	left := &Tombstone{ID: g.ID, Namespace: g.Session.Namespace, Claims: g.Claims, Until: g.TakenUntil, Quota: g.Session}
+	left := &Tombstone{ID: g.ID, Namespace: g.Session.Namespace, Claims: g.Claims, Until: g.minHoldEnd(), Quota: g.Session}
+	if g.Ending == "REVOKED" {
+		left.Until = 0
+	}
 	if g.Ending != "RELEASED" && g.Ending != "CLOSED" && t.T+g.LockDelay > left.Until {
 		left.Until, left.Quota = t.T+g.LockDelay, nil
 	}
 	if left.Until > t.T {
 		t.Tombstones = sorted(append(t.Tombstones, left), func(a, b *Tombstone) int { return cmp.Compare(a.ID, b.ID) })
 	}
+}
+
+func (g *Grant) minHoldEnd() Millis { return atMost(g.TakenUntil, g.inheritance().due()) }
+
+// deniedRenewal returns the first name on which a Renew may not lengthen the minimum hold, or "" (HF-15.2).
+func (t *Table) deniedRenewal(g *Grant, c Command) string {
+	if c.MinHold == 0 || t.T+c.MinHold <= g.minHoldEnd() {
+		return ""
+	}
+	return t.deniedName(c, "lock", g.Session.Namespace, g.Explicit)
 }
 
 // extendLease moves the lease deadline for a Renew, which precedes the expiries of its batch (HF-2.8).

@@ -7,12 +7,16 @@ import (
 
 type (
 	// Freeze is a frozen prefix (HF-28.7). The model does not limit their number.
-	Freeze struct{ Namespace, Prefix, Reason string }
+	Freeze struct {
+		Namespace, Prefix, Reason string
+		Since                     Millis
+	}
 	// Notice is a release request (HF-28.9). Cause is "contention", "operator" or, if there is none, empty.
 	Notice struct {
 		Cause, Reason string
 		Deadline      Millis
 		ForMove       bool
+		Principal     string // who set the deadline
 	}
 )
 
@@ -26,7 +30,11 @@ func (t *Table) control(c Command) Result {
 	case c.Kind == "ClearTombstone":
 		return t.clearTombstone(c)
 	case c.Kind == "Freeze":
-		others = append(others, Freeze{c.Namespace, c.Name, c.Reason})
+		since := t.T
+		if exists {
+			since = find(t.Freezes, func(f Freeze) bool { return !slices.Contains(others, f) }).Since
+		}
+		others = append(others, Freeze{c.Namespace, c.Name, c.Reason, since})
 	case !exists:
 		return rejected("NOT_FROZEN")
 	}
@@ -57,23 +65,42 @@ func (t *Table) clearTombstone(c Command) Result {
 	return Result{Outcome: "DONE"}
 }
 
-// freezeBlockers returns the first freeze of the request's first frozen claim, if there is one.
-func (t *Table) freezeBlockers(r *Request) []blockerInfo {
+// firstFreeze returns the request's first frozen claim and its first freeze, or nil.
+func (t *Table) firstFreeze(r *Request) (Claim, *Freeze) {
 	for _, c := range r.named() {
 		for _, f := range t.Freezes {
 			if f.Namespace == r.Session.Namespace && (under(c.Name, f.Prefix) || under(f.Prefix, c.Name) && !isIntention(c.Mode)) {
-				return []blockerInfo{{Blocker: Blocker{Kind: "freeze", Name: c.Name, Mode: c.Mode, Reason: f.Reason}, ending: true}}
+				return c, &f
 			}
 		}
+	}
+	return Claim{}, nil
+}
+
+func (t *Table) freezeBlockers(r *Request) []blockerInfo {
+	if c, f := t.firstFreeze(r); f != nil {
+		return []blockerInfo{{Blocker: Blocker{Kind: "freeze", Name: c.Name, Mode: c.Mode, Reason: f.Reason}, ending: true}}
 	}
 	return nil
 }
 
+// frozen reports whether a freeze stops a request that no parent from before the freeze covers.
+func (t *Table) frozen(r *Request) bool {
+	_, f := t.firstFreeze(r)
+	if f == nil {
+		return false
+	}
+	older := without(r.Parents, func(id int64) bool {
+		return slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.ID == id && g.Since > f.Since })
+	})
+	return t.inheritedToken(&Request{Parents: older, Claims: r.named()}) == 0
+}
+
 // requestRelease executes a RequestRelease whose time limit is c.Wait (HF-28.10).
 func (t *Table) requestRelease(g *Grant, c Command) Result {
-	n := Notice{Cause: "operator", Reason: c.Reason, Deadline: g.Notice.Deadline}
-	if c.Wait > 0 {
-		n.Deadline = atMost(t.T+c.Wait, n.Deadline)
+	n := Notice{Cause: "operator", Reason: c.Reason, Deadline: g.Notice.Deadline, Principal: g.Notice.Principal}
+	if c.Wait > 0 && (n.Deadline == 0 || t.T+c.Wait < n.Deadline) {
+		n.Deadline, n.Principal = t.T+c.Wait, c.Principal
 	}
 	t.notify(g, n)
 	return Result{Outcome: "DONE", Grant: g.info()}

@@ -177,6 +177,8 @@ func (t *Table) grant(r *Request) Result {
 		if c.MaxHold > 0 {
 			g.MaxHoldDeadline = t.T + c.MaxHold
 		}
+		t.inherit(r)
+		t.limitGrant(g, r)
 		if s.Implicit && r.ID == 1 && !slices.ContainsFunc(t.Grants, func(o *Grant) bool { return o.Session == s }) {
 			s.Deadline = t.T + s.TTL
 		}

@@ -6,7 +6,7 @@ func (t *Table) suspension(r *Request, isNew bool) string {
 	switch {
 	case r.Converts != nil && len(r.Claims) == 0:
 		return ""
-	case t.freezeBlockers(r) != nil && t.inheritedToken(&Request{Parents: r.Parents, Claims: r.named()}) == 0:
+	case t.frozen(r):
 		return "freeze"
 	case t.drained(r):
 		return "move"

@@ -40,6 +40,7 @@ type (
 		NotifyContention                             bool
 		Notice                                       Notice
 		Declaration                                  Declaration
+		limit                                        Millis // from a max_hold policy (HF-28.12)
 	}
 	// Tombstone blocks the claims of an uncleanly ended grant during its lock delay (HF-4.11).
 	Tombstone struct {
@@ -66,6 +67,8 @@ type (
 		Suspended                   string       // the reason why it is held back, or empty (HF-4.13)
 		defaults                    LockSettings // from the policy on arrival (HF-28.6)
 		Declaration                 Declaration
+		Since                       Millis
+		inherited                   inheritance // HF-28.12
 	}
 	// Deadlock describes a resolved deadlock (HF-8.5).
 	Deadlock struct {
@@ -136,7 +139,8 @@ func (t *Table) Apply(b Batch) (effects Effects) {
 		if s := t.sessionFor(c); s != nil && s.Ended == "" && s.Principal == c.Principal && c.Kind != "RevokeSession" {
 			s.Deadline = max(s.Deadline, t.T+s.TTL)
 			g, known := t.heldGrant(s, c.Grant), s.dedupEntry(c.Request) != nil || t.pendingRequest(s, c.Request) != nil
-			if c.Kind == "Renew" && g != nil && (c.Request == 0 || c.Request > max(s.Floor, c.Acked) && !known) && t.renewalViolation(g, c) == "" {
+			if c.Kind == "Renew" && g != nil && (c.Request == 0 || c.Request > max(s.Floor, c.Acked) && !known) &&
+				t.deniedRenewal(g, c) == "" && t.renewalViolation(g, c) == "" {
 				g.extendLease(t.T, c)
 			}
 		}

@@ -433,9 +433,9 @@ components:
         minHold:
           title: min_hold
           description: |-
-            Minimum hold time, from 0 to 30 days. If the grant ends sooner, for any reason, its claims stay
-             taken until this long after it was made (HF-28.1). It may exceed `lease` and `max_hold`.
-             Re-entry ignores it. Default: 0.
+            Minimum hold time, from 0 to 30 days. If the grant ends sooner, other than by a revocation, its
+             claims stay taken until this long after it was made (HF-28.1). It may exceed `lease` and
+             `max_hold`, but ends at an operator's deadline (HF-28.12). Re-entry ignores it. Default: 0.
           $ref: '#/components/schemas/google.protobuf.Duration'
         notifyContention:
           type: boolean
@@ -2628,13 +2628,15 @@ components:
           description: |-
             How the interval ended, in the terms of the audit log. Empty if it is still open, and `unknown` if
              the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
-             `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim` or `restored`.
-             A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
+             `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim`, `restored` or
+             `moved`. A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
              `session_ended` or `revoked`.
         revokedBy:
           type: string
           title: revoked_by
-          description: Principal that revoked the grant or its session. Empty if authentication is disabled.
+          description: |-
+            Principal that revoked the grant or its session, or that set the deadline of its release request.
+             Empty if authentication is disabled, and for a wait that a policy change ended.
         reason:
           type: string
           title: reason
@@ -3572,7 +3574,7 @@ components:
           title: max_hold
           description: |-
             Maximum hold time of requests that specify none, from 100 ms to 30 days. A request with a longer
-             `max_hold` or `min_hold` is rejected.
+             `max_hold` or `min_hold` is rejected. It also limits subtree locks above the prefix (HF-28.5).
           $ref: '#/components/schemas/google.protobuf.Duration'
         lockDelay:
           title: lock_delay
@@ -5288,6 +5290,10 @@ components:
           type: boolean
           title: min_hold
           description: True if the tombstone lasts until the end of a minimum hold, and false for a lock delay.
+        principal:
+          type: string
+          title: principal
+          description: Principal that owned the grant. Empty if authentication is disabled.
       title: Tombstone
       additionalProperties: false
       description: |-

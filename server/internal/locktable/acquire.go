@@ -125,6 +125,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
+	spec.inherited = t.inheritedDeadline(&spec)
 	if !t.checkPrevention(&spec, c.WaitLimit) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
@@ -141,6 +142,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
 		noReentry: c.NoReentry, parents: spec.parents, ns: ns, owner: o, suspension: suspension,
 	}
+	r.inherited, r.deadline = spec.inherited, earlier(r.deadline, spec.inherited.due())
 	r.pureConversion = ns.isPureConversion(o, named)
 	r.initEntries(claims, locks)
 	r.initNamedClaims(named)

@@ -23,6 +23,7 @@ const (
 	LeaseNotAllowed
 	MaxHoldNotAllowed
 	MinHoldNotAllowed
+	UpgradeNotAllowed // Numbers[1] is the max_hold of a name below Names[0]
 
 	// For LockOrderViolated (HF-29.2). Names and Numbers have the requested and the held lock and their ranks.
 	RankNotAscending

@@ -46,7 +46,12 @@ func (t *Table) convert(c *Convert) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	t.requestUpgrade(s, c, g, Claim{Name: claim.Name, Mode: c.Mode}, digest)
+	to := Claim{Name: claim.Name, Mode: c.Mode}
+	if t.rejectViolation(t.upgradeViolation(s.namespace, claim, to)) {
+		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		return
+	}
+	t.requestUpgrade(s, c, g, to, digest)
 }
 
 // claimToConvert returns the grant's explicit claim on name. The name may be empty if the grant has
@@ -159,8 +164,8 @@ func (t *Table) upgrade(g *grant, to Claim) {
 // the one that reports the conversion.
 func (t *Table) setClaim(g *grant, to Claim) {
 	t.converted = new(g.tenure())
-	t.removeListener(g)
-	defer t.addListener(g)
+	t.unindexGrant(g)
+	defer t.indexGrant(g)
 	if g.Declaration != nil {
 		g.session().job(g.Declaration).count(g.namedClaims(nil), false, -1)
 	}

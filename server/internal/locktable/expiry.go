@@ -1,5 +1,7 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/policy"
+
 // advanceTime advances cluster time and fires the timers that are due. The batch's renewals are
 // applied first, so they win over an expiry in the same batch (HF-2.8).
 func (t *Table) advanceTime(stamp Millis, commands []Command) {
@@ -83,7 +85,12 @@ func (t *Table) renewBeforeExpiry(c *Renew) {
 			return
 		}
 	}
-	if g := t.grant(c.Grant); g != nil && g.session() == s && !g.isEnding() && t.changeViolation(g, c.Lease, c.MinHold) == nil {
+	g := t.liveGrant(s, c.Grant)
+	if g == nil {
+		return
+	}
+	denied := firstDenied(t.accessOf(c.Sender()), policy.Lock, s.namespace, g.claimsToAuthorize(c))
+	if denied == "" && t.changeViolation(g, c.Lease, c.MinHold) == nil {
 		t.renewLease(g, c.Lease)
 	}
 }

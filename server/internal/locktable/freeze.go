@@ -49,13 +49,15 @@ func (t *Table) firstFreeze(namespace string, named ...Claim) (Claim, *frozenPre
 }
 
 // isFrozen reports whether a freeze stops a request. Re-entry from a nested scope is exempt, because the
-// holder could not finish otherwise.
+// holder could not finish otherwise. The parent must predate the freeze, or a holder could keep moving to a new
+// grant faster than an operator can name the current one.
 func (t *Table) isFrozen(namespace string, named []Claim, parents []GrantID) bool {
-	if _, f := t.firstFreeze(namespace, named...); f == nil {
+	_, f := t.firstFreeze(namespace, named...)
+	if f == nil {
 		return false
 	}
 	for parent := range t.liveGrants(parents) {
-		if parent.covers(named) {
+		if parent.grantedAt <= f.Since && parent.covers(named) {
 			return false
 		}
 	}

@@ -57,6 +57,8 @@ type grantSpec struct {
 	expanded []Claim
 	locks    []*lock // parallel to expanded; nil where the lock does not exist yet
 	parents  []GrantID
+
+	inherited operatorDeadline
 }
 
 // newGrant creates a grant with the next fencing token (HF-5.1). The caller has checked the grant
@@ -70,6 +72,9 @@ func (t *Table) newGrant(spec *grantSpec) *grant {
 	}
 	if spec.Lease > 0 {
 		g.mutableExtras().leaseEnd = t.globals.time + spec.Lease
+	}
+	if d := t.deadlineOf(spec); d.due() != 0 {
+		g.mutableExtras().operatorDeadline = d
 	}
 	if spec.parents != nil {
 		t.nest(g, spec.parents, spec.expanded)
@@ -115,7 +120,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 		}
 		*end, end = n, &h.next
 	}
-	t.addListener(g)
+	t.indexGrant(g)
 	if g.ending == NotEnded {
 		t.setTimers(g)
 	}
@@ -164,7 +169,9 @@ func (t *Table) renewLease(g *grant, lease Millis) {
 // setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See isEnding.
 func (t *Table) setEnding(g *grant, reason EndReason, detail string) {
 	t.store.touch(g.header())
+	t.unindexGrant(g)
 	g.ending = reason
+	t.indexGrant(g)
 	g.setDetail(detail)
 	t.stopTimers(g)
 	if r := g.pendingConvert; r != nil && r.isQueued() {
@@ -221,7 +228,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 		t.addTombstone(g, delay)
 	}
 	blocking := t.blockingOfEnding(g, info.Claims)
-	t.removeListener(g)
+	t.unindexGrant(g)
 	if g.Declaration != nil {
 		g.leaveJob()
 	}

@@ -13,7 +13,7 @@ import (
 func (t *Table) CheckInvariants() error {
 	for _, check := range []func() error{
 		t.checkHash, t.checkSessions, t.checkGrants, t.checkLocks, t.checkOrder, t.checkGraph, t.checkSemaphores, t.checkTimers,
-		t.checkSuspensions, t.checkListeners, t.checkPlacements,
+		t.checkSuspensions, t.checkListeners, t.checkOperatorDeadlines, t.checkPlacements,
 		t.checkPolicy, t.checkTokens, t.checkAccounts, t.checkDeclarations,
 	} {
 		if err := check(); err != nil {

@@ -46,6 +46,33 @@ func (t *Table) checkListeners() error {
 	return nil
 }
 
+// checkOperatorDeadlines verifies the index of deadlines, and that no grant or wait has outlasted its own (HF-28.12).
+func (t *Table) checkOperatorDeadlines() error {
+	surplus := t.deadlineIndex.Len()
+	for _, g := range t.grantsByID() {
+		if !g.isEnding() && g.due() != 0 && g.due() <= t.globals.time {
+			return fmt.Errorf("grant %d has outlasted its deadline %d", g.id, g.due())
+		}
+		for key := range g.deadlineKeys {
+			surplus--
+			if _, found := t.deadlineIndex.Get(key); !found {
+				return fmt.Errorf("the deadline of grant %d is not indexed", g.id)
+			}
+		}
+	}
+	if surplus != 0 {
+		return fmt.Errorf("the index of deadlines has %d stale entries", surplus)
+	}
+	for _, ns := range t.namespacesByName() {
+		for r := ns.order.First; r != nil; r = r.order.Next {
+			if earlier(r.deadline, r.inherited.due()) != r.deadline {
+				return fmt.Errorf("waiter %s can outlast its inherited deadline %d", r.arrival, r.inherited.due())
+			}
+		}
+	}
+	return nil
+}
+
 // checkPlacements verifies that only served namespaces have live sessions, and that nothing is held or can
 // be granted after a revocation (HF-30.3, HF-30.5).
 func (t *Table) checkPlacements() error {

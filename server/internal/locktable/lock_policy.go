@@ -1,6 +1,10 @@
 package locktable
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
 
 // rejectViolation rejects the command and returns true if there is a violation of a lock policy (HF-28.6).
 func (t *Table) rejectViolation(violation *Cause) bool {
@@ -8,6 +12,25 @@ func (t *Table) rejectViolation(violation *Cause) bool {
 		t.rejectBecause(PolicyViolated, violation)
 	}
 	return violation != nil
+}
+
+// lockSettings returns the settings of a named claim. A subtree lock also holds the names below it, so it is
+// subject to their max_hold (HF-28.5).
+func (t *Table) lockSettings(namespace string, c Claim) policy.LockSettings {
+	s := t.auth.Policy.Lock(namespace, c.Name)
+	if c.Mode.Covers(S) {
+		s.MaxHold = earlier(s.MaxHold, t.auth.Policy.MaxHoldBelow(namespace, c.Name))
+	}
+	return s
+}
+
+// upgradeViolation rules out an upgrade to a subtree lock with a shorter max_hold. The grant's deadline cannot
+// be advanced instead, because its holder relies on it (HF-2.6).
+func (t *Table) upgradeViolation(namespace string, from, to Claim) *Cause {
+	if limit := t.lockSettings(namespace, to).MaxHold; limit != t.lockSettings(namespace, from).MaxHold {
+		return newCause(UpgradeNotAllowed, to.Name, 0, limit)
+	}
+	return nil
 }
 
 // applyLockPolicies checks the options of a new grant and fills in their defaults. It returns false if it
@@ -18,7 +41,7 @@ func (t *Table) applyLockPolicies(s *session, named []Claim, o *GrantOptions) bo
 	}
 	var minHold, maxHold, lockDelay Millis
 	for _, c := range named {
-		p := t.auth.Policy.Lock(s.namespace, c.Name)
+		p := t.lockSettings(s.namespace, c)
 		minHold, maxHold, lockDelay = max(minHold, p.MinHold), earlier(maxHold, p.MaxHold), max(lockDelay, p.LockDelay)
 	}
 	o.MinHold = cmp.Or(o.MinHold, min(minHold, cmp.Or(maxHold, minHold)))
@@ -32,7 +55,7 @@ func (t *Table) firstViolation(s *session, named []Claim, o *GrantOptions, check
 		code, ttl = LeaseNotAllowed, o.Lease
 	}
 	for _, c := range named {
-		switch p := t.auth.Policy.Lock(s.namespace, c.Name); {
+		switch p := t.lockSettings(s.namespace, c); {
 		case checkTTL && ttl < p.MinTTL:
 			return newCause(code, c.Name, ttl, p.MinTTL)
 		case checkTTL && p.MaxTTL > 0 && ttl > p.MaxTTL:

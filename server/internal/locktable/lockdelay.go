@@ -18,7 +18,7 @@ type tombstonesByGrant = btree.Map[GrantID, *tombstone]
 func (t *Table) addTombstone(g *grant, delay Millis) {
 	s := g.session()
 	ts := &tombstone{grant: g.id, namespace: s.namespace, principal: s.principal, deadline: t.globals.time + delay}
-	ts.minHold = delay == g.minHoldLeft()
+	ts.minHold = g.ended != RevokedByOperator && delay == g.minHoldLeft()
 	for held := range g.eachHold() {
 		ts.claims = append(ts.claims, t.lockOf(held).claimOf(g, held.mode))
 	}

@@ -8,26 +8,41 @@ package locktable
 //	released after 1 s    blocked until 60 s
 //	expired after 55 s    blocked until 65 s
 //	released after 70 s   no tombstone
+//	revoked after 1 s     blocked until 11 s
 
-// minHoldLeft returns the rest of the grant's minimum hold, or 0.
+// minHoldLeft returns the rest of the grant's minimum hold, or 0. It ends at an operator's deadline.
 func (g *grant) minHoldLeft() Millis {
 	if g.MinHold == 0 {
 		return 0
 	}
-	return max(0, g.grantedAt+g.MinHold-g.table().globals.time)
+	return max(0, earlier(g.grantedAt+g.MinHold, g.due())-g.table().globals.time)
 }
 
 // blockedAfter returns how long the grant's claims would stay blocked if it ended now.
 func (g *grant) blockedAfter(reason EndReason) Millis {
-	if reason.unclean() {
+	switch {
+	case reason == RevokedByOperator:
+		return g.LockDelay
+	case reason.unclean():
 		return max(g.LockDelay, g.minHoldLeft())
+	default:
+		return g.minHoldLeft()
 	}
-	return g.minHoldLeft()
+}
+
+// claimsToAuthorize returns the claims on which a renewal needs the lock action. Only one that lengthens the
+// minimum hold has any, because that outlasts the grant (HF-15.2).
+func (g *grant) claimsToAuthorize(c *Renew) []Claim {
+	if c.MinHold <= g.minHoldLeft() {
+		return nil
+	}
+	return g.namedClaims(nil)
 }
 
 // checkRenewal rejects the command and returns false if the grant may not have the new durations.
 func (t *Table) checkRenewal(g *grant, c *Renew) bool {
-	return !t.rejectViolation(t.changeViolation(g, c.Lease, c.MinHold)) &&
+	return t.requireLock(&c.Caller, g.session().namespace, g.claimsToAuthorize(c)) &&
+		!t.rejectViolation(t.changeViolation(g, c.Lease, c.MinHold)) &&
 		(c.MinHold == 0 || t.checkQuotas(&g.session().tenant, Usage{Bytes: g.missingReservation()}))
 }
 

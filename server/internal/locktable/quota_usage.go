@@ -177,7 +177,7 @@ func (r *request) bytes() int64 {
 			n += semaphoreSize
 		}
 	}
-	return int64(n)
+	return int64(n) + r.inherited.notice.bytes()
 }
 
 func (entry *dedupEntry) bytes() int64 {

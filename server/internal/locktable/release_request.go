@@ -19,6 +19,7 @@ type ReleaseNotice struct {
 	ForMove    bool // the operator is moving the namespace, so there is no Reason (HF-30.4)
 	Reason     string
 	Deadline   Millis // cluster time at which the grant is revoked; 0 means never
+	Principal  string // who set the deadline; empty without one
 }
 
 var contentionNotice = &ReleaseNotice{}
@@ -27,7 +28,7 @@ func (n *ReleaseNotice) bytes() int64 {
 	if n == nil {
 		return 0
 	}
-	return int64(len(n.Reason))
+	return int64(len(n.Reason) + len(n.Principal))
 }
 
 // requestRelease records an operator's request. An earlier deadline stays in effect.
@@ -41,10 +42,10 @@ func (t *Table) requestRelease(c *RequestRelease) {
 	}
 	notice := &ReleaseNotice{ByOperator: true, Reason: strings.Clone(c.Reason)}
 	if c.RevokeAfter > 0 {
-		notice.Deadline = t.globals.time + c.RevokeAfter
+		notice.Deadline, notice.Principal = t.globals.time+c.RevokeAfter, strings.Clone(c.Principal)
 	}
-	if g.notice != nil {
-		notice.Deadline = earlier(notice.Deadline, g.notice.Deadline)
+	if g.notice != nil && earlier(notice.Deadline, g.notice.Deadline) == g.notice.Deadline {
+		notice.Deadline, notice.Principal = g.notice.Deadline, g.notice.Principal
 	}
 	if g.notice == nil || *g.notice != *notice {
 		t.setNotice(g, notice)
@@ -59,19 +60,15 @@ func earlier(a, b Millis) Millis { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // finalDeadline returns when the grant ends regardless of renewals, or 0. Its maximum hold time and the
 // deadline of its release request share a timer.
-func (g *grant) finalDeadline() Millis {
-	if g.notice == nil {
-		return g.maxHoldEnd()
-	}
-	return earlier(g.maxHoldEnd(), g.notice.Deadline)
-}
+func (g *grant) finalDeadline() Millis { return earlier(g.maxHoldEnd(), g.due()) }
 
 func (t *Table) setNotice(g *grant, notice *ReleaseNotice) {
-	t.removeListener(g)
+	t.unindexGrant(g)
 	t.store.touch(g.header())
 	s := g.session()
 	s.tenant.chargeBytes(notice.bytes() - g.notice.bytes())
 	g.mutableExtras().notice = notice
+	t.indexGrant(g)
 	t.setTimers(g)
 	info := t.grantInfo(g)
 	t.emit(Event{
@@ -261,6 +258,7 @@ func (e *encoder) releaseNotice(n *ReleaseNotice) {
 		e.bool(n.ForMove)
 		e.string(n.Reason)
 		e.int(n.Deadline)
+		e.string(n.Principal)
 	}
 }
 
@@ -268,5 +266,5 @@ func (d *decoder) releaseNotice() *ReleaseNotice {
 	if !d.extension(extReleaseNotice) {
 		return nil
 	}
-	return &ReleaseNotice{d.bool(), d.bool(), d.string(), d.int()}
+	return &ReleaseNotice{d.bool(), d.bool(), d.string(), d.int(), d.string()}
 }

@@ -136,8 +136,8 @@ type grantExtras struct {
 	leaseEnd Millis
 	detail   string
 	parents  []GrantID // ascending, never modified; may include grants that have ended (HF-5.4)
-	notice   *ReleaseNotice
-	reserved int64 // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
+	reserved int64     // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
+	operatorDeadline
 
 	// Derived.
 	pendingConvert *request  // the grant's waiting conversion, if any
@@ -150,7 +150,7 @@ var noExtras grantExtras
 // isDefault reports whether no field is set.
 func (x *grantExtras) isDefault() bool {
 	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.detail == "" &&
-		x.parents == nil && x.notice == nil && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil
+		x.parents == nil && x.operatorDeadline == operatorDeadline{} && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil
 }
 
 // mutableExtras returns the grant's own extras and allocates them if necessary.
@@ -166,9 +166,9 @@ func (g *grant) session() *session { return g.owner.session }
 // maxHoldEnd returns the grant's max-hold deadline, or 0 if it has none.
 func (g *grant) maxHoldEnd() Millis {
 	if g.MaxHold <= 0 {
-		return 0
+		return g.limit
 	}
-	return g.grantedAt + g.MaxHold
+	return earlier(g.grantedAt+g.MaxHold, g.limit)
 }
 
 // token returns the current fencing token (HF-6.1).
@@ -215,6 +215,8 @@ type request struct {
 	starved        bool      // promoted after reaching the pass limit (HF-4.6)
 	overtakers     []Index   // arrivals of the distinct requests that overtook it
 	groups         []string  // of the sender, for checking the request against a new policy; never modified
+
+	inherited operatorDeadline // on arrival, because the request keeps its place if those grants end (HF-28.12)
 
 	abortOutcome Outcome // set by abortWait, along with the next two fields
 	ended        EndReason

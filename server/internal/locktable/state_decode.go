@@ -192,7 +192,7 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	extras.detail = d.string()
 	extras.GrantOptions = d.grantOptions()
 	extras.parents = d.parents()
-	extras.notice = d.releaseNotice()
+	extras.operatorDeadline = d.operatorDeadline()
 	if d.extension(extReserved) {
 		extras.reserved = d.int()
 	}
@@ -233,6 +233,7 @@ func (r *request) decode(d *decoder) SessionID {
 	if d.extension(extGroups) {
 		r.groups = d.strings()
 	}
+	r.inherited = d.operatorDeadline()
 	return sessionID
 }
 

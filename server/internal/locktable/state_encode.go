@@ -207,7 +207,7 @@ func (g *grant) encode(to []byte) []byte {
 	e.string(g.detail)
 	e.grantOptions(&g.GrantOptions)
 	e.parents(g.parents)
-	e.releaseNotice(g.notice)
+	e.operatorDeadline(g.operatorDeadline)
 	if e.extension(extReserved, g.reserved != 0) {
 		e.int(g.reserved)
 	}
@@ -247,6 +247,7 @@ func (r *request) encode(to []byte) []byte {
 	if e.extension(extGroups, len(r.groups) > 0) {
 		e.strings(r.groups)
 	}
+	e.operatorDeadline(r.inherited)
 	return e
 }
 

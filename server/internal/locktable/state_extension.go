@@ -49,6 +49,7 @@ const (
 	extCause
 	extCapacity
 	extReserved
+	extHoldLimit
 
 	firstUnknownTag
 )

@@ -166,7 +166,7 @@ func replayGoldenOperatorLog(t *testing.T) *Table {
 	held.GrantOptions = GrantOptions{Lease: 5000, MaxHold: 60_000, MinHold: 7000, LockDelay: 8000, Metadata: "job", NotifyContention: true}
 	parent := f.mustApply(t, held, Granted).Grant.ID
 	f.mustApply(t, &Renew{Caller: f.caller(1, 100), Grant: parent, Lease: 6000, MinHold: 9000}, Done)
-	f.mustApply(t, &RequestRelease{Grant: parent, Reason: "deploy", RevokeAfter: 30_000}, Done)
+	f.mustApply(t, &RequestRelease{Principal: policy.AdminPrincipal, Grant: parent, Reason: "deploy", RevokeAfter: 30_000}, Done)
 	for _, want := range []Outcome{Granted, Queued} {
 		child := acquire(1, exclusive("limited/a/x"))
 		child.Parents = []GrantRef{{parent, 1}}

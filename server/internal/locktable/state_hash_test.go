@@ -30,7 +30,8 @@ var derivedFields = map[string][]string{
 func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
 		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{cause: &Cause{}}},
-		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{notice: &ReleaseNotice{}}}, &request{session: &session{}},
+		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{operatorDeadline: operatorDeadline{notice: &ReleaseNotice{}}}},
+		&request{session: &session{}, inherited: operatorDeadline{notice: &ReleaseNotice{}}},
 		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{}, &storedPolicy{}, &storedToken{}, &frozenPrefix{},
 		&storedPlacement{}, &storedDirectoryRecord{},
 	} {

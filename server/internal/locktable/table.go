@@ -3,6 +3,8 @@ package locktable
 import (
 	"strings"
 
+	"github.com/tidwall/btree"
+
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
@@ -69,6 +71,8 @@ type Table struct {
 	freezeCount int
 	listeners   listenerIndex
 
+	deadlineIndex *btree.BTreeG[deadlineKey]
+
 	draining  map[string]PlacementState // the namespaces that are Draining or Revoking
 	directory map[string]*storedDirectoryRecord
 
@@ -133,6 +137,8 @@ func newTable(tuning Tuning) *Table {
 		draining:   map[string]PlacementState{},
 		directory:  map[string]*storedDirectoryRecord{},
 		listeners:  listenerIndex{map[listenerKey]map[*grant]bool{}, map[listenerKey]bool{}},
+
+		deadlineIndex: newDeadlineIndex(),
 	}
 	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
 	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }

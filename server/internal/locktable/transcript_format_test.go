@@ -142,6 +142,7 @@ func formatLimit(r locktable.Result) string {
 
 var violatedFields = map[locktable.CauseCode]string{
 	locktable.TTLNotAllowed: "ttl", locktable.LeaseNotAllowed: "lease", locktable.MaxHoldNotAllowed: "max_hold", locktable.MinHoldNotAllowed: "min_hold",
+	locktable.UpgradeNotAllowed: "mode",
 }
 
 func formatCause(r locktable.Result) string {
@@ -233,7 +234,8 @@ func formatEvent(e locktable.Event) string {
 	case locktable.EventGrantEnded:
 		return fmt.Sprintf("%s of %s ended%s", g, owner(e.Session, e.Owner), formatEnd(e.Ended, e.Detail))
 	case locktable.EventReleaseRequested:
-		return fmt.Sprintf("%s of %s is asked to release %+v", g, owner(e.Session, e.Owner), *e.Grant.Notice)
+		notice := strings.Replace(fmt.Sprintf("%+v", *e.Grant.Notice), " Principal:}", "}", 1)
+		return fmt.Sprintf("%s of %s is asked to release %s", g, owner(e.Session, e.Owner), notice)
 	case locktable.EventSessionEnded:
 		return owner(e.Session, "") + " ended" + formatEnd(e.Ended, e.Detail)
 	case locktable.EventDeadlock:

@@ -145,6 +145,8 @@ type TombstoneView struct {
 	Take    uint32
 	Until   Millis
 	MinHold bool // Until is the end of a minimum hold, not of a lock delay
+
+	Principal string // of the grant
 }
 
 // Lock describes one lock. The view of an unused name has only Name and Freeze set.
@@ -172,7 +174,9 @@ func (l *lock) view() LockView {
 		}
 		for _, c := range h.claims {
 			if c.Name == l.name {
-				v.Tombstones = append(v.Tombstones, TombstoneView{Grant: h.grant, Mode: c.Mode, Take: c.Take, Until: h.deadline, MinHold: h.minHold})
+				v.Tombstones = append(v.Tombstones, TombstoneView{
+					Grant: h.grant, Mode: c.Mode, Take: c.Take, Until: h.deadline, MinHold: h.minHold, Principal: h.principal,
+				})
 			}
 		}
 	}

@@ -113,10 +113,12 @@ func (t *Table) grantQueuedAcquire(r *request) Result {
 		return Result{Outcome: Granted, Grant: t.grantInfo(g)}
 	}
 	s := r.session
-	g = t.newGrant(&grantSpec{
+	spec := grantSpec{
 		GrantOptions: r.GrantOptions, owner: r.owner, named: r.named, expanded: claims, locks: locks,
 		parents: r.parents,
-	})
+	}
+	spec.inherited = r.inherited.orEarlier(t.inheritedDeadline(&spec))
+	g = t.newGrant(&spec)
 	t.startImplicitTTL(s, r.id)
 	return Result{Outcome: Granted, Grant: t.grantInfo(g)}
 }

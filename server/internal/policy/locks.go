@@ -58,6 +58,12 @@ func (p *Policy) Lock(namespace, name string) (s LockSettings) {
 	}
 }
 
+// MaxHoldBelow returns the smallest max_hold of the entries whose prefix is below a lock name, or 0.
+func (p *Policy) MaxHoldBelow(namespace, name string) int64 {
+	own, shared := p.maxHoldBelow[[2]string{namespace, name}], p.maxHoldBelow[[2]string{Wildcard, name}]
+	return min(cmp.Or(own, shared), cmp.Or(shared, own))
+}
+
 // inherit fills in the fields that are not set. from may be nil.
 func (s *LockSettings) inherit(from *LockSettings) {
 	if from == nil {
@@ -75,11 +81,18 @@ func (s *LockSettings) inherit(from *LockSettings) {
 // inherited ones.
 func (p *Policy) compileLocks() *Error {
 	p.locks = map[string]map[string]*LockSettings{}
+	p.maxHoldBelow = map[[2]string]int64{}
 	for i, l := range p.document.Locks {
 		if p.locks[l.Namespace] == nil {
 			p.locks[l.Namespace] = map[string]*LockSettings{}
 		}
 		p.locks[l.Namespace][l.Prefix] = &p.document.Locks[i].LockSettings
+		for end := range len(l.Prefix) {
+			if l.Prefix[end] == '/' && l.MaxHold > 0 {
+				ancestor := [2]string{l.Namespace, l.Prefix[:end]}
+				p.maxHoldBelow[ancestor] = min(l.MaxHold, cmp.Or(p.maxHoldBelow[ancestor], l.MaxHold))
+			}
+		}
 	}
 	return checkList("locks", p.document.Locks, MaxLockPolicies, func(l LockPolicy) *Error {
 		s := p.Lock(l.Namespace, l.Prefix)

@@ -23,6 +23,7 @@ type Policy struct {
 	namespaceQuotas map[string]Quota
 	principalQuotas map[string]Quota
 	locks           map[string]map[string]*LockSettings // by namespace and prefix
+	maxHoldBelow    map[[2]string]int64                 // by namespace and ancestor of a prefix
 }
 
 // role is a compiled Role.

@@ -184,6 +184,7 @@ func FromEffects(fx locktable.Effects) model.Effects {
 
 var violatedFields = map[locktable.CauseCode]string{
 	locktable.TTLNotAllowed: "ttl", locktable.LeaseNotAllowed: "lease", locktable.MaxHoldNotAllowed: "max_hold", locktable.MinHoldNotAllowed: "min_hold",
+	locktable.UpgradeNotAllowed: "mode",
 }
 
 // FromResult converts a lock table result to the model's representation.
@@ -226,7 +227,7 @@ func noticeFromTable(n *locktable.ReleaseNotice) model.Notice {
 	case n == nil:
 		return model.Notice{}
 	case n.ByOperator:
-		return model.Notice{Cause: "operator", Reason: n.Reason, Deadline: n.Deadline, ForMove: n.ForMove}
+		return model.Notice{Cause: "operator", Reason: n.Reason, Deadline: n.Deadline, ForMove: n.ForMove, Principal: n.Principal}
 	}
 	return model.Notice{Cause: "contention"}
 }

@@ -104,7 +104,7 @@ func lockInModel(m *model.Table, namespace, name string) string {
 			waiters++
 			converts, explicit := requestedClaims(r)
 			fmt.Fprintf(&b, waiterFormat, locktable.Index(r.Arrival), formatOwner(r.Owner), r.ID, mode, m.Position(r, name),
-				r.Command.Priority, r.WaitDeadline-r.Command.Wait, r.WaitDeadline, r.Command.Metadata, converts, explicit)
+				r.Command.Priority, r.Since, r.WaitDeadline, r.Command.Metadata, converts, explicit)
 		}
 	}
 	for _, g := range m.Tombstones {

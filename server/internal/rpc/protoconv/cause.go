@@ -22,6 +22,11 @@ func causeError(c *locktable.Cause) *v1.Error {
 		return violationError("max_hold", c)
 	case locktable.MinHoldNotAllowed:
 		return violationError("min_hold", c)
+	case locktable.UpgradeNotAllowed:
+		detail := apierror.Invalid("mode", "the upgrade would hold names below "+name+" that have a max_hold of "+
+			formatLimit(time.Duration(n[1])*time.Millisecond), "")
+		detail.Hint = "acquire the lock in this mode instead of upgrading it"
+		return detail
 	case locktable.RankNotAscending:
 		return apierror.New(apierror.LockOrderViolated,
 			fmt.Sprintf("%s (rank %d) requested while holding %s (rank %d)", name, n[0], c.Names[1], n[1]))

@@ -14,6 +14,7 @@ func TestEveryCauseHasMessage(t *testing.T) {
 		locktable.LeaseNotAllowed:        "lease: 2ms is not allowed by the lock policy of a",
 		locktable.MaxHoldNotAllowed:      "max_hold: 2ms is not allowed by the lock policy of a",
 		locktable.MinHoldNotAllowed:      "min_hold: 2ms is not allowed by the lock policy of a",
+		locktable.UpgradeNotAllowed:      "names below a that have a max_hold of 3ms",
 		locktable.RankNotAscending:       "a (rank 2) requested while holding b (rank 3)",
 		locktable.MixedDeclarations:      "is part of another declaration",
 		locktable.DeclarationIDInUse:     "its ID is in use with other claims",

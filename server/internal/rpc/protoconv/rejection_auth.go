@@ -26,6 +26,8 @@ func deniedOperation(a Applied) string {
 		return "lock any name in namespace " + a.Namespace
 	case *locktable.Acquire, *locktable.Convert:
 		return fmt.Sprintf("lock %s in namespace %s", cmp.Or(a.Name, "a requested name"), a.Namespace) // a replay has no name
+	case *locktable.Renew:
+		return fmt.Sprintf("lengthen the minimum hold of grant %d, which requires the lock action on its names", c.Grant)
 	case *locktable.RevokeGrant:
 		return fmt.Sprintf("revoke grant %d, or the grant does not exist", c.Grant)
 	case *locktable.RequestRelease:

@@ -30,7 +30,7 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 		out.Tombstones = append(out.Tombstones, &v1.Tombstone{
 			GrantId: int64(tombstone.Grant), Mode: modes[tombstone.Mode], ExpiresIn: toDuration(max(tombstone.Until-now, 0)),
 			MinHold: tombstone.MinHold,
-			Take:    tombstone.Take,
+			Take:    tombstone.Take, Principal: tombstone.Principal,
 		})
 	}
 	return out

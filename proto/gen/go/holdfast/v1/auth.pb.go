@@ -367,7 +367,7 @@ type LockPolicy struct {
 	// Minimum hold time of requests that specify none, up to 30 days.
 	MinHold *durationpb.Duration `protobuf:"bytes,5,opt,name=min_hold,json=minHold,proto3" json:"min_hold,omitempty"`
 	// Maximum hold time of requests that specify none, from 100 ms to 30 days. A request with a longer
-	// `max_hold` or `min_hold` is rejected.
+	// `max_hold` or `min_hold` is rejected. It also limits subtree locks above the prefix (HF-28.5).
 	MaxHold *durationpb.Duration `protobuf:"bytes,6,opt,name=max_hold,json=maxHold,proto3" json:"max_hold,omitempty"`
 	// Lock delay of requests that specify none, up to 60 s.
 	LockDelay *durationpb.Duration `protobuf:"bytes,7,opt,name=lock_delay,json=lockDelay,proto3" json:"lock_delay,omitempty"`

@@ -391,11 +391,12 @@ type HistoryInterval struct {
 	Duration *durationpb.Duration `protobuf:"bytes,6,opt,name=duration,proto3" json:"duration,omitempty"`
 	// How the interval ended, in the terms of the audit log. Empty if it is still open, and `unknown` if
 	// the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
-	// `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim` or `restored`.
-	// A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
+	// `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim`, `restored` or
+	// `moved`. A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
 	// `session_ended` or `revoked`.
 	Result string `protobuf:"bytes,7,opt,name=result,proto3" json:"result,omitempty"`
-	// Principal that revoked the grant or its session. Empty if authentication is disabled.
+	// Principal that revoked the grant or its session, or that set the deadline of its release request.
+	// Empty if authentication is disabled, and for a wait that a policy change ended.
 	RevokedBy string `protobuf:"bytes,8,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
 	// The operator's reason for the revocation.
 	Reason string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`

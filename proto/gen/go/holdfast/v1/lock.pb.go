@@ -616,9 +616,9 @@ type AcquireRequest struct {
 	// parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
 	// ignored.
 	Parents []*GrantRef `protobuf:"bytes,19,rep,name=parents,proto3" json:"parents,omitempty"`
-	// Minimum hold time, from 0 to 30 days. If the grant ends sooner, for any reason, its claims stay
-	// taken until this long after it was made (HF-28.1). It may exceed `lease` and `max_hold`.
-	// Re-entry ignores it. Default: 0.
+	// Minimum hold time, from 0 to 30 days. If the grant ends sooner, other than by a revocation, its
+	// claims stay taken until this long after it was made (HF-28.1). It may exceed `lease` and
+	// `max_hold`, but ends at an operator's deadline (HF-28.12). Re-entry ignores it. Default: 0.
 	MinHold *durationpb.Duration `protobuf:"bytes,20,opt,name=min_hold,json=minHold,proto3" json:"min_hold,omitempty"`
 	// If true, the holder gets a release request when another owner starts to wait for the grant, or
 	// is already waiting when it is made (HF-28.9). Re-entry ignores it. Default: false.
@@ -2627,7 +2627,9 @@ type Tombstone struct {
 	// Time until the tombstone expires.
 	ExpiresIn *durationpb.Duration `protobuf:"bytes,3,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
 	// True if the tombstone lasts until the end of a minimum hold, and false for a lock delay.
-	MinHold       bool `protobuf:"varint,4,opt,name=min_hold,json=minHold,proto3" json:"min_hold,omitempty"`
+	MinHold bool `protobuf:"varint,4,opt,name=min_hold,json=minHold,proto3" json:"min_hold,omitempty"`
+	// Principal that owned the grant. Empty if authentication is disabled.
+	Principal     string `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2695,6 +2697,13 @@ func (x *Tombstone) GetMinHold() bool {
 		return x.MinHold
 	}
 	return false
+}
+
+func (x *Tombstone) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
 }
 
 // WatchLocksRequest selects the lock events to stream.
@@ -3480,14 +3489,15 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bdeferred\x18( \x01(\bR\bdeferred\x12\x1c\n" +
 	"\tprincipal\x18\f \x01(\tR\tprincipal\x12)\n" +
 	"\x10session_metadata\x18\r \x01(\tR\x0fsessionMetadata\x12\x16\n" +
-	"\x06frozen\x18\x0e \x01(\bR\x06frozen\"\xb6\x01\n" +
+	"\x06frozen\x18\x0e \x01(\bR\x06frozen\"\xd4\x01\n" +
 	"\tTombstone\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n" +
 	"\x04take\x18\x14 \x01(\rR\x04take\x128\n" +
 	"\n" +
 	"expires_in\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\x12\x19\n" +
-	"\bmin_hold\x18\x04 \x01(\bR\aminHold\"a\n" +
+	"\bmin_hold\x18\x04 \x01(\bR\aminHold\x12\x1c\n" +
+	"\tprincipal\x18\x05 \x01(\tR\tprincipal\"a\n" +
 	"\x11WatchLocksRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +

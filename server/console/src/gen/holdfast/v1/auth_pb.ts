@@ -257,7 +257,7 @@ export type LockPolicy = Message<"holdfast.v1.LockPolicy"> & {
 
   /**
    * Maximum hold time of requests that specify none, from 100 ms to 30 days. A request with a longer
-   * `max_hold` or `min_hold` is rejected.
+   * `max_hold` or `min_hold` is rejected. It also limits subtree locks above the prefix (HF-28.5).
    *
    * @generated from field: google.protobuf.Duration max_hold = 6;
    */

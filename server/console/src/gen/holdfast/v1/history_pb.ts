@@ -215,8 +215,8 @@ export type HistoryInterval = Message<"holdfast.v1.HistoryInterval"> & {
   /**
    * How the interval ended, in the terms of the audit log. Empty if it is still open, and `unknown` if
    * the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
-   * `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim` or `restored`.
-   * A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
+   * `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim`, `restored` or
+   * `moved`. A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
    * `session_ended` or `revoked`.
    *
    * @generated from field: string result = 7;
@@ -224,7 +224,8 @@ export type HistoryInterval = Message<"holdfast.v1.HistoryInterval"> & {
   result: string;
 
   /**
-   * Principal that revoked the grant or its session. Empty if authentication is disabled.
+   * Principal that revoked the grant or its session, or that set the deadline of its release request.
+   * Empty if authentication is disabled, and for a wait that a policy change ended.
    *
    * @generated from field: string revoked_by = 8;
    */
