@@ -27,7 +27,7 @@ func (l *Log) Append(appended time.Time, commands []locktable.Command, effects *
 		e := &effects.Events[i]
 		var revoker string
 		if e.Ended == locktable.RevokedByOperator {
-			revoker = l.revoker(e, commands)
+			revoker = l.revoker(effects.Events[i:], commands)
 		}
 		l.derive(e, revoker)
 	}
@@ -61,8 +61,15 @@ func (l *Log) Restored(index uint64, now locktable.Millis) {
 // stood still in between.
 func (m mark) wallAt(cluster locktable.Millis) int64 { return m.Wall - (m.Cluster-cluster)*1000 }
 
-// revoker returns the principal whose revocation caused an event.
-func (l *Log) revoker(e *locktable.Event, commands []locktable.Command) string {
+// revoker returns the principal whose revocation caused the first of the events.
+func (l *Log) revoker(events []locktable.Event, commands []locktable.Command) string {
+	e := &events[0]
+	if e.Converts != 0 && len(events) > 1 && events[1].Kind == locktable.EventGrantEnded && events[1].Grant.ID == e.Converts {
+		e = &events[1] // a conversion is cancelled just before its grant ends (HF-2.3a)
+	}
+	if n := e.Grant.Notice; n != nil && n.Deadline != 0 && n.Deadline <= l.at.Cluster {
+		return n.Principal
+	}
 	var command locktable.Command
 	if int(e.At.Offset) < len(commands) {
 		command = commands[e.At.Offset]

@@ -50,6 +50,19 @@ func TestRevokerOfLargeSession(t *testing.T) {
 	n.want(Query{Name: "many/1499"}, "3-5 a holds [many/1499:X] revoked operator runaway")
 }
 
+// HF-20.1: the revoker is the operator who set the deadline, not one who repeated the request.
+func TestRevokerOfReleaseRequest(t *testing.T) {
+	n := newNode(t)
+	a, b := n.session("a"), n.session("b")
+	grant := n.acquire(a, lt.S, "db")
+	n.acquire(b, lt.S, "db")
+	n.apply(&lt.Convert{Caller: a, Grant: grant, Mode: lt.X, WaitLimit: 60_000})
+	n.apply(&lt.RequestRelease{Principal: "first", Groups: admins, Grant: grant, Reason: "deploy", RevokeAfter: 2000})
+	n.apply(&lt.RequestRelease{Principal: "second", Groups: admins, Grant: grant, Reason: "deploy", RevokeAfter: 9000})
+	n.apply()
+	n.want(Query{Name: "db"}, "4-9 a holds [db:S] revoked first deploy", "5- b holds [db:S]", "6-9 a waits [db:X] cancelled first deploy")
+}
+
 func (n *node) acquireMany(caller lt.Caller, count int, metadata string) {
 	var commands []lt.Command
 	for i := range count {
