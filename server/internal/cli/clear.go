@@ -30,9 +30,7 @@ shorter lock delay of the same grant, so make sure that its holder has stopped.`
 }
 
 func (a *app) clearTombstones(ctx context.Context, name string, lockDelays bool) error {
-	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
-		return n.locks.GetLock(ctx, &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace})
-	})
+	res, err := a.getLock(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
@@ -152,6 +153,7 @@ func (a *app) applyPolicy(ctx context.Context, current *holdfastv1.GetPolicyResp
 		}
 		if res.GetRevision() != change.Revision {
 			change.Revision, change.Applied, status = res.GetRevision(), true, "applied"
+			a.noteNewMaxHolds(current.GetPolicy(), desired)
 		}
 	}
 	if a.format == outputJSON {
@@ -159,4 +161,18 @@ func (a *app) applyPolicy(ctx context.Context, current *holdfastv1.GetPolicyResp
 	}
 	_, err = fmt.Fprintf(a.stdout, "%s%s revision=%d\n", change.Diff, status, change.Revision)
 	return err
+}
+
+// noteNewMaxHolds points out the limits that current holders escape, because they rely on their deadlines (HF-28.5).
+func (a *app) noteNewMaxHolds(before, after *holdfastv1.Policy) {
+	for _, l := range after.GetLocks() {
+		known := slices.ContainsFunc(before.GetLocks(), func(old *holdfastv1.LockPolicy) bool {
+			return old.GetNamespace() == l.GetNamespace() && old.GetPrefix() == l.GetPrefix() &&
+				old.GetMaxHold() != nil && old.GetMaxHold().AsDuration() <= l.GetMaxHold().AsDuration()
+		})
+		if l.GetMaxHold() != nil && !known && a.format == outputText {
+			fmt.Fprintf(a.stderr, "note: the new max_hold of %s does not apply to current holders; limit them with: holdfast request-release --revoke-after %s\n",
+				formatPrefix(l.GetPrefix()), formatDuration(l.GetMaxHold()))
+		}
+	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func newRequestReleaseCommand(a *app) *cobra.Command {
-	var all bool
+	var all, wait bool
 	var grant string
 	var revokeAfter time.Duration
 	request := &holdfastv1.RequestReleaseRequest{}
@@ -26,13 +26,18 @@ func newRequestReleaseCommand(a *app) *cobra.Command {
 With --revoke-after, the cluster revokes each grant that is still held by then. A request
 cannot be withdrawn, and its deadline cannot be postponed.
 
-Later grants are not affected. Run 'holdfast freeze' first to prevent them.`,
-		Example: `  holdfast request-release db --reason "schema migration" --revoke-after 2m
+Run 'holdfast freeze' first to keep new holders out. With --revoke-after, the command
+lists what would still block PREFIX after the deadline, and then exits with 1. With
+--wait, it exits with 0 only once PREFIX is free, including its lock delays.`,
+		Example: `  holdfast request-release db --reason "schema migration" --revoke-after 2m --wait
   holdfast request-release --grant 35-7301948265530412877`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("revoke-after") && revokeAfter == 0 {
 				return usageError("to end a grant immediately, use: holdfast revoke grant", "--revoke-after must be at least 100ms")
+			}
+			if wait && (revokeAfter == 0 || cmd.Flags().Changed("grant")) {
+				return usageError("", "--wait needs --revoke-after, and PREFIX or --all")
 			}
 			request.Namespace, request.RevokeAfter = a.namespace, optionalDuration(revokeAfter)
 			ctx, stop := cancelOnInterrupt(cmd.Context())
@@ -50,7 +55,7 @@ Later grants are not affected. Run 'holdfast freeze' first to prevent them.`,
 				if strings.HasSuffix(prefix, "*") {
 					return usageError("use a lock name, which matches itself and all names below it", "prefix: %q ends with *", prefix)
 				}
-				return a.requestReleases(ctx, c, prefix, request)
+				return (&drain{app: a, conn: c, prefix: prefix, request: request, asked: map[int64]bool{}}).run(ctx, wait)
 			}
 			if all || len(args) > 0 {
 				return usageError("", "--grant cannot be combined with PREFIX or --all")
@@ -60,60 +65,30 @@ Later grants are not affected. Run 'holdfast freeze' first to prevent them.`,
 				return err
 			}
 			request.GrantId, request.SessionId = ref.GrantID, ref.SessionID
-			return a.requestRelease(ctx, c, request)
+			res, err := a.requestRelease(ctx, c, request)
+			if err != nil || revokeAfter == 0 {
+				return err
+			}
+			return a.checkSuccessors(ctx, res.GetGrant(), ref.SessionID, res.GetStamp(), res.GetStamp().GetTimeMs()+revokeAfter.Milliseconds())
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "ask every holder in the namespace")
 	cmd.Flags().StringVar(&grant, "grant", "", "ask only the holder of this grant `reference`")
 	cmd.Flags().StringVar(&request.Reason, "reason", "", "explanation sent to the holders")
 	cmd.Flags().DurationVar(&revokeAfter, "revoke-after", 0, "revoke the grants after this time (100ms to 30d; default: never)")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the names are free")
 	return cmd
 }
 
-func (a *app) requestRelease(ctx context.Context, c *rpcClient, request *holdfastv1.RequestReleaseRequest) error {
+func (a *app) requestRelease(ctx context.Context, c *rpcClient, request *holdfastv1.RequestReleaseRequest) (*holdfastv1.RequestReleaseResponse, error) {
 	res, err := callWithRetry(ctx, c, a.timeout, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.RequestReleaseResponse, error) {
 		return n.admin.RequestRelease(ctx, request)
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.printResult(res, "requested release of %s grant=%s%s", formatClaimsShort(res.GetGrant().GetClaims()),
+	return res, a.printResult(res, "requested release of %s grant=%s%s", formatClaimsShort(res.GetGrant().GetClaims()),
 		grantRef(request.GetGrantId(), request.GetSessionId()), formatRevocation(res.GetGrant(), res.GetStamp()))
-}
-
-// requestReleases sends the request to each holder under a prefix. One failure does not stop the others,
-// because a caller with partial access is also denied a grant that has just ended (HF-15.2).
-func (a *app) requestReleases(ctx context.Context, c *rpcClient, prefix string, request *holdfastv1.RequestReleaseRequest) error {
-	listed, err := a.fetchLocks(ctx, &holdfastv1.ListLocksRequest{Namespace: a.namespace, Prefix: prefix}, 0)
-	if err != nil {
-		return err
-	}
-	var incomplete error
-	seen := map[int64]bool{}
-	for _, l := range listed.GetLocks() {
-		for _, h := range l.GetHolders() {
-			if !h.GetImplied() && len(l.GetHolders()) < int(l.GetHoldersTotal()) {
-				incomplete = exitErrorf(exitFailed, "run the command again once they have released it",
-					"only the first %d holders of %s were asked", len(l.GetHolders()), printable(l.GetName()))
-			}
-			if request.GrantId, request.SessionId = h.GetGrant().GetId(), h.GetSessionId(); seen[request.GetGrantId()] {
-				continue
-			}
-			seen[request.GetGrantId()] = true
-			err := a.requestRelease(ctx, c, request)
-			if reason := errorDetail(err).GetReason(); reason == holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
-				incomplete = err
-			} else if err != nil && reason != holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER {
-				return err
-			}
-		}
-	}
-	if len(seen) == 0 && prefix == "" {
-		fmt.Fprintln(a.stderr, "no holders", a.inNamespace())
-	} else if len(seen) == 0 {
-		fmt.Fprintln(a.stderr, "no holders at or below", printable(prefix), a.inNamespace())
-	}
-	return incomplete
 }
 
 // formatRevocation returns ", revoked in 5s" if the grant's release request has a deadline.
