@@ -15,6 +15,16 @@ const maxRounds = 2000
 // remains, so a lost wakeup or an undetected deadlock cannot hide behind a timeout.
 func (w *world) finishWaiters() {
 	w.logf("the operator lifts all holds, and the holders finish")
+	for round := 0; len(w.waiters) > 0; round++ {
+		if round == maxRounds || !w.backlog && !w.liftHolds() && !w.releaseIdleGrants() && !w.advanceToNextDeadline() {
+			failf("%d requests wait although every holder that can finish has finished:\n%s", len(w.waiters), w.table.Dump())
+		}
+		w.commit()
+	}
+}
+
+// liftHolds proposes to end the freezes and drains.
+func (w *world) liftHolds() bool {
 	for _, namespace := range namespaces {
 		for _, f := range w.table.Freezes(namespace) {
 			w.propose(&locktable.Thaw{Namespace: namespace, Prefix: f.Prefix})
@@ -24,13 +34,7 @@ func (w *world) finishWaiters() {
 			w.propose(&locktable.SetPlacement{Fence: w.table.Fence(), Placement: p})
 		}
 	}
-	w.commitIfPending()
-	for round := 0; len(w.waiters) > 0; round++ {
-		if round == maxRounds || !w.backlog && !w.releaseIdleGrants() && !w.advanceToNextDeadline() {
-			failf("%d requests wait although every holder that can finish has finished:\n%s", len(w.waiters), w.table.Dump())
-		}
-		w.commit()
-	}
+	return len(w.pending) > 0
 }
 
 // releaseIdleGrants proposes to release each grant whose owner is not waiting and in which no waiter is nested.
