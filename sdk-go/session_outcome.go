@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -186,7 +187,7 @@ func (o *op) outcomeError(out outcome) *Error {
 		}
 	case v1.Outcome_OUTCOME_DEADLOCK_VICTIM:
 		e.Cycle = cycleFromProto(out.cycle)
-		e.Message = o.label + ": wait aborted to break a deadlock: " + formatCycle(e.Cycle, o.claims)
+		e.Message = o.label + ": wait aborted to break a deadlock: " + cmp.Or(out.detail, formatCycle(e.Cycle, o.claims))
 		e.Hint = "release your locks and retry, or use Client.Run"
 	case v1.Outcome_OUTCOME_REVOKED:
 		e.Message = o.label + ": wait aborted by an operator"

@@ -143,7 +143,8 @@ func (t *Table) prevent(r *Request) string {
 			return "DECLARATION_VIOLATED"
 		}
 	}
-	if limit := t.tuning.Declarations; len(others) >= limit || len(own.grants)+len(own.requests) >= limit {
+	mine := without(slices.Collect(maps.Keys(t.jobs(r.Session.Namespace))), func(id jobID) bool { return id.principal != r.Session.Principal })
+	if limit := t.tuning.Declarations; own.ID == "" && !fitsShare(len(mine)+1, len(others)+1, limit) || len(own.grants)+len(own.requests) >= limit {
 		return "DECLARATION_LIMIT"
 	}
 	return ""
@@ -152,8 +153,12 @@ func (t *Table) prevent(r *Request) string {
 // hasTooManyDeclaredWaiters reports whether r must not wait (HF-29.10).
 func (t *Table) hasTooManyDeclaredWaiters(r *Request) bool {
 	declared := without(t.Queue, func(w *Request) bool { return w.Declaration.ID == "" || w.Session.Namespace != r.Session.Namespace })
-	return r.Declaration.ID != "" && len(declared) >= 4*t.tuning.Declarations
+	mine := without(declared, func(w *Request) bool { return w.Session.Principal != r.Session.Principal })
+	return r.Declaration.ID != "" && !fitsShare(len(mine)+1, len(declared)+1, 4*t.tuning.Declarations)
 }
+
+// fitsShare reports whether a principal's usage is at most what remains of twice the limit (HF-12.2).
+func fitsShare(own, total, limit int) bool { return own <= 2*limit-total }
 
 // declare sets the declaration of an acquire, and reports whether it is consistent (HF-29.5).
 func (t *Table) declare(r *Request) bool {
@@ -208,8 +213,10 @@ func (t *Table) deferredIn(namespace string) []*Request {
 	return sorted(without(t.Queue, func(r *Request) bool { return !r.deferred() || r.Session.Namespace != namespace }), byArrival)
 }
 
-// examineDeferred runs at the end of a batch (HF-29.7, HF-29.8).
-func (t *Table) examineDeferred() {
+// examineDeferred runs at the end of a batch (HF-29.7, HF-29.8). It reports whether it changed anything.
+func (t *Table) examineDeferred() (changed bool) {
+	budget := t.budget
+	t.drainBacklog()
 	namespaces := map[string]bool{}
 	for _, r := range t.Queue {
 		if r.deferred() {
@@ -224,10 +231,11 @@ func (t *Table) examineDeferred() {
 				t.move(r, t.insertionIndex(t.Queue, r))
 				t.enforcePassLimit()
 				t.serve(namespace)
+				changed = true
 			}
 		}
 	}
-	t.drainBacklog()
+	return changed || t.budget < budget
 }
 
 func (t *Table) stalled(namespace string) map[jobID]bool {

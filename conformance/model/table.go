@@ -121,8 +121,9 @@ type (
 		at          Index
 		budget      int // units of work left in the current batch
 		lastEndSeq  uint64
-		changed     bool // the current command may have unblocked waiters
-		hasBacklog  bool // the previous batch left unfinished work
+		changed     bool   // the current command may have unblocked waiters
+		hasBacklog  bool   // the previous batch left unfinished work
+		lastServed  string // the namespace of the last backlog item that the current batch processed
 		events      []Event
 	}
 )
@@ -154,8 +155,10 @@ func (t *Table) Apply(b Batch) (effects Effects) {
 		t.at.Offset = uint32(i)
 		effects.Results = append(effects.Results, t.applyCommand(c))
 	}
-	t.examineDeferred()
+	for t.examineDeferred() {
+	}
 	t.notifyContention()
+	t.rotateBacklog()
 	effects.Time, effects.Events = t.T, t.events
 	t.hasBacklog = slices.ContainsFunc(t.backlog, t.isPending) || slices.ContainsFunc(t.Queue, t.grantable)
 	effects.Backlog = t.hasBacklog
@@ -229,21 +232,21 @@ func (t *Table) drainBacklog() {
 	for len(t.backlog) > 0 && t.budget > 0 {
 		e := t.backlog[0]
 		t.backlog = t.backlog[1:]
-		namespace := e.label
+		namespace := e.namespace()
+		if !t.isPending(e) && e != (workItem{label: namespace}) {
+			continue
+		}
+		t.lastServed = namespace
 		if t.isPending(e) {
 			t.budget--
 			switch {
 			case e.session != nil:
-				namespace = e.session.Namespace
 				t.emitSessionEnded(e.session)
 			case e.waiter != nil:
-				namespace = e.waiter.Session.Namespace
 				t.finish(e.waiter, e.waiter.decided)
 			case e.grant != nil:
-				namespace = e.grant.Session.Namespace
 				t.removeGrant(e.grant)
 			case e.tombstone != nil:
-				namespace = e.tombstone.Namespace
 				t.Tombstones = drop(t.Tombstones, e.tombstone)
 			}
 		}
@@ -251,6 +254,27 @@ func (t *Table) drainBacklog() {
 			t.backlog = slices.Insert(drop(t.backlog, workItem{label: namespace}), 0, workItem{label: namespace})
 		}
 	}
+}
+
+func (e workItem) namespace() string {
+	switch {
+	case e.session != nil:
+		return e.session.Namespace
+	case e.waiter != nil:
+		return e.waiter.Session.Namespace
+	case e.grant != nil:
+		return e.grant.Session.Namespace
+	case e.tombstone != nil:
+		return e.tombstone.Namespace
+	}
+	return e.label
+}
+
+// rotateBacklog moves the items of the namespace that the batch served last behind all others (HF-2.3a).
+func (t *Table) rotateBacklog() {
+	t.backlog = slices.Concat(without(t.backlog, func(e workItem) bool { return e.namespace() == t.lastServed }),
+		without(t.backlog, func(e workItem) bool { return e.namespace() != t.lastServed }))
+	t.lastServed = ""
 }
 
 // resolveRemainingDeadlocks resolves cycles that expired deadlines created in namespaces that

@@ -217,7 +217,8 @@ export function outcomeError(op: Op, report: OutcomeReport): HoldfastError {
   else if (reason === "REVOKED") {
     message += `: the wait was revoked by an operator${report.detail ? `: ${report.detail}` : ""}`;
   } else if (reason === "DEADLOCK_VICTIM") {
-    message += `: the wait was aborted to break a deadlock: ${formatCycle(cycleFromProto(report.cycle))}`;
+    const why = report.cycle ? formatCycle(cycleFromProto(report.cycle)) : (report.detail ?? "");
+    message += `: the wait was aborted to break a deadlock: ${why}`;
     hint = "release the locks you hold and retry";
   }
   const e = new HoldfastError(reason, message, { hint });

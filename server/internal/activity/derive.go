@@ -57,7 +57,8 @@ func (d *Deriver) Derive(appended time.Time, commands []locktable.Command, effec
 		for ; n < len(events) && int(events[n].At.Offset) == i; n++ {
 			d.event(&events[n])
 		}
-		if result := &effects.Results[i]; result.First == 0 { // a replayed result already has a record
+		// A replayed result already has a record, and a throttled command was not executed.
+		if result := &effects.Results[i]; result.First == 0 && result.Rejection != locktable.Throttled {
 			d.command(c, result, events[:n])
 		}
 		events = events[n:]

@@ -55,6 +55,8 @@ var (
 		locktable.NoSuchClaim:       "no_such_claim",
 		locktable.PermitsMismatch:   "permits_mismatch",
 		locktable.ConvertsPermits:   "converts_permits",
+		locktable.Throttled:         "throttled",
+		locktable.QueueTooLarge:     "queue_full",
 		locktable.QueueFull:         "queue_full",
 		locktable.QuotaExceeded:     "quota_exceeded",
 		locktable.PermissionDenied:  "permission_denied",
@@ -79,6 +81,7 @@ var (
 	}
 	//exhaustive:enforce
 	endNames = map[locktable.EndReason]string{
+		locktable.SearchLimit:       "",
 		locktable.NotEnded:          "",
 		locktable.Released:          "released",
 		locktable.Closed:            "closed",

@@ -8,12 +8,16 @@ const (
 	MoveReason = "the namespace is moving to another cluster"
 
 	accessWithdrawnReason = "permission denied: the policy no longer allows this request"
+	searchLimitReason     = "the search for a cycle exceeded its step limit, because the wait depends on too many other waits"
 )
 
 // OutcomeReason explains the outcome of a request. detail is the operator's reason, if any.
 func OutcomeReason(outcome locktable.Outcome, ended locktable.EndReason, detail string) string {
 	if outcome == locktable.Revoked && ended == locktable.NotEnded { // HF-15.3
 		return accessWithdrawnReason
+	}
+	if ended == locktable.SearchLimit {
+		return searchLimitReason
 	}
 	return detail
 }

@@ -185,7 +185,7 @@ func (t *Table) setGranted(g *grant) {
 // isPureConversion reports whether every named claim upgrades a lock that the owner already holds
 // (HF-4.4).
 func (ns *namespace) isPureConversion(o *owner, named []Claim) bool {
-	if o.grants == 0 {
+	if o.grants.Len == 0 {
 		return false
 	}
 	for _, c := range named {
@@ -213,6 +213,7 @@ func (r *request) initEntries(claims []Claim, locks []*lock) {
 		if c.takesPermits() {
 			l.ensureSemaphore(c.Permits)
 		}
+		r.ns.t.meter.add(entrySteps)
 		r.entries[i] = queueEntry{request: r, lock: l, wanted: c.Mode, wantedTake: c.Take}
 	}
 }
@@ -248,11 +249,12 @@ func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	switch {
 	case wait == 0:
 		t.result.Outcome = Held
-		_, t.result.Blockers, t.result.BlockersTotal = r.blockers()
+		t.setBlockers(r)
+		t.result.Position = 0
 		if r.converts != 0 {
 			t.result.Converting = r.named[0].Name
 		}
-	case !t.rejectIfQueueFull(r) && t.checkDeclaredWait(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
+	case !t.rejectIfQueueFull(r) && t.checkQueueSize(r) && t.checkDeclaredWait(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
 		t.startWait(r)
 		return
 	}
@@ -277,7 +279,9 @@ func (t *Table) startWait(r *request) {
 		SessionMetadata: r.session.metadata, Metadata: r.Metadata, QueueLength: queueLength, Blocking: blocking,
 	})
 	t.countOvertakes(r, nil)
-	if (len(r.owner.requests) == 1 || r.addsEdges()) && !r.duplicatesSibling() {
+	isSuspect := true
+	t.trySearch(func() { isSuspect = (len(r.owner.requests) == 1 || r.addsEdges()) && !r.duplicatesSibling() })
+	if isSuspect {
 		r.ns.markSuspect(r.owner)
 	}
 	r.ns.markPermitSuspect(r.owner)
@@ -300,6 +304,8 @@ func (t *Table) attachWait(r *request) {
 		return
 	}
 	t.waiterCount++
+	t.meter.add(entitySteps + r.size())
+	r.ns.queueSize.add(s.principal, r.size())
 	s.tenant.charge(Usage{Waiters: 1, Bytes: r.bytes()})
 	if r.converts == 0 {
 		s.queuedAcquires++
@@ -320,7 +326,7 @@ func (t *Table) setQueued(r *request) {
 	t.result.Arrival = r.arrival
 	t.setResultSession(r.session)
 	if !t.skipBlockers {
-		t.result.Position, t.result.Blockers, t.result.BlockersTotal = r.blockers()
+		t.setBlockers(r)
 	}
 }
 

@@ -61,6 +61,6 @@ func (t *Table) abortDeniedWaits() {
 	sort.Slice(denied, func(i, j int) bool { return denied[i].arrival.before(denied[j].arrival) })
 	for _, r := range denied {
 		t.abortWait(r, Revoked, NotEnded, "")
-		t.enqueueBacklog(&backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
+		t.enqueueBacklog(r.ns, &backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }

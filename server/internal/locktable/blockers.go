@@ -5,26 +5,62 @@ import "iter"
 // maxBlockers is the maximum length of Result.Blockers (HF-4.2).
 const maxBlockers = 16
 
-// blockers returns a request's queue position, its first maxBlockers blockers, and their total
-// number (HF-4.2). Holders come first, then tombstones, then waiters. Each group is sorted by lock
-// name, then by grant ID or queue order. The blockers of permits follow (HF-27.8).
+// setBlockers adds a request's position and blockers to the result. If that takes too many steps, the result
+// has only the blockers that were found until then.
+func (t *Table) setBlockers(r *request) {
+	found := blockage{position: 1}
+	t.describe(func() { r.findBlockers(&found) })
+	t.result.Position, t.result.Blockers, t.result.BlockersTotal = found.position, found.blockers, max(found.total, len(found.blockers))
+}
+
+// blockage is a request's queue position, its first maxBlockers blockers, and their total number (HF-4.2).
+type blockage struct {
+	position int
+	blockers []Blocker
+	total    int
+}
+
+// blockers is findBlockers for a view, which should limit the sum of blockerScanBound over its calls.
 func (r *request) blockers() (position int, blockers []Blocker, total int) {
-	if r.isSuspended() {
-		blockers, total = r.suspensionBlockers()
-		return 1, blockers, total
+	found := blockage{position: 1}
+	r.findBlockers(&found)
+	return found.position, found.blockers, found.total
+}
+
+// blockerScanBound returns an upper bound on the holds, tombstones and waiters that blockers visits.
+func (r *request) blockerScanBound() int {
+	n := r.size()
+	if r.isDeferred() {
+		n += MaxDeclaredNames * len(r.ns.banker.jobs)
 	}
-	blockers = make([]Blocker, 0, min(r.blockerUpperBound(), maxBlockers))
+	for i := range r.entries {
+		qe := &r.entries[i]
+		if l := qe.lock; qe.isContested() || l.delayed.conflicting(qe.mode) > 0 {
+			n += l.queued + l.holders() + int(l.delayed.conflicting(X))
+		}
+	}
+	return n
+}
+
+// findBlockers describes what blocks a request. Holders come first, then tombstones, then waiters. Each group is sorted by lock
+// name, then by grant ID or queue order. The blockers of permits follow (HF-27.8).
+func (r *request) findBlockers(b *blockage) {
+	if r.isSuspended() {
+		b.blockers, b.total = r.suspensionBlockers()
+		return
+	}
+	b.blockers = make([]Blocker, 0, min(r.blockerUpperBound(), maxBlockers))
 	for i := range r.entries {
 		qe := &r.entries[i]
 		l := qe.lock
 		remaining := qe.blockingHolds()
-		total += int(remaining)
+		b.total += int(remaining)
 		for h := range qe.eachBlockingHold(remaining) {
-			if len(blockers) == maxBlockers {
+			if len(b.blockers) == maxBlockers {
 				break
 			}
 			g := l.ns.t.grantOf(h)
-			blockers = append(blockers, Blocker{
+			b.blockers = append(b.blockers, Blocker{
 				Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
 				Owner: g.owner.key, Grant: g.id, Take: l.claimOf(g, h.mode).Take,
 			})
@@ -36,10 +72,9 @@ func (r *request) blockers() (position int, blockers []Blocker, total int) {
 			continue
 		}
 		tombstones := qe.lock.tombstoneBlockers(qe.mode)
-		blockers = append(blockers, tombstones[:min(len(tombstones), maxBlockers-len(blockers))]...)
-		total += int(qe.lock.delayed.conflicting(qe.mode))
+		b.blockers = append(b.blockers, tombstones[:min(len(tombstones), maxBlockers-len(b.blockers))]...)
+		b.total += int(qe.lock.delayed.conflicting(qe.mode))
 	}
-	maxAhead := 0
 	for i := range r.entries {
 		qe := &r.entries[i]
 		ahead := 0
@@ -47,25 +82,24 @@ func (r *request) blockers() (position int, blockers []Blocker, total int) {
 			continue
 		}
 		for other := range qe.conflictsAhead() {
-			if qe.next == nil && len(blockers) == maxBlockers { // count the rest without scanning
+			if qe.next == nil && len(b.blockers) == maxBlockers { // count the rest without scanning
 				rest := qe.conflictsAheadOfTail() - ahead
-				ahead, total = ahead+rest, total+rest
+				ahead, b.total = ahead+rest, b.total+rest
 				break
 			}
-			ahead, total = ahead+1, total+1
-			if len(blockers) < maxBlockers {
-				blockers = append(blockers, other.blocker())
+			ahead, b.total = ahead+1, b.total+1
+			if len(b.blockers) < maxBlockers {
+				b.blockers = append(b.blockers, other.blocker())
 			}
 		}
-		maxAhead = max(maxAhead, ahead+qe.permitWaitersAhead())
+		b.position = max(b.position, 1+ahead+qe.permitWaitersAhead())
 	}
 	for i := range r.entries {
 		if qe := &r.entries[i]; qe.take > 0 {
-			blockers, total = qe.appendPermitBlockers(blockers, total)
-			maxAhead = max(maxAhead, qe.permitWaitersAhead()) // the loop above skips a satisfied mode
+			b.blockers, b.total = qe.appendPermitBlockers(b.blockers, b.total)
+			b.position = max(b.position, 1+qe.permitWaitersAhead()) // the loop above skips a satisfied mode
 		}
 	}
-	return 1 + maxAhead, blockers, total
 }
 
 // blockerUpperBound estimates the number of blockers from the per-mode counts, for sizing a slice.
@@ -90,6 +124,7 @@ func (qe *queueEntry) eachBlockingHold(remaining int32) iter.Seq[*hold] {
 		front, back := l.firstHold(), l.holds.Last
 		behind, earliest := int32(0), back // count and first of the matches found from the back
 		for remaining > 0 {
+			t.meter.visit(2)
 			if back != 0 && behind == remaining {
 				front, back = earliest, 0
 			}
@@ -115,8 +150,8 @@ func (qe *queueEntry) conflictsAheadOfTail() int {
 	if !compatible[qe.mode][qe.mode] {
 		n-- // exclude qe itself
 	}
-	for _, r := range qe.request.owner.requests {
-		if other := r.entryAt(qe.lock); other != nil && other != qe && !other.satisfied && !compatible[qe.mode][other.mode] {
+	for other := range qe.request.owner.entriesAt(qe.lock) {
+		if other != qe && !other.satisfied && !compatible[qe.mode][other.mode] {
 			n--
 		}
 	}
@@ -139,6 +174,7 @@ func (l *lock) tombstoneBlockers(mode Mode) []Blocker {
 	}
 	var all []Blocker
 	for ts := range l.eachTombstone() {
+		l.ns.t.meter.visit(lookupSteps)
 		if len(all) == maxBlockers {
 			break
 		}

@@ -46,6 +46,7 @@ func (l *lock) blockingGrant(r *request, mode Mode) *grant {
 	t := l.ns.t
 	for n, seen := l.firstHold(), 1; n != 0; seen++ {
 		h := t.holds.At(n)
+		t.meter.add(1)
 		if g := t.grantOf(h); !compatible[mode][h.mode] && !r.isRelatedTo(g) {
 			return g
 		}
@@ -58,7 +59,8 @@ func (l *lock) blockingGrant(r *request, mode Mode) *grant {
 
 // isRelatedTo is like ignores, but also works for a request that has left the queue.
 func (r *request) isRelatedTo(g *grant) bool {
-	return g.session() == r.session && g.owner.key == r.ownerKey || slices.Contains(r.parents, g.id)
+	_, isParent := slices.BinarySearch(r.parents, g.id)
+	return isParent || g.session() == r.session && g.owner.key == r.ownerKey
 }
 
 // firstBlockingGrant returns a grant that blocks a queued request and the contested lock, or nil.
@@ -87,7 +89,7 @@ func (t *Table) describeQueued(r *request) (_ *Blocking, queueLength int) {
 		return t.newBlocking(r, g, l), l.queued
 	}
 	for i := range r.entries {
-		if qe := &r.entries[i]; qe.isBlocked() {
+		if qe := &r.entries[i]; qe.isBlocked(nil) {
 			return nil, qe.lock.queued
 		}
 	}
@@ -99,6 +101,7 @@ func (t *Table) blockingOfFinished(r *request, outcome Outcome) *Blocking {
 	if outcome == Granted {
 		return nil
 	}
+	t.meter.add(entrySteps * segments(r.named))
 	var buf [8]Claim
 	for _, c := range expandClaims(buf[:0], r.named) {
 		l := r.session.ns.find(c.Name)
@@ -137,6 +140,7 @@ func (l *lock) waitingFor(g *grant, held Mode) (requests int, total Millis) {
 		}
 		rest, last := int(l.waiting[m]), Millis(0)
 		for qe, seen := l.lastOf[m], 0; rest > 0 && seen < maxBlockingScan; qe, seen = qe.prevInMode, seen+1 {
+			l.ns.t.meter.add(1)
 			if qe.satisfied {
 				continue
 			}

@@ -35,6 +35,9 @@ func expandClaims(buf, named []Claim) []Claim {
 
 // expandClaims expands claims into a scratch buffer. The result is valid until the next call.
 func (t *Table) expandClaims(named []Claim) []Claim {
+	if len(named) > 1 {
+		t.meter.add(entrySteps * segments(named)) // for sorting
+	}
 	t.claimBuf = expandClaims(t.claimBuf[:0], named)
 	return t.claimBuf
 }

@@ -139,6 +139,7 @@ func (g *grant) upgradeClaims(to Claim) []Claim {
 func (g *grant) pathAfterConvert(to Claim) []Claim {
 	path := expandClaims(nil, []Claim{to})
 	for _, c := range g.namedClaims(nil) {
+		g.table().meter.add(len(path))
 		if c.Name == to.Name {
 			continue
 		}
@@ -190,6 +191,7 @@ func (t *Table) setClaim(g *grant, to Claim) {
 		case h.mode:
 		case None:
 			*end = h.next
+			delete(g.holdsByName, t.lockOf(h).name)
 			t.dropHold(n, h, g.owner)
 		default:
 			t.setHold(h, mode, h.ending)

@@ -38,26 +38,67 @@ const (
 	maxCycleSteps      = 100     // longer cycles are truncated in reports
 )
 
-// resolveDeadlock breaks one deadlock and reports whether it found one (HF-8.2, HF-27.7).
+// resolveDeadlock breaks one deadlock and reports whether it found one (HF-8.2, HF-27.7). If the search
+// runs out of steps, it aborts the suspects instead, as InnoDB does (HF-8.7).
 func (t *Table) resolveDeadlock(ns *namespace) bool {
-	return len(ns.suspects) > 0 && t.resolveCycle(ns) || len(ns.permitSuspects) > 0 && t.resolvePermitDeadlock(ns)
+	if len(ns.suspects) == 0 && len(ns.permitSuspects) == 0 {
+		return false
+	}
+	var resolve func()
+	completed := t.trySearch(func() {
+		if len(ns.suspects) > 0 {
+			resolve = t.planForCycle(ns)
+		}
+		if resolve == nil && len(ns.permitSuspects) > 0 {
+			resolve = t.planForPermits(ns)
+		}
+	})
+	switch {
+	case !completed:
+		t.abortSuspects(ns)
+	case resolve == nil:
+		return false
+	default:
+		resolve()
+	}
+	return true
 }
 
-// resolveCycle breaks one cycle of the wait-for graph and reports whether it found one.
-func (t *Table) resolveCycle(ns *namespace) bool {
+// abortSuspects aborts every request that gives a suspect an edge, which breaks all deadlocks.
+func (t *Table) abortSuspects(ns *namespace) {
+	t.graph.Reset()
+	suspects := slices.Concat(ns.suspects, ns.permitSuspects)
+	ns.suspects, ns.permitSuspects, ns.cycles = nil, nil, cycleFamily{}
+	for _, o := range suspects {
+		o.isSuspect, o.isPermitSuspect = false, false
+	}
+	for _, o := range suspects {
+		t.meter.add(1 + len(o.requests))
+		for _, r := range slices.Clone(o.requests) {
+			if r.isQueued() && !r.isSuspended() {
+				t.abortRequest(r, nil)
+			}
+		}
+	}
+}
+
+// planForCycle returns a function that breaks one cycle of the wait-for graph, or nil if there is none.
+func (t *Table) planForCycle(ns *namespace) func() {
 	cycle := ns.cycles.next()
 	if cycle == nil {
 		cycle = t.findCycle(ns)
 	}
 	if cycle == nil {
-		return false
+		return nil
 	}
 	edges := cycleEdges(cycle)
 	steps := cycleSteps(edges)
-	if !t.reorderQueue(ns, cycle, steps) {
-		t.abortVictim(ns, edges, steps)
+	for _, e := range softEdges(cycle) {
+		if behind := e.waiter.order.Next; t.tryReorder(e, cycle) {
+			return func() { t.finishReorder(e.waiter, behind, steps) }
+		}
 	}
-	return true
+	return func() { t.abortVictim(edges, steps) }
 }
 
 // cycleFamily caches shortest cycles that differ in a single owner. Such a family arises when one
@@ -91,17 +132,29 @@ func isCycle(owners []*owner) bool {
 // findCycle returns the cycle to resolve next, or nil. It keeps only the suspects that are needed
 // to find the remaining cycles.
 func (t *Table) findCycle(ns *namespace) []*owner {
-	suspects := slices.DeleteFunc(ns.suspects, func(o *owner) bool {
-		o.isSuspect = false
-		return len(o.requests) == 0 || !o.mayBeWaitedFor() || o.isBehindAllBranching()
-	})
+	var suspects []*owner
+	for _, o := range ns.suspects {
+		t.meter.visit(1)
+		if len(o.requests) > 0 && o.mayBeWaitedFor() && !o.isBehindAllBranching() {
+			suspects = append(suspects, o)
+		}
+	}
+	ns.setSuspects(suspects)
 	shortest, needed := t.search.Shortest(suspects)
-	for _, o := range needed {
+	ns.setSuspects(needed)
+	ns.cycles = cycleFamily(shortest)
+	return shortest.Cycle
+}
+
+func (ns *namespace) setSuspects(suspects []*owner) {
+	for _, o := range ns.suspects {
+		o.isSuspect = false
+	}
+	clear(ns.suspects)
+	ns.suspects = append(ns.suspects[:0], suspects...)
+	for _, o := range suspects {
 		o.isSuspect = true
 	}
-	clear(suspects)
-	ns.suspects, ns.cycles = append(suspects[:0], needed...), cycleFamily(shortest)
-	return shortest.Cycle
 }
 
 // cycleEdge is the request that causes an edge of a cycle, and its first queue entry that does so.
@@ -117,6 +170,7 @@ func cycleEdges(cycle []*owner) []cycleEdge {
 	for i, o := range cycle {
 		next := cycle[(i+1)%len(cycle)]
 		for _, r := range o.requests {
+			r.ns.t.meter.visit(1)
 			if edges[i].request != nil && !r.isPreferredVictim(edges[i].request) {
 				continue
 			}
@@ -132,6 +186,7 @@ func cycleEdges(cycle []*owner) []cycleEdge {
 func (r *request) edgeTo(o *owner) *queueEntry {
 	for i := range r.entries {
 		qe := &r.entries[i]
+		r.ns.t.meter.visit(lookupSteps)
 		if !qe.isContested() {
 			continue
 		}
@@ -182,22 +237,27 @@ func cycleSteps(edges []cycleEdge) []CycleStep {
 }
 
 // abortVictim breaks a cycle by aborting exactly one of its requests (HF-8.3, HF-8.4).
-func (t *Table) abortVictim(ns *namespace, edges []cycleEdge, steps []CycleStep) {
+func (t *Table) abortVictim(edges []cycleEdge, steps []CycleStep) {
 	victim := edges[0].request
 	for _, b := range edges {
 		if b.isPreferredVictim(victim) {
 			victim = b.request
 		}
 	}
-	t.abortRequest(ns, victim, steps)
+	t.abortRequest(victim, steps)
 }
 
-// abortRequest gives a deadlock victim its outcome and applies its deadlock action (HF-8.4).
-func (t *Table) abortRequest(ns *namespace, victim *request, steps []CycleStep) {
-	t.reportDeadlock(ns, steps, victim.arrival)
+// abortRequest gives a deadlock victim its outcome and applies its deadlock action (HF-8.4). steps is
+// nil if the search was interrupted.
+func (t *Table) abortRequest(victim *request, steps []CycleStep) {
+	ended := SearchLimit
+	if steps != nil {
+		ended = NotEnded
+		t.reportDeadlock(victim.ns, steps, victim.arrival)
+	}
 	o := victim.owner
-	t.abortWait(victim, DeadlockVictim, NotEnded, "")
-	t.finishWait(victim, Result{Outcome: DeadlockVictim, Cycle: steps})
+	t.abortWait(victim, DeadlockVictim, ended, "")
+	t.finishWait(victim, Result{Outcome: DeadlockVictim, Ended: ended, Cycle: steps})
 	if victim.onDeadlock == ReleaseOwner {
 		t.releaseOwner(o)
 		t.releaseParents(victim)
@@ -212,10 +272,31 @@ func (t *Table) releaseOwner(o *owner) {
 		t.finishAborted(r)
 	}
 	for g := range o.eachGrant() {
+		if !t.hasSearchSteps() {
+			last := t.store.grants.At(o.grants.Last).id
+			t.enqueueBacklog(o.session.ns, &backlogItem{kind: itemEndOwner, sessionID: o.session.id, name: o.key, grant: last})
+			return
+		}
 		if !g.isEnding() {
 			t.scheduleEnd(g, VictimReleased, "")
 		}
 	}
+}
+
+// nextGrantOfOwner returns the oldest grant that an itemEndOwner has yet to end, or nil.
+func (t *Table) nextGrantOfOwner(item *backlogItem) *grant {
+	s := t.sessions[item.sessionID]
+	if s == nil {
+		return nil
+	}
+	o := s.findOwner(item.name)
+	if o == nil || o.grants.Len == 0 {
+		return nil
+	}
+	if g := t.store.grants.At(o.grants.First); g.id <= item.grant {
+		return g
+	}
+	return nil
 }
 
 // reportDeadlock stores a report of a resolved deadlock and emits its event (HF-8.5).
@@ -224,6 +305,7 @@ func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
 	if t.reports.len() > 0 {
 		d.seq = t.reports.all()[t.reports.len()-1].seq + 1
 	}
+	t.meter.add(entitySteps + lookupSteps*len(steps))
 	t.reports.push(d)
 	t.store.add(d)
 	t.reportBytes += d.bytes()
@@ -257,15 +339,22 @@ func (ns *namespace) markSuspect(o *owner) {
 // which the backlog did not reach within its budget. Deadlock resolution is never deferred
 // (HF-8.2).
 func (t *Table) resolveRemainingDeadlocks() {
+	namespaces := t.takeSuspectNamespaces()
+	slices.SortFunc(namespaces, func(a, b *namespace) int { return strings.Compare(a.name, b.name) })
+	for _, ns := range namespaces {
+		t.startSearch()
+		if t.resolveDeadlock(ns) && t.serve(ns) {
+			t.deferGrants(ns, false)
+		}
+	}
+}
+
+// takeSuspectNamespaces empties Table.suspectNamespaces, and returns those that still have suspects.
+func (t *Table) takeSuspectNamespaces() []*namespace {
 	namespaces := slices.DeleteFunc(t.suspectNamespaces, func(ns *namespace) bool {
 		ns.isSuspect = false
 		return len(ns.suspects) == 0
 	})
 	t.suspectNamespaces = nil
-	slices.SortFunc(namespaces, func(a, b *namespace) int { return strings.Compare(a.name, b.name) })
-	for _, ns := range namespaces {
-		if t.resolveDeadlock(ns) {
-			t.grantWaitersOrDefer(ns)
-		}
-	}
+	return namespaces
 }

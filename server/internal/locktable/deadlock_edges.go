@@ -7,6 +7,7 @@ import "slices"
 // visits entries in compatible modes (HF-8.6). The "targets" are the owners that the search is
 // trying to reach.
 type waitForGraph struct {
+	t         *Table
 	scans     []lockScan
 	targets   []*owner
 	targetGen uint64 // incremented by SetTargets
@@ -29,7 +30,9 @@ type lockScan struct {
 
 // scanOf returns the search state of an inflated lock. The pointer is valid until the next call.
 func (wg *waitForGraph) scanOf(l *lock) *lockScan {
+	wg.t.meter.visit(1)
 	if l.scanPos == 0 {
+		wg.t.meter.visit(entrySteps)
 		wg.scans = append(wg.scans, lockScan{contention: l.contention, unvisited: l.firstOf})
 		l.scanPos = uint32(len(wg.scans))
 	}
@@ -45,6 +48,7 @@ func (wg *waitForGraph) scanOf(l *lock) *lockScan {
 // whichever are fewer.
 func (wg *waitForGraph) targetCover(l *lock) (cover Mode) {
 	if len(wg.targets) < l.holders() {
+		wg.t.meter.visit(lookupSteps * len(wg.targets))
 		for _, o := range wg.targets {
 			cover = cover.Join(l.coverOf(o))
 		}
@@ -62,6 +66,7 @@ func (wg *waitForGraph) targetCover(l *lock) (cover Mode) {
 func (wg *waitForGraph) SetTargets(targets []*owner) {
 	wg.targets = targets
 	wg.targetGen++
+	wg.t.meter.visit(len(targets))
 	for _, o := range targets {
 		o.targetGen = wg.targetGen
 	}
@@ -129,7 +134,10 @@ func (wg *waitForGraph) Reset() {
 
 func (*waitForGraph) Visited(o *owner) *bool { return &o.visited }
 
-func (*waitForGraph) Compare(o, other *owner) int { return o.compare(other) }
+func (wg *waitForGraph) Compare(o, other *owner) int {
+	wg.t.meter.add(1)
+	return o.compare(other)
+}
 
 // excludeSuccessors makes the next search treat the holders and waiters that block qe as already
 // visited on that lock. See mayReach.
@@ -162,6 +170,7 @@ func (scan *lockScan) visitWaitersAhead(qe *queueEntry, visit func(*owner)) {
 			_, other = scan.prunedUpTo.neighborsInMode(other.mode)
 		}
 		for ; isAhead(other); other = other.nextInMode {
+			scan.ns.t.meter.visit(1)
 			if !other.satisfied {
 				visit(other.request.owner)
 			}
@@ -174,6 +183,7 @@ func (scan *lockScan) visitWaitersAhead(qe *queueEntry, visit func(*owner)) {
 func (o *owner) contestedEntries(yield func(*queueEntry) bool) {
 	for _, r := range o.requests {
 		for i := range r.entries {
+			r.ns.t.meter.visit(2)
 			if qe := &r.entries[i]; qe.isContested() && !yield(qe) {
 				return
 			}
@@ -197,15 +207,18 @@ func (l *lock) visitWaitingHolders(mode Mode, o *owner, visit func(*owner)) {
 	if l.owners.conflicting(mode) == 0 {
 		return
 	}
-	if l.holders() > len(l.ns.branching) {
-		for _, w := range l.ns.branching {
+	if l.holders() > l.ns.branching.Len() {
+		l.ns.branching.Scan(func(w *owner) bool {
+			l.ns.t.meter.visit(lookupSteps)
 			if w != o && !compatible[mode][l.coverOf(w)] {
 				visit(w)
 			}
-		}
+			return true
+		})
 		return
 	}
 	for h := range l.eachHold() {
+		l.ns.t.meter.visit(lookupSteps)
 		if w := l.ns.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[mode][l.coverOf(w)] {
 			visit(w)
 		}

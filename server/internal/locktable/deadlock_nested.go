@@ -15,12 +15,14 @@ func (ns *namespace) hasNesting() bool { return len(ns.children) > 0 || ns.overl
 
 // isBlockedBy reports whether the entry has to wait for a live grant.
 func (qe *queueEntry) isBlockedBy(g *grant) bool {
+	qe.lock.ns.t.meter.visit(1)
 	return !qe.request.ignores(g) && !compatible[qe.mode][g.modeOn(qe.lock.name)]
 }
 
 // waitsForHolder reports whether another owner has a live grant that blocks the entry.
 func (qe *queueEntry) waitsForHolder(o *owner) bool {
 	l := qe.lock
+	l.ns.t.meter.visit(lookupSteps)
 	if compatible[qe.mode][l.coverOf(o)] {
 		return false
 	}
@@ -45,6 +47,7 @@ func (qe *queueEntry) hasHardEdgeTo(o *owner) bool {
 		return false
 	}
 	for _, r := range o.requests {
+		r.ns.t.meter.visit(1)
 		for g := range r.ns.t.liveGrants(r.parents) {
 			if qe.isBlockedBy(g) {
 				return true
@@ -60,6 +63,7 @@ func (l *lock) parentsOfWaiters() (parents []*grant) {
 	ns := l.ns
 	var ids []GrantID
 	if len(ns.children) < l.holders() {
+		ns.t.meter.visit(entrySteps * len(ns.children))
 		for id := range ns.children {
 			ids = append(ids, id)
 		}
@@ -85,6 +89,7 @@ func (wg *waitForGraph) markTargetParents(targets []*owner) {
 	var ids []GrantID
 	for _, o := range targets {
 		for _, r := range o.requests {
+			wg.t.meter.visit(1 + lookupSteps*len(r.parents))
 			ids = append(ids, r.parents...)
 		}
 	}
@@ -128,10 +133,11 @@ func (scan *lockScan) visitNested(qe *queueEntry, visit func(*owner)) {
 		return true
 	})
 	pending.parents = slices.DeleteFunc(pending.parents, func(g *grant) bool {
+		l.ns.t.meter.visit(1)
 		if qe.request.ignores(g) {
 			return false
 		}
-		for _, child := range l.ns.children[g.id] {
+		for child := range l.ns.childrenOf(g.id) {
 			visit(child.owner)
 		}
 		return true
@@ -156,7 +162,7 @@ func (r *request) duplicatesSibling() bool {
 		return false
 	}
 	sibling := prev.request
-	if r.owner.grants != 0 || len(r.owner.requests) > 1 || sibling.owner.grants != 0 || len(sibling.owner.requests) > 1 ||
+	if r.owner.isBranching || sibling.owner.isBranching ||
 		sibling.isSuspended() || !slices.Equal(r.parents, sibling.parents) || !slices.Equal(r.named, sibling.named) {
 		return false
 	}
@@ -186,7 +192,7 @@ func (l *lock) markNestedSuspects(g *grant, o *owner) {
 		return
 	}
 	l.ns.markSuspect(o)
-	for _, child := range l.ns.children[g.id] {
+	for child := range l.ns.childrenOf(g.id) {
 		l.ns.markSuspect(child.owner)
 	}
 }

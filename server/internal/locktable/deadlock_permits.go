@@ -31,32 +31,47 @@ func (ns *namespace) markPermitSuspect(o *owner) {
 	}
 }
 
-// resolvePermitDeadlock aborts or moves a request and returns true if any owner is stuck. The wait-for
-// graph must be acyclic.
-func (t *Table) resolvePermitDeadlock(ns *namespace) bool {
+// planForPermits returns a function that aborts or moves a request, or nil if no owner is stuck. The
+// wait-for graph must be acyclic.
+func (t *Table) planForPermits(ns *namespace) func() {
 	var stuck []*request
 	if ns.mayHavePermitDeadlock() {
-		stuck = stuckInOrder(ns.waiters())
-	}
-	if len(stuck) == 0 {
-		for _, o := range ns.permitSuspects {
-			o.isPermitSuspect = false
+		reached := ns.reachedByPermitSuspects()
+		stuck = stuckInOrder(reached)
+		if len(stuck) > 0 && len(reached) < ns.order.Len { // others may be waiting for these
+			stuck = stuckInOrder(ns.waiters())
 		}
-		ns.permitSuspects = slices.Delete(ns.permitSuspects, 0, len(ns.permitSuspects))
-		return false
 	}
-	if deadlocked := stuckInAnyOrder(stuck); len(deadlocked) > 0 {
-		victim, set := chooseVictim(deadlocked)
-		sortByVictimOrder(set)
-		t.abortRequest(ns, victim, cycleSteps(newReduction(set).cycleThrough(victim)))
-	} else {
-		t.moveAheadOfStuck(newReduction(stuck).ownersToMove(), stuck)
+	ns.keepStuckSuspects(stuck)
+	if len(stuck) == 0 {
+		return nil
 	}
-	return true
+	deadlocked := stuckInAnyOrder(stuck)
+	if len(deadlocked) == 0 {
+		moved, target := movesAheadOfStuck(newReduction(stuck).ownersToMove(), stuck)
+		return func() { t.moveAhead(moved, target) }
+	}
+	victim, set := chooseVictim(deadlocked)
+	sortByVictimOrder(set)
+	steps := cycleSteps(newReduction(set).cycleThrough(victim))
+	return func() { t.abortRequest(victim, steps) }
+}
+
+// keepStuckSuspects clears the other suspects, so that they are not aborted if the search is interrupted.
+func (ns *namespace) keepStuckSuspects(stuck []*request) {
+	isStuck := make(map[*owner]bool, len(stuck))
+	for _, r := range stuck {
+		isStuck[r.owner] = true
+	}
+	ns.permitSuspects = slices.DeleteFunc(ns.permitSuspects, func(o *owner) bool {
+		o.isPermitSuspect = isStuck[o]
+		return !o.isPermitSuspect
+	})
 }
 
 // waiters returns the wait order.
 func (ns *namespace) waiters() []*request {
+	ns.t.meter.visit(ns.order.Len)
 	all := make([]*request, 0, ns.order.Len)
 	for r := ns.order.First; r != nil; r = r.order.Next {
 		all = append(all, r)
@@ -134,6 +149,7 @@ func (x *reduction) cycleThrough(victim *request) []cycleEdge {
 // edgeTo returns the preferred victim among the requests that wait for next, with its first such entry.
 func (p *party) edgeTo(next *party) (edge cycleEdge) {
 	for _, o := range p.obstacles {
+		o.entry.lock.ns.t.meter.visit(1 + len(o.holders.parties)/8)
 		if r := o.entry.request; r != edge.request && (next == p && o.demand != nil || slices.Contains(o.holders.parties, next)) {
 			edge = cycleEdge{r, o.entry}
 		}
@@ -183,15 +199,16 @@ func (x *reduction) ownersToMove() map[*owner]bool {
 	return chosen
 }
 
-// moveAheadOfStuck moves the requests of the chosen owners ahead of those of all other stuck owners.
+// movesAheadOfStuck returns the requests of the chosen owners, last first, that must move ahead of target, the
+// first request of another stuck owner.
 // The waiters that are not stuck move along if they would otherwise be passed, because a chosen owner may
 // depend on them. Fewer owners are stuck afterwards, so the move marks no suspect.
-func (t *Table) moveAheadOfStuck(chosen map[*owner]bool, stuck []*request) {
+func movesAheadOfStuck(chosen map[*owner]bool, stuck []*request) (moved []*request, target *request) {
 	stuck = slices.DeleteFunc(stuck, func(r *request) bool { return chosen[r.owner] })
 	target, ns := stuck[0], stuck[0].ns
-	var moved []*request
 	claimed := claimSet{}
 	for r := ns.order.Last; r != target; r = r.order.Prev {
+		ns.t.meter.visit(lookupSteps * len(r.entries))
 		if r == stuck[len(stuck)-1] {
 			stuck = stuck[:len(stuck)-1]
 		} else if chosen[r.owner] || claimed.competesWith(r) {
@@ -199,10 +216,19 @@ func (t *Table) moveAheadOfStuck(chosen map[*owner]bool, stuck []*request) {
 			moved = append(moved, r)
 		}
 	}
+	return moved, target
+}
+
+// moveAhead performs the moves of movesAheadOfStuck. If it runs out of steps, the owners stay stuck, and
+// the next search aborts the suspects.
+func (t *Table) moveAhead(moved []*request, target *request) {
 	for _, r := range slices.Backward(moved) {
 		t.dequeue(r)
 		t.insertAfter(r, target.order.Prev)
-		ns.wokenRequests = append(ns.wokenRequests, r)
+		r.ns.wokenRequests = append(r.ns.wokenRequests, r)
+		if !t.hasSearchSteps() {
+			return
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package locktable
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
@@ -46,6 +45,7 @@ func (o *owner) updatePruneCounts(n int) {
 		return
 	}
 	r := o.requests[0]
+	r.ns.t.meter.add(segments(r.named))
 	for i := range r.entries {
 		if l := r.entries[i].lock; r.isWithin(l) {
 			l.within += n
@@ -68,6 +68,7 @@ func (qe *queueEntry) dominatesSubtree() bool {
 	}
 	// This fails if qe's owner holds a contested lock on the path: the others may then be waiting
 	// for that owner, or on a lock where its own claim is satisfied.
+	r.ns.t.meter.visit(len(r.entries))
 	for i := range r.entries {
 		if at := r.entries[i].lock; at.isContested(IX) && at.coverOf(r.owner) != None {
 			return false
@@ -88,6 +89,7 @@ func (qe *queueEntry) canSkipQueue() bool {
 		return false
 	}
 	for above := parentOf(l.name); above != ""; above = parentOf(above) {
+		l.ns.t.meter.visit(lookupSteps)
 		if l.ns.find(above).isContested(IX) {
 			return false
 		}
@@ -106,15 +108,16 @@ func (qe *queueEntry) canSkipQueue() bool {
 	return true
 }
 
-// mayBeWaitedFor returns false only if no edge leads to the owner (HF-8.6). To find the owner's
-// grants, it scans the session's grants from newest to oldest. It stops and returns true once that
-// scan would cost more than the deadlock search that it might avoid.
+// mayBeWaitedFor returns false only if no edge leads to the owner (HF-8.6). It scans the owner's
+// grants from newest to oldest, but stops and returns true once that would cost more than the deadlock
+// search that it might avoid.
 func (o *owner) mayBeWaitedFor() bool {
 	budget := 64
 	for _, r := range o.requests {
 		if r.parentHasWaiters() {
 			return true
 		}
+		r.ns.t.meter.visit(len(r.entries))
 		for i := range r.entries {
 			// A following entry of the same owner is checked with its own request.
 			if next := r.entries[i].next; next != nil && next.request.owner != o {
@@ -123,17 +126,11 @@ func (o *owner) mayBeWaitedFor() bool {
 			budget += r.entries[i].lock.queued
 		}
 	}
-	grants := &o.session.ns.t.store.grants
-	n := cmp.Or(o.soleGrant, o.session.grants.Last)
-	for remaining := o.grants; remaining > 0 && n != 0; budget-- {
-		g := grants.At(n)
-		if n = g.links.Prev; budget == 0 {
+	for g := range o.newestGrants {
+		if budget == 0 {
 			return true
 		}
-		if g.owner != o {
-			continue
-		}
-		remaining--
+		budget--
 		for h := range g.eachHold() {
 			if l := g.table().lockOf(h); l.waiting.conflicting(h.mode) > 0 || l.overlapped && l.queued > 0 || l.hasPermitWaiters() {
 				return true
@@ -149,21 +146,23 @@ func (o *owner) mayBeWaitedFor() bool {
 // grants, so every path to o starts further back in the wait order, and none starts at o. The check
 // gives up when it would cost more than scanning o's queues.
 func (o *owner) isBehindAllBranching() bool {
-	if o.branchingPos != 0 || o.session.ns.hasNesting() {
+	if o.isBranching || o.session.ns.hasNesting() {
 		return false
 	}
 	budget := 0
 	for qe := range o.contestedEntries {
 		budget += qe.lock.queued
 	}
-	for _, branching := range o.session.ns.branching {
-		for _, r := range branching.requests {
-			if budget--; budget < 0 || r.label > o.requests[0].label {
-				return false
-			}
-		}
-	}
-	return true
+	behind := true
+	o.session.ns.branching.Scan(func(branching *owner) bool {
+		behind = !slices.ContainsFunc(branching.requests, func(r *request) bool {
+			r.ns.t.meter.visit(1)
+			budget--
+			return budget < 0 || r.label > o.requests[0].label
+		})
+		return behind
+	})
+	return behind
 }
 
 // addsEdges returns false only if a new request adds no edge that could close a cycle. Without this

@@ -160,7 +160,7 @@ func TestAddsEdgesStopsAtConflictingWaiter(t *testing.T) {
 	f.mustApply(t, f.acquireX(1, "ahead", "a"), Queued)
 	f.mustApply(t, f.acquireX(2, "", "a"), Queued)
 	r := f.sessions[2].waits.First
-	r.ns.branching = []*owner{nil} // a scan of the holders would panic
+	r.ns.branching = nil // a scan of the holders would panic
 	if !r.addsEdges() {
 		t.Error("addsEdges() = false, want true")
 	}

@@ -69,6 +69,7 @@ type demand struct {
 }
 
 type reduction struct {
+	meter     *meter
 	requests  []*request
 	parties   map[*owner]*party
 	children  map[GrantID][]*party
@@ -79,7 +80,7 @@ type reduction struct {
 }
 
 // stuckInOrder returns the requests of the owners that cannot finish under the grant rule. requests must
-// be the whole wait order.
+// be in the wait order, and include all that they wait for.
 func stuckInOrder(requests []*request) []*request {
 	x := newReduction(requests)
 	x.ordered = true
@@ -137,6 +138,8 @@ func newReduction(requests []*request) *reduction {
 		conflicts: map[conflictSet]*conflictingHolders{}, pools: map[*semaphore]*permitPool{},
 	}
 	for _, r := range requests {
+		x.meter = r.ns.t.meter
+		x.meter.visit(reductionSteps + entrySteps*len(r.entries))
 		if x.parties[r.owner] == nil {
 			x.addParty(r.owner)
 		}
@@ -163,6 +166,7 @@ func (x *reduction) addParty(o *owner) {
 	p := &party{owner: o, finished: x.newMilestone()}
 	x.parties[o] = p
 	for _, r := range o.requests {
+		x.meter.visit(1 + entrySteps*len(r.parents))
 		for _, id := range r.parents {
 			x.children[id] = append(x.children[id], p)
 		}
@@ -181,6 +185,7 @@ func (x *reduction) eachEntry(yield func(*queueEntry) bool) {
 
 // newMilestone returns a milestone that does not occur before run is called.
 func (x *reduction) newMilestone() *milestone {
+	x.meter.visit(entrySteps)
 	m := &milestone{missing: 1}
 	x.agenda = append(x.agenda, m)
 	return m
@@ -190,6 +195,7 @@ func (x *reduction) newMilestone() *milestone {
 func when(m *milestone, action func()) { (&milestone{action: action}).requires(m) }
 
 func (x *reduction) newHolderSet(parties []*party) *holderSet {
+	x.meter.visit(lookupSteps * len(parties))
 	set := &holderSet{parties: parties, finished: x.newMilestone()}
 	for _, p := range parties {
 		set.finished.requires(p.finished)
@@ -208,6 +214,7 @@ func (x *reduction) blockingHolders(qe *queueEntry) *holderSet {
 	}
 	parties := slices.DeleteFunc(slices.Clone(c.owners), func(p *party) bool { return !qe.waitsForHolder(p.owner) })
 	for _, g := range c.parents {
+		x.meter.visit(lookupSteps + len(x.children[g.id]))
 		if !qe.request.ignores(g) {
 			parties = append(parties, x.children[g.id]...)
 		}
@@ -229,6 +236,7 @@ func (x *reduction) conflictsOf(l *lock, mode Mode) *conflictingHolders {
 	c.parents = slices.DeleteFunc(l.parentsOfWaiters(), func(g *grant) bool { return compatible[mode][g.modeOn(l.name)] })
 	all := slices.Clone(c.owners)
 	for _, g := range c.parents {
+		x.meter.visit(lookupSteps * (1 + len(x.children[g.id])))
 		all = append(all, x.children[g.id]...)
 	}
 	for _, p := range all {
@@ -243,6 +251,7 @@ func (x *reduction) conflictsOf(l *lock, mode Mode) *conflictingHolders {
 func (x *reduction) turnOf(qe *queueEntry, turns map[*queueEntry]*milestone) *milestone {
 	turn, o := x.newMilestone(), qe.request.owner
 	for other := qe.prev; other != nil; other = other.prev {
+		x.meter.visit(lookupSteps)
 		switch w := other.request.owner; {
 		case other.conflicts(qe):
 			if turn.requires(x.parties[w].finished); other.mode.Covers(qe.mode) {
@@ -263,6 +272,7 @@ func (x *reduction) poolOf(l *lock) *permitPool {
 	}
 	pool := &permitPool{free: int64(l.semaphore.permits), byOwner: map[*owner]*demand{}}
 	l.semaphore.holders.Scan(func(id GrantID, take uint32) bool {
+		x.meter.visit(entrySteps)
 		g, parties := l.ns.t.grant(id), slices.Clone(x.children[id])
 		if p := x.parties[g.owner]; p != nil {
 			parties = append(parties, p)

@@ -37,6 +37,7 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 	var waits []wait
 	for i, o := range cycle {
 		for _, r := range o.requests {
+			r.ns.t.meter.visit(entrySteps + len(r.entries)) // includes its share of the sorting
 			if r.mayHaveSoftEdges() {
 				waits = append(waits, wait{r, cycle[(i+1)%len(cycle)]})
 			}
@@ -48,6 +49,7 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 		for i := range w.entries {
 			ahead = slices.AppendSeq(ahead, w.entries[i].waitsAheadBy(w.next))
 		}
+		w.ns.t.meter.visit(len(w.entries) + entrySteps*len(ahead))
 		slices.SortFunc(ahead, byLabel)
 		for _, r := range slices.Compact(ahead) {
 			if edges = append(edges, softEdge{w.request, r}); len(edges) == maxReorderAttempts {
@@ -83,6 +85,7 @@ func (qe *queueEntry) waitsAheadBy(o *owner) iter.Seq[*request] {
 			return
 		}
 		for _, w := range o.requests {
+			w.ns.t.meter.visit(1)
 			if w.label < qe.request.label && w.conflictsAt(qe) && !yield(w) {
 				return
 			}
@@ -90,38 +93,40 @@ func (qe *queueEntry) waitsAheadBy(o *owner) iter.Seq[*request] {
 	}
 }
 
-// reorderQueue tries to break a cycle by reversing one soft edge, and reports whether it succeeded.
-func (t *Table) reorderQueue(ns *namespace, cycle []*owner, steps []CycleStep) bool {
-	for _, e := range softEdges(cycle) {
-		if t.tryReorder(e, cycle) {
-			ns.markPermitSuspect(e.waiter.owner)
-			t.reportDeadlock(ns, steps, Index{})
-			t.promoteStarved(ns)
-			return true
-		}
-	}
-	return false
+// finishReorder handles the effects of a successful tryReorder. behind is w's former successor.
+func (t *Table) finishReorder(w, behind *request, steps []CycleStep) {
+	t.store.touch(w.header())
+	t.countOvertakes(w, behind)
+	w.ns.wokenRequests = append(w.ns.wokenRequests, w)
+	w.ns.markPermitSuspect(w.owner)
+	t.reportDeadlock(w.ns, steps, Index{})
+	t.promoteStarved(w.ns)
 }
 
 // overtaken returns the conflicting requests that the waiter would overtake and that satisfy
 // include. It returns at most one per owner, because an owner may have thousands of entries in
 // these queues.
 func (e softEdge) overtaken(include func(*request) bool) (waits []*request) {
+	defer func() {
+		for _, u := range waits {
+			u.owner.visited = false
+		}
+	}()
+	meter := e.waiter.ns.t.meter
 	for i := range e.waiter.entries {
 		qe := &e.waiter.entries[i]
+		meter.visit(1)
 		for m := range modeCount {
 			if compatible[qe.mode][m] {
 				continue
 			}
 			for other, _ := qe.neighborsInMode(m); other != nil && other.request.label >= e.ahead.label; other = other.prevInMode {
+				meter.visit(1)
 				if u := other.request; !u.owner.visited && other.conflicts(qe) && include(u) {
 					u.owner.visited, waits = true, append(waits, u)
 				}
 			}
 		}
-	}
-	for _, u := range waits {
-		u.owner.visited = false
 	}
 	return waits
 }
@@ -129,11 +134,12 @@ func (e softEdge) overtaken(include func(*request) bool) (waits []*request) {
 // tryReorder moves the waiter directly in front of e.ahead. It undoes the move and returns false if
 // that violates the invariant at the top of this file. It also returns false if the move would
 // overtake a starved waiter that does not already wait for the moved waiter's owner.
-func (t *Table) tryReorder(e softEdge, cycle []*owner) bool {
+func (t *Table) tryReorder(e softEdge, cycle []*owner) (moved bool) {
 	w := e.waiter
 	for _, u := range e.overtaken(func(u *request) bool { return u.starved }) {
 		// A starved waiter may be overtaken only if it already waits for w's owner, directly or
 		// indirectly. Reaching any owner on the cycle is enough for that.
+		t.meter.visit(len(cycle) / 8)
 		if !slices.Contains(cycle, u.owner) && !t.search.Reaches([]*owner{u.owner}, cycle) {
 			return false
 		}
@@ -141,18 +147,16 @@ func (t *Table) tryReorder(e softEdge, cycle []*owner) bool {
 	// Collect the requests whose owners do not wait for w's owner yet but will after the move.
 	newWaiters := e.overtaken(func(*request) bool { return true })
 	newWaiters = slices.DeleteFunc(newWaiters, func(u *request) bool { return u.owner.waitsFor(w.owner) })
-	before, behind := w.order.Prev, w.order.Next
+	before := w.order.Prev
 	t.dequeue(w)
 	t.insertAfter(w, e.ahead.order.Prev)
-	if w.owner.waitsFor(e.ahead.owner) || t.closesCycle(e, newWaiters) {
-		t.dequeue(w)
-		t.insertAfter(w, before) // w is blocked here, so no wakeup is needed
-		return false
-	}
-	t.store.touch(w.header())
-	t.countOvertakes(w, behind)
-	w.ns.wokenRequests = append(w.ns.wokenRequests, w)
-	return true
+	defer func() {
+		if !moved { // also if the search is interrupted
+			t.dequeue(w)
+			t.insertAfter(w, before) // w is blocked here, so no wakeup is needed
+		}
+	}()
+	return !w.owner.waitsFor(e.ahead.owner) && !t.closesCycle(e, newWaiters)
 }
 
 // closesCycle reports whether the moved waiter's owner can reach an owner that now waits for it.
@@ -178,6 +182,7 @@ func (t *Table) mayReach(e softEdge, newWaiters []*request, targets []*owner) bo
 		return true
 	}
 	for i := range e.ahead.entries {
+		t.meter.visit(1)
 		if other := &e.ahead.entries[i]; other.isContested() && !slices.ContainsFunc(newWaiters, other.notDominatedBy) {
 			t.graph.excludeSuccessors(other)
 		}

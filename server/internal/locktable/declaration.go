@@ -9,7 +9,8 @@ import (
 // MaxDeclaredNames limits the names of a declaration, including their ancestors (HF-29.10).
 const MaxDeclaredNames = 64
 
-// maxDeclarations is the default and the maximum of Tuning.Declarations.
+// maxDeclarations is the default and the maximum of Tuning.Declarations. The principals of a namespace share
+// twice this number (queue_limit.go).
 const maxDeclarations = 256
 
 // waitersPerDeclaration is the ratio of the limits on declared waiters and on declarations (HF-29.10).
@@ -57,7 +58,7 @@ func (d *decoder) declaration() *Declaration {
 // checkPrevention applies section 29 to a new acquire. If it returns false, it has rejected the command.
 // Otherwise spec has the declaration to store.
 func (t *Table) checkPrevention(spec *grantSpec, wait Millis) bool {
-	if wait > 0 && (spec.owner.grants > 0 || spec.parents != nil) {
+	if wait > 0 && (spec.owner.grants.Len > 0 || spec.parents != nil) {
 		if !t.checkRanks(spec.owner, spec.parents, spec.named) {
 			return false
 		}
@@ -134,6 +135,7 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 // checkDeclared checks a new request against its declaration and the limits (HF-29.5, HF-29.10).
 func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool {
 	b, limit := &s.ns.banker, t.tuning.Declarations
+	isAvailable := s.job(d) != nil || b.active.available(s.principal, limit) > 0
 	j := s.ensureJob(d)
 	defer b.removeIfIdle(j)
 	for _, c := range slices.Backward(expanded) { // so that the error has a requested name and not its ancestor
@@ -148,7 +150,7 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 		}
 	}
 	switch {
-	case len(b.jobs) > limit:
+	case !isAvailable:
 		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclarations, "", int64(limit)))
 	case len(j.grants)+len(j.requests) >= limit:
 		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredMembers, "", int64(limit)))
@@ -161,7 +163,7 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 // checkDeclaredWait rejects the command and returns false if the namespace has too many waiters with a
 // declaration (HF-29.10). Admitted ones count too, because they can be deferred after a freeze.
 func (t *Table) checkDeclaredWait(r *request) bool {
-	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.banker.waiters >= limit {
+	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.banker.waiters.available(r.session.principal, limit) <= 0 {
 		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredWaiters, "", int64(limit)))
 		return false
 	}

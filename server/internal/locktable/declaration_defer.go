@@ -7,34 +7,71 @@ import (
 
 // A deferred request is suspended (suspension.go) until the safety test admits it.
 
-// admitDeferred examines each deferred request once, at the end of a batch (HF-29.7). It skips the
-// namespaces in which the result cannot have changed.
+// markChanged schedules an examination of the namespace's deferred requests. If jobChanged is false, only
+// the fallback to detection can admit one.
+func (ns *namespace) markChanged(jobChanged bool) {
+	b := &ns.banker
+	if len(b.deferred) == 0 {
+		return
+	}
+	b.changed = b.changed || jobChanged
+	if !b.due {
+		b.due = true
+		ns.t.admissionDue = append(ns.t.admissionDue, ns)
+	}
+}
+
+// admitDeferred examines the deferred requests at the end of a batch, until none can be admitted (HF-29.7).
+// It skips the namespaces in which the result cannot have changed. Every round but the last admits a
+// request or completes backlog work, and none does so once the backlog's steps are spent.
 func (t *Table) admitDeferred() {
-	var due []*namespace
-	for _, ns := range t.deferring {
-		if ns.banker.changed || ns.banker.waitsChanged {
-			due = append(due, ns)
+	for t.drainBacklog(); len(t.admissionDue) > 0; t.drainBacklog() {
+		due := t.admissionDue
+		t.admissionDue = nil
+		slices.SortFunc(due, func(a, b *namespace) int { return cmp.Compare(a.name, b.name) })
+		for _, ns := range due {
+			b := &ns.banker
+			changed := b.changed
+			b.changed, b.due = false, false
+			if len(b.deferred) == 0 || t.restartScan(resumeKey{kind: itemAdmit, namespace: ns.name}) {
+				continue
+			}
+			if next, done := t.examineDeferred(ns, Index{}, changed); !done {
+				t.resumeLater(ns, &backlogItem{kind: itemAdmit, arrival: next})
+			}
 		}
 	}
-	slices.SortFunc(due, func(a, b *namespace) int { return cmp.Compare(a.name, b.name) })
-	for _, ns := range due {
-		b := &ns.banker
-		stalled, changed := b.stalledJobs(), b.changed
-		b.changed, b.waitsChanged = false, false
-		for _, d := range slices.Clone(b.deferred) {
-			if !d.isDeferred() { // an earlier admission has ended it
-				continue
+}
+
+// examineDeferred examines the deferred requests that arrived at from or later. If it runs out of steps, it
+// returns the arrival of the next one.
+func (t *Table) examineDeferred(ns *namespace, from Index, changed bool) (next Index, done bool) {
+	b := &ns.banker
+	if !t.hasBacklogSteps() {
+		return from, false
+	}
+	var stalled map[*job]bool
+	t.backlogWork(func() { stalled = b.stalledJobs(t.meter) })
+	for i, d := range slices.Clone(b.deferred[b.deferredIndex(from):]) {
+		if i > 0 && !t.hasBacklogSteps() {
+			return d.arrival, false
+		}
+		t.backlogWork(func() {
+			t.meter.add(1)
+			if !d.isQueued() || d.dropped || !d.isDeferred() { // an earlier admission has ended it
+				return
 			}
 			if stalled[d.job] && d.isExposed() || (changed || b.changed) && b.admits(d.job, t.expandClaims(d.named), d.arrival) {
 				t.admit(d.request)
 			}
-		}
+		})
 	}
-	t.drainBacklog()
+	return Index{}, true
 }
 
 // admit resumes a deferred request and requeues it by rank.
 func (t *Table) admit(r *request) {
+	t.startSearch()
 	t.setSuspension(r, notSuspended)
 	t.dequeue(r)
 	t.enqueue(r)
@@ -52,7 +89,7 @@ func (t *Table) admit(r *request) {
 // it proceed or shows the cycle to the detector.
 
 // stalledJobs returns the stalled jobs and those that compete with them, directly or indirectly.
-func (b *banker) stalledJobs() map[*job]bool {
+func (b *banker) stalledJobs(m *meter) map[*job]bool {
 	type visit struct {
 		resource *resource
 		mode     Mode
@@ -61,17 +98,20 @@ func (b *banker) stalledJobs() map[*job]bool {
 	var queue []*job
 	stalled, visited := map[*job]bool{}, map[visit]bool{}
 	for _, j := range b.jobs {
+		m.add(1 + len(j.grants) + len(j.requests))
 		if j.isStalled() {
 			stalled[j], queue = true, append(queue, j)
 		}
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
 		for _, n := range queue[0].needs {
+			m.add(lookupSteps)
 			v := visit{n.resource, n.Mode, n.Take > 0}
 			if visited[v] {
 				continue
 			}
 			visited[v] = true
+			m.add(lookupSteps * len(n.resource.needs))
 			for other, declared := range n.resource.needs {
 				if competes(n.Claim, declared.Claim) && !stalled[other] {
 					stalled[other], queue = true, append(queue, other)
@@ -85,16 +125,26 @@ func (b *banker) stalledJobs() map[*job]bool {
 // isStalled reports whether one of the job's owners, or a request nested in one of its grants, waits for
 // something other than admission.
 func (j *job) isStalled() bool {
-	waits := func(requests []*request) bool {
-		return slices.ContainsFunc(requests, func(r *request) bool { return !r.isDeferred() })
+	waits := func(r *request) bool {
+		r.ns.t.meter.add(1)
+		return !r.isDeferred()
 	}
-	return slices.ContainsFunc(j.requests, func(r *request) bool { return waits(r.owner.requests) }) ||
-		slices.ContainsFunc(j.grants, func(g *grant) bool { return waits(g.owner.requests) || waits(g.session().ns.children[g.id]) })
+	if slices.ContainsFunc(j.requests, func(r *request) bool { return slices.ContainsFunc(r.owner.requests, waits) }) {
+		return true
+	}
+	return slices.ContainsFunc(j.grants, func(g *grant) bool {
+		for child := range g.session().ns.childrenOf(g.id) {
+			if waits(child) {
+				return true
+			}
+		}
+		return slices.ContainsFunc(g.owner.requests, waits)
+	})
 }
 
 // isExposed returns false only if nothing but deferred requests can be waiting for this one.
 func (d deferral) isExposed() bool {
-	if int(d.owner.grants) > d.ns.banker.owners[d.owner].grants {
+	if int(d.owner.grants.Len) > d.ns.banker.owners[d.owner].grants {
 		return true
 	}
 	for g := range d.ns.t.liveGrants(d.parents) {
@@ -114,6 +164,7 @@ func (r *request) rivals() (blockers []Blocker, total int) {
 		if res == nil {
 			continue
 		}
+		r.ns.t.meter.visit(lookupSteps * len(res.needs))
 		for other, n := range res.needs {
 			switch first := other.deferredBefore(r.arrival); {
 			case seen[other]:

@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"strings"
@@ -8,22 +9,33 @@ import (
 
 // banker is the derived state of the active declarations in a namespace. See declaration_safety.go.
 type banker struct {
-	jobs         []*job // the order differs after a restore, so no result may depend on it
-	byKey        map[jobKey]*job
-	resources    map[string]*resource
-	owners       map[*owner]membership
-	deferred     []deferral // in arrival order
-	waiters      int        // queued requests with a declaration
-	changed      bool       // a job has changed since the deferred requests were last tested
-	waitsChanged bool       // since then, a job may have stalled or a request may have become exposed (HF-29.8)
-	outlook      outlook
+	t         *Table
+	jobs      []*job // sorted by key
+	byKey     map[jobKey]*job
+	resources map[string]*resource
+	owners    map[*owner]membership
+	deferred  []deferral  // in arrival order
+	active    sharedCount // of jobs
+	waiters   sharedCount // of queued requests with a declaration
+	changed   bool        // a job has changed since the deferred requests were last tested
+	due       bool        // the namespace is in Table.admissionDue
+	outlook   outlook
 }
 
 type jobKey struct{ principal, id string }
 
+// jobIndex returns the position of a key in banker.jobs.
+func (b *banker) jobIndex(key jobKey) int {
+	at, _ := slices.BinarySearchFunc(b.jobs, key, func(j *job, key jobKey) int {
+		return cmp.Or(strings.Compare(j.key.principal, key.principal), strings.Compare(j.key.id, key.id))
+	})
+	return at
+}
+
 // job is an active declaration.
 type job struct {
 	*Declaration
+	t             *Table
 	key           jobKey
 	needs         []need     // the declared claims and those that they imply, sorted by name
 	grants        []*grant   // in ID order, including ending grants
@@ -74,7 +86,7 @@ func (s *session) ensureJob(d *Declaration) *job {
 		b.byKey, b.resources, b.owners = map[jobKey]*job{}, map[string]*resource{}, map[*owner]membership{}
 	}
 	claims := expandClaims(nil, d.Claims)
-	j := &job{Declaration: d, key: jobKey{s.principal, d.ID}, needs: make([]need, len(claims))}
+	j := &job{Declaration: d, t: b.t, key: jobKey{s.principal, d.ID}, needs: make([]need, len(claims))}
 	for i, c := range claims {
 		res := b.resources[c.Name]
 		if res == nil {
@@ -83,7 +95,9 @@ func (s *session) ensureJob(d *Declaration) *job {
 		}
 		j.needs[i], res.needs[j] = need{Claim: c, resource: res}, &j.needs[i]
 	}
-	b.jobs, b.byKey[j.key] = append(b.jobs, j), j
+	b.t.meter.add(entitySteps + entrySteps*segments(d.Claims) + 2*holdSteps*len(claims)) // includes its removal
+	b.jobs, b.byKey[j.key] = slices.Insert(b.jobs, b.jobIndex(j.key), j), j
+	b.active.add(s.principal, +1)
 	b.outlook.valid = false
 	return j
 }
@@ -98,7 +112,9 @@ func (b *banker) removeIfIdle(j *job) {
 		}
 	}
 	delete(b.byKey, j.key)
+	b.t.meter.add(entrySteps * len(j.needs))
 	b.jobs = without(b.jobs, j)
+	b.active.add(j.key.principal, -1)
 	b.outlook.valid = false
 	if len(b.jobs) == 0 {
 		b.outlook = outlook{}
@@ -151,7 +167,6 @@ func (r *request) countInJob() *job {
 	j.count(r.named, r.isSuspended(), +1)
 	if r.isDeferred() {
 		b.deferred = slices.Insert(b.deferred, b.deferredIndex(r.arrival), deferral{r, j})
-		r.ns.t.deferring[r.ns.name] = r.ns
 	}
 	return j
 }
@@ -163,9 +178,6 @@ func (r *request) uncountInJob() *job {
 	if r.isDeferred() {
 		at := b.deferredIndex(r.arrival)
 		b.deferred = slices.Delete(b.deferred, at, at+1)
-	}
-	if len(b.deferred) == 0 {
-		delete(r.ns.t.deferring, r.ns.name)
 	}
 	return j
 }
@@ -192,8 +204,10 @@ func (j *job) update(o *owner, grants, requests int) {
 		}
 		j.allocated = j.allocated || !r.isSuspended()
 	}
-	b.waiters += requests
-	b.changed, b.outlook.valid = true, false
+	b.t.meter.add(entitySteps + (len(j.grants)+len(j.requests))/2)
+	b.waiters.add(j.key.principal, requests)
+	b.outlook.valid = false
+	o.session.ns.markChanged(true)
 	b.removeIfIdle(j)
 }
 
@@ -203,6 +217,7 @@ func (c Claim) plus(other Claim) Claim {
 
 // count adds the claims of a member to the job if sign is +1, and removes them if sign is -1.
 func (j *job) count(named []Claim, suspended bool, sign int32) {
+	j.t.meter.add(holdSteps * segments(named))
 	var buf [8]Claim
 	for _, c := range expandClaims(buf[:0], named) {
 		n := j.need(c.Name)

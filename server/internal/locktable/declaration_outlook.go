@@ -7,7 +7,7 @@ import "slices"
 // modes to one bit set per job, and permits to a flat array.
 
 // jobSet is a set of indexes into banker.jobs. It has room for the limit of HF-29.10 and a job that exceeds it.
-type jobSet [maxDeclarations/64 + 1]uint64
+type jobSet [2*maxDeclarations/64 + 1]uint64
 
 func (s *jobSet) add(i int)      { s[i/64] |= 1 << (i % 64) }
 func (s *jobSet) remove(i int)   { s[i/64] &^= 1 << (i % 64) }
@@ -40,6 +40,8 @@ func (s *jobSet) addConflicting(byMode *[modeCount]jobSet, mode Mode) {
 // outlook summarizes the jobs of a namespace. It omits names that only one job declares, which always fit.
 type outlook struct {
 	valid     bool
+	batch     uint64 // it is rebuilt in each batch, because that affects the step count
+	meter     *meter
 	jobs      []prospect   // by job.index
 	names     []sharedName // by resource.index
 	taken     []int32      // allocated permits, by resource.index
@@ -71,7 +73,8 @@ func (res *resource) isShared() bool { return len(res.needs) > 1 }
 // currentOutlook returns the outlook, and rebuilds it if a job has changed.
 func (b *banker) currentOutlook() *outlook {
 	o := &b.outlook
-	if o.valid {
+	o.meter = b.t.meter
+	if o.valid && o.batch == b.t.at.Entry {
 		return o
 	}
 	o.names, o.taken, o.order = o.names[:0], o.taken[:0], o.order[:0]
@@ -83,6 +86,7 @@ func (b *banker) currentOutlook() *outlook {
 	}
 	for i, j := range b.jobs {
 		j.index, o.order = i, append(o.order, i)
+		o.meter.add(entrySteps * (1 + len(j.needs)))
 		o.addClaims(j)
 	}
 	o.jobs = slices.Grow(o.jobs[:0], len(b.jobs))[:len(b.jobs)]
@@ -91,7 +95,7 @@ func (b *banker) currentOutlook() *outlook {
 	}
 	o.remaining = append(o.remaining[:0], o.taken...)
 	o.finishers, o.order = o.finish(o.order)
-	o.valid = true
+	o.valid, o.batch = true, b.t.at.Entry
 	return o
 }
 
@@ -131,6 +135,7 @@ func (o *outlook) canFinishWith(j *job, expanded []Claim) bool {
 	var later jobSet // the jobs that could not finish before j
 	later.add(j.index)
 	o.remaining = append(o.remaining[:0], o.taken...)
+	o.meter.add(entitySteps + len(o.taken)/16 + lookupSteps*len(expanded))
 	added := make([]permitNeed, 0, MaxDeclaredNames)
 	for _, c := range expanded {
 		if res := j.need(c.Name).resource; res.isShared() {
@@ -152,11 +157,13 @@ func (o *outlook) canFinishWith(j *job, expanded []Claim) bool {
 // take O(n*k + n*n) steps.
 func (o *outlook) finish(candidates []int) (finished jobSet, order []int) {
 	for _, index := range candidates {
+		o.meter.add(len(o.jobs[index].permits) / 4)
 		o.jobs[index].cursor = 0
 	}
 	done := 0
 	for previous := -1; done > previous; {
 		previous = done
+		o.meter.add(1 + (len(candidates)-done)/2)
 		for i := done; i < len(candidates); i++ {
 			if p := &o.jobs[candidates[i]]; o.fits(p, &finished) {
 				o.release(p.permits)

@@ -40,6 +40,7 @@ func (b *banker) hasEarlierRival(j *job, arrival Index) bool {
 		if !d.arrival.before(arrival) {
 			break
 		}
+		b.t.meter.add(1)
 		if o := b.currentOutlook(); o.jobs[j.index].rivals.has(d.job.index) {
 			return true
 		}
@@ -60,6 +61,7 @@ func competes(a, b Claim) bool { return !compatible[a.Mode][b.Mode] || a.Take > 
 
 // isSafe reports whether the claims fit now, and j could still finish if they were allocated to it.
 func (b *banker) isSafe(j *job, expanded []Claim) bool {
+	b.t.meter.add(lookupSteps*len(expanded) + len(j.needs))
 	for _, c := range expanded {
 		if n := j.need(c.Name); !n.fits(n.held.plus(c)) {
 			return false

@@ -185,6 +185,7 @@ func (t *Table) eachDedupEntry(s *session) iter.Seq[*dedupEntry] {
 // dropDedupEntry frees an entry and releases its reference to the grant.
 func (t *Table) dropDedupEntry(s *session, entry *dedupEntry) {
 	grant := entry.grant
+	t.meter.add(entrySteps)
 	s.dedup.Remove(&entry.links, t.dedupLinks(entry.links.Prev), t.dedupLinks(entry.links.Next))
 	t.dedupIndex.Remove(dedupHash(s, entry.request), entry.slot)
 	s.tenant.charge(Usage{Results: -1, Bytes: -entry.bytes()})

@@ -3,7 +3,8 @@ package locktable
 import "github.com/holdfast-dev/holdfast/server/internal/policy"
 
 // advanceTime advances cluster time and fires the timers that are due. The batch's renewals are
-// applied first, so they win over an expiry in the same batch (HF-2.8).
+// applied first, so they win over an expiry in the same batch (HF-2.8). Timers that exceed the batch's
+// steps fire in the next one, which is safe because an expiry may be late (HF-2.7).
 func (t *Table) advanceTime(stamp Millis, commands []Command) {
 	t.globals.time = max(t.globals.time, stamp)
 	for _, c := range commands {
@@ -11,11 +12,16 @@ func (t *Table) advanceTime(stamp Millis, commands []Command) {
 			c.keepAlive(t)
 		}
 	}
-	t.evictEnded()
-	for len(t.deadlines) > 0 && t.deadlines[0].at <= t.globals.time {
+	t.allowed.expiryStart = t.meter.steps
+	t.evictionsDone = t.evictEnded()
+	for t.hasDueTimer() && t.mayFireTimers() {
 		t.fireTimer(t.deadlines[0].timer)
 	}
 	t.endGraceIfDue()
+}
+
+func (t *Table) hasDueTimer() bool {
+	return len(t.deadlines) > 0 && t.deadlines[0].at <= t.globals.time
 }
 
 // fireTimer applies one expiry and schedules its cleanup in the backlog.
@@ -29,11 +35,13 @@ func (t *Table) fireTimer(d *timer) {
 			return
 		}
 		t.endSession(s, SessionTTLExpired, "")
-		t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id, session: s})
+		t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id, session: s})
 	case leaseTimer, maxHoldTimer:
 		t.deadlines.remove(d)
+		t.meter.add(entitySteps)
 		switch g := t.grant(GrantID(d.id.Entry)); {
-		case g.isEnding():
+		case !g.session().alive(): // Restore would set the timer again unless the grant itself is ending
+			t.setEnding(g, g.session().ended, g.session().detail)
 		case d.kind == leaseTimer:
 			t.scheduleEnd(g, LeaseExpired, "")
 		case d.at == g.maxHoldEnd():
@@ -46,18 +54,18 @@ func (t *Table) fireTimer(d *timer) {
 		ts := t.tombstones[GrantID(d.id.Entry)]
 		t.store.touch(ts.header())
 		ts.expired = true
-		t.enqueueBacklog(&backlogItem{kind: itemEndTombstone, grant: ts.grant, tombstone: ts})
+		t.enqueueBacklog(ts.ns, &backlogItem{kind: itemEndTombstone, grant: ts.grant, tombstone: ts})
 	case waitTimer:
 		r := d.request
 		t.abortWait(r, WaitLimitReached, NotEnded, "")
-		t.enqueueBacklog(&backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
+		t.enqueueBacklog(r.ns, &backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }
 
 // scheduleEnd marks a grant as ending and schedules its removal in the backlog.
 func (t *Table) scheduleEnd(g *grant, reason EndReason, detail string) {
 	t.setEnding(g, reason, detail)
-	t.enqueueBacklog(&backlogItem{kind: itemEndGrant, grant: g.id})
+	t.enqueueBacklog(g.session().ns, &backlogItem{kind: itemEndGrant, grant: g.id})
 }
 
 func (t *Table) extendIfAlive(id SessionID, principal string) {
@@ -86,7 +94,7 @@ func (t *Table) renewBeforeExpiry(c *Renew) {
 		}
 	}
 	g := t.liveGrant(s, c.Grant)
-	if g == nil {
+	if g == nil || (c.Lease != 0 || c.MinHold != 0) && !t.mayCheckRenewals() {
 		return
 	}
 	denied := firstDenied(t.accessOf(c.Sender()), policy.Lock, s.namespace, g.claimsToAuthorize(c))

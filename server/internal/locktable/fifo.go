@@ -23,3 +23,13 @@ func (q *fifo[T]) pop() T {
 	}
 	return e
 }
+
+// restore returns popped elements to the front, in their original order.
+func (q *fifo[T]) restore(popped []T) {
+	if len(popped) > q.head {
+		q.items, q.head = append(popped, q.all()...), 0
+		return
+	}
+	q.head -= len(popped)
+	copy(q.items[q.head:], popped)
+}

@@ -39,6 +39,7 @@ func (f *frozenPrefix) stops(c Claim) bool {
 // firstFreeze returns the first of the named claims that is frozen and its first freeze, or nil.
 func (t *Table) firstFreeze(namespace string, named ...Claim) (Claim, *frozenPrefix) {
 	for _, c := range named {
+		t.meter.visit(len(t.freezes[namespace]))
 		for _, f := range t.freezes[namespace] {
 			if f.stops(c) {
 				return c, f

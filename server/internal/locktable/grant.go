@@ -10,8 +10,16 @@ import (
 
 // modeOn returns the grant's named or implied mode on a name, or None.
 func (g *grant) modeOn(name string) Mode {
-	for h := range g.eachHold() {
-		if g.table().lockOf(h).name == name {
+	t := g.table()
+	t.meter.visit(lookupSteps)
+	if g.holdsByName != nil {
+		if n := g.holdsByName[name]; n != 0 {
+			return t.holds.At(n).mode
+		}
+		return None
+	}
+	for n := g.holds; n != 0; n = t.holds.At(n).next { // at most maxUnindexedHolds
+		if h := t.holds.At(n); t.lockOf(h).name == name {
 			return h.mode
 		}
 	}
@@ -28,6 +36,7 @@ func (g *grant) eachHold() iter.Seq[*hold] {
 		for n := g.holds; n != 0; {
 			h := t.holds.At(n)
 			n = h.next
+			t.meter.visit(1)
 			if !yield(h) {
 				return
 			}
@@ -41,6 +50,7 @@ func (g *grant) namedClaims(to []Claim) []Claim {
 	t := g.table()
 	for n := g.holds; n != 0; {
 		h := t.holds.At(n)
+		t.meter.visit(1)
 		if h.named != None {
 			to = append(to, t.lockOf(h).claimOf(g, h.named))
 		}
@@ -102,6 +112,9 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
 	g.owner.updateBranching()
+	if len(expanded) > maxUnindexedHolds {
+		g.mutableExtras().holdsByName = make(map[string]holdRef, len(expanded))
+	}
 	end := &g.holds
 	for i, c := range expanded {
 		claimed := None
@@ -118,6 +131,9 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 		if c.takesPermits() {
 			l.ensureSemaphore(c.Permits).addHolder(g, c.Take)
 		}
+		if g.holdsByName != nil {
+			g.holdsByName[l.name] = n
+		}
 		*end, end = n, &h.next
 	}
 	t.indexGrant(g)
@@ -127,7 +143,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	if g.Declaration != nil {
 		g.joinJob()
 	} else if len(g.owner.requests) > 0 {
-		s.ns.banker.waitsChanged = true
+		s.ns.markChanged(false)
 	}
 }
 

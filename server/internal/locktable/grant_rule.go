@@ -35,12 +35,26 @@ package locktable
 // firstGrantable scans only that queue and finds B. C now waits for B by (a).
 
 // isGrantable reports whether all claims of an enqueued request can be granted now.
-func (r *request) isGrantable() bool {
-	if r.isSuspended() {
+func (r *request) isGrantable() bool { return r.isGrantableIn(nil) }
+
+// grantScan remembers results during one call to namespace.firstGrantable, so that its cost is linear in
+// the size of the wait queue.
+type grantScan struct {
+	id     uint64
+	fronts map[conflictSet][2]*queueEntry // see firstUnsatisfied
+}
+
+// isGrantableIn is isGrantable as part of a scan, which may be nil.
+func (r *request) isGrantableIn(scan *grantScan) bool {
+	r.ns.t.meter.visit(1)
+	if r.isSuspended() || scan != nil && r.blockedIn == scan.id {
 		return false
 	}
 	for i := range r.entries {
-		if r.entries[i].isBlocked() {
+		if r.entries[i].isBlocked(scan) {
+			if scan != nil {
+				r.blockedIn = scan.id
+			}
 			return false
 		}
 	}
@@ -48,8 +62,9 @@ func (r *request) isGrantable() bool {
 }
 
 // isBlocked reports whether a hold, a tombstone or a waiter ahead conflicts with the entry.
-func (qe *queueEntry) isBlocked() bool {
+func (qe *queueEntry) isBlocked(scan *grantScan) bool {
 	l := qe.lock
+	l.ns.t.meter.visit(lookupSteps)
 	if qe.take > 0 && qe.lacksPermits() {
 		return true
 	}
@@ -59,10 +74,58 @@ func (qe *queueEntry) isBlocked() bool {
 	if l.delayed.conflicting(qe.mode) > 0 || qe.blockingHolds() > 0 {
 		return true
 	}
-	for range qe.conflictsAhead() {
-		return true
+	for m := range modeCount {
+		if compatible[qe.mode][m] || l.waiting[m] == 0 {
+			continue
+		}
+		if other := l.firstUnsatisfied(m, qe, scan); other != nil && other.isAheadOf(qe) {
+			return true
+		}
 	}
 	return false
+}
+
+// maxUncachedSkips is the number of entries that firstUnsatisfied skips before it uses the scan's cache.
+const maxUncachedSkips = 4
+
+// firstUnsatisfied returns the first unsatisfied entry in mode m whose owner is not that of qe. It may
+// return nil instead of an entry that is not ahead of qe. A scan caches the first such entries of two owners.
+func (l *lock) firstUnsatisfied(m Mode, qe *queueEntry, scan *grantScan) *queueEntry {
+	o, meter := qe.request.owner, l.ns.t.meter
+	other := l.firstOf[m]
+	for skipped := 0; scan == nil || skipped < maxUncachedSkips; skipped++ {
+		if other == nil || !other.isAheadOf(qe) {
+			return nil
+		}
+		if !other.satisfied && other.request.owner != o {
+			return other
+		}
+		meter.visit(1)
+		other = other.nextInMode
+	}
+	key := conflictSet{lock: l, mode: m}
+	front, cached := scan.fronts[key]
+	meter.visit(lookupSteps)
+	if !cached {
+		for other = l.firstOf[m]; other != nil && front[1] == nil; other = other.nextInMode {
+			meter.visit(1)
+			switch {
+			case other.satisfied:
+			case front[0] == nil:
+				front[0] = other
+			case front[0].request.owner != other.request.owner:
+				front[1] = other
+			}
+		}
+		if scan.fronts == nil {
+			scan.fronts = map[conflictSet][2]*queueEntry{}
+		}
+		scan.fronts[key] = front
+	}
+	if front[0].request.owner != o { // the caller has checked that there is an unsatisfied entry
+		return front[0]
+	}
+	return front[1]
 }
 
 // isUncontended is the fast path of the grant rule. It reports whether no hold, tombstone or waiter
@@ -103,30 +166,73 @@ func (t *Table) grantWaitersOrDefer(ns *namespace) {
 	}
 }
 
-// grantWaiters grants every grantable waiter, resolves one deadlock, and repeats until neither is
-// left (HF-4.3, HF-8.2). It returns true if the batch's budget ran out while a waiter was still
-// grantable.
+// grantWaiters serves a namespace: it grants every grantable waiter, resolves one deadlock, continues a
+// review, and repeats until none of these is left (HF-4.3, HF-8.2). It returns true if the batch's budget
+// or steps ran out first. It resolves all deadlocks even then.
 func (t *Table) grantWaiters(ns *namespace) (exhausted bool) {
-	for {
-		exhausted = false
-		if r := ns.firstGrantable(); r != nil {
-			if t.review(r) { // it has lost the grant that exempted it
-				continue
-			}
-			if t.budget > 0 {
-				t.budget--
-				t.grantWaiter(r)
-				continue
-			}
-			exhausted = true
-		}
-		if !t.resolveDeadlock(ns) {
-			if !exhausted {
-				t.clearPendingGrants(ns)
-			}
-			return exhausted
-		}
+	if t.hasBacklog() {
+		t.backlog.changed[ns.name] = true
 	}
+	if ns.isIdle() {
+		t.clearPendingGrants(ns)
+		return false
+	}
+	t.startSearch()
+	return t.serve(ns)
+}
+
+// serve is grantWaiters with the steps that the current search has left.
+func (t *Table) serve(ns *namespace) (exhausted bool) {
+	for progress := true; progress; {
+		if !t.allowed.hasScanned && ns.sweep != nil && t.hasBacklogSteps() {
+			// A namespace with a backlog is swept in every batch. If the first sweep were charged, a long queue
+			// could leave no steps for anything else.
+			t.allowed.hasScanned = true
+			ns.firstGrantable()
+			t.startSearch()
+		}
+		t.backlogWork(func() {
+			progress, exhausted = t.grantNext(ns)
+			progress = progress || t.resolveDeadlock(ns)
+			if !progress && !exhausted && ns.review != nil {
+				t.continueReview(ns)
+				progress = true
+			}
+		})
+	}
+	if !exhausted {
+		t.clearPendingGrants(ns)
+	}
+	return exhausted
+}
+
+// isIdle reports whether the namespace has no work for grantWaiters.
+func (ns *namespace) isIdle() bool {
+	return len(ns.wokenLocks)+len(ns.wokenRequests)+len(ns.suspects)+len(ns.permitSuspects) == 0 && ns.sweep == nil && ns.review == nil
+}
+
+// grantNext grants or suspends the first grantable waiter. exhausted is true if there may be one, but the
+// batch cannot grant it.
+func (t *Table) grantNext(ns *namespace) (progress, exhausted bool) {
+	if !t.hasBacklogSteps() || !t.hasSearchSteps() {
+		return false, true
+	}
+	start := t.meter.steps
+	defer func() { t.allowed.searchEnd += t.meter.steps - start }() // granting leaves the searches their steps
+	r := ns.firstGrantable()
+	switch {
+	case r == nil:
+		return false, false
+	case t.review(r): // it has lost the grant that exempted it, or a review has not reached it yet
+		return true, false
+	case t.budget <= 0:
+		return false, true
+	}
+	t.budget--
+	t.allowed.searchEnd += t.meter.steps - start
+	start = t.meter.steps
+	t.grantWaiter(r)
+	return true, false
 }
 
 // wake records that the waiters that conflict with mode may have become grantable.
@@ -170,7 +276,10 @@ func (ns *namespace) firstGrantable() *request {
 	if woken*woken > ns.order.Len+sweepThreshold*sweepThreshold {
 		ns.sweepAll()
 	}
-	for ns.sweep != nil && !ns.sweep.isGrantable() {
+	scan := &ns.t.scan
+	*scan = grantScan{id: scan.id + 1}
+	ns.t.meter.visit(woken)
+	for ns.sweep != nil && !ns.sweep.isGrantableIn(scan) {
 		ns.sweep = ns.sweep.order.Next
 	}
 	first := ns.sweep
@@ -181,7 +290,7 @@ func (ns *namespace) firstGrantable() *request {
 	}
 	locks := ns.wokenLocks[:0]
 	for _, c := range ns.wokenLocks {
-		r := c.firstGrantable()
+		r := c.firstGrantable(scan)
 		if r == nil {
 			c.clearWakeups()
 			continue
@@ -193,7 +302,7 @@ func (ns *namespace) firstGrantable() *request {
 	ns.wokenLocks = locks
 	ready := ns.wokenRequests[:0]
 	for _, r := range ns.wokenRequests {
-		if r.isQueued() && !r.dropped && r.isGrantable() {
+		if r.isQueued() && !r.dropped && r.isGrantableIn(scan) {
 			consider(r)
 			ready = append(ready, r)
 		}
@@ -214,12 +323,21 @@ func (ns *namespace) sweepAll() {
 	ns.wokenLocks, ns.wokenRequests, ns.sweep = nil, nil, ns.order.First
 }
 
+// resetWakeups brings the wakeups into the state that Restore can rebuild. Between batches, only a namespace
+// with backlog items can have a grantable waiter.
+func (ns *namespace) resetWakeups() {
+	ns.sweepAll()
+	if ns.t.backlog.byNamespace[ns.name] == nil {
+		ns.sweep = nil
+	}
+}
+
 func (l *contention) clearWakeups() { l.isWoken, l.woken, l.scanFrom = false, [modeCount]bool{}, nil }
 
 // firstGrantable returns the first woken waiter on this lock that is grantable, or nil. The next
 // call resumes at that entry. The scan stops as soon as all woken entries were examined or are
 // blocked by an entry that it has passed.
-func (l *contention) firstGrantable() *request {
+func (l *contention) firstGrantable(scan *grantScan) *request {
 	if l.scanFrom == nil {
 		return nil
 	}
@@ -243,13 +361,14 @@ func (l *contention) firstGrantable() *request {
 		}
 	}
 	for qe := l.scanFrom; qe != nil && remaining != (modeCounts{}); qe = qe.next {
+		l.ns.t.meter.visit(1)
 		if qe.satisfied {
 			continue
 		}
 		o := qe.request.owner
 		mayPass := onlyOwner == nil || o == onlyOwner
 		if remaining[qe.mode] > 0 {
-			if remaining[qe.mode]--; mayPass && qe.request.isGrantable() {
+			if remaining[qe.mode]--; mayPass && qe.request.isGrantableIn(scan) {
 				l.scanFrom = qe
 				return qe.request
 			}

@@ -27,6 +27,7 @@ type ownerHolds struct {
 	ending        modeCounts // holds of ending grants
 	effectiveMode            // cached joins of the counts
 	holds         int32
+	members       holdRef // the XOR of the holds, which identifies the last one that remains
 }
 
 // effectiveMode is the combined mode of an owner's holds on a lock. The fields differ only while
@@ -74,7 +75,7 @@ func (t *Table) hashOfHold(n uint32) uint32 {
 // findHolds returns the owner's hold or group on an inflated lock, encoded as in Table.holdIndex.
 // It returns 0 if the owner holds nothing there.
 func (t *Table) findHolds(l *lock, o *owner) uint32 {
-	if o.grants == 0 {
+	if o.grants.Len == 0 {
 		return 0
 	}
 	if sole := o.soleGrant; sole != 0 {
@@ -114,7 +115,10 @@ func (t *Table) dropHolds(g *grant) {
 		g.holds = h.next
 		t.dropHold(n, h, o)
 	}
-	o.removeGrant()
+	if g.holdsByName != nil {
+		g.holdsByName = nil
+	}
+	o.removeGrant(g)
 }
 
 // modeOf returns the owner's effective mode and its number of holds on the lock.
@@ -161,15 +165,18 @@ func (h *hold) effective() effectiveMode {
 	return effectiveMode{cover: h.mode, exclude: h.mode}
 }
 
-// onlyHoldOf returns the owner's hold, or nil if its holds are grouped. The owner must hold the
-// lock.
+// onlyHoldOf returns the owner's hold, or nil if it has several. The owner must hold the lock.
 func (l *lock) onlyHoldOf(o *owner) *hold {
 	t := l.ns.t
 	if !l.inflated() {
 		return l.soleHold()
 	}
-	if n := t.findHolds(l, o); n&groupBit == 0 {
+	n := t.findHolds(l, o)
+	if n&groupBit == 0 {
 		return t.holds.At(holdRef(n))
+	}
+	if s := t.holdGroups.At(ownerHoldsRef(n &^ groupBit)); s.holds == 1 {
+		return t.holds.At(s.members)
 	}
 	return nil
 }
@@ -182,6 +189,7 @@ func (l *lock) coverOf(o *owner) Mode {
 
 // addHold adds a newly allocated hold to a lock.
 func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
+	t.meter.add(holdSteps)
 	h.target, h.mode = uint32(l.self), mode
 	if l.soleRef == 0 && !l.inflated() { // the lock is unused
 		l.soleRef = n
@@ -204,6 +212,7 @@ func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
 	s := t.holdGroups.At(ownerHoldsRef(h.target))
 	before := s.effectiveMode
 	s.count(h, +1)
+	s.members ^= n
 	l.ownerModeChanged(o, before, s.effectiveMode)
 }
 
@@ -211,7 +220,7 @@ func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
 func (t *Table) newHoldGroup(l *lock, o *owner, only holdRef) ownerHoldsRef {
 	n, s := t.holdGroups.Alloc()
 	h := t.holds.At(only)
-	s.owner, s.lock = o, l.self
+	s.owner, s.lock, s.members = o, l.self, only
 	s.count(h, +1)
 	h.target, h.grouped = uint32(n), true
 	t.holdIndex.Replace(l.holdHash(o), uint32(only), uint32(n)|groupBit)
@@ -221,6 +230,7 @@ func (t *Table) newHoldGroup(l *lock, o *owner, only holdRef) ownerHoldsRef {
 // dropHold removes a hold from its lock and frees it. The caller must unlink it from the grant.
 func (t *Table) dropHold(n holdRef, h *hold, o *owner) {
 	l := t.lockOf(h)
+	t.meter.add(holdSteps)
 	o.session.tenant.chargeBytes(-holdBytes(l.name))
 	if l.inflated() {
 		t.unlinkHold(n, h, o, l)
@@ -247,6 +257,7 @@ func (t *Table) unlinkHold(n holdRef, h *hold, o *owner, l *lock) {
 	s := t.holdGroups.At(ownerHoldsRef(h.target))
 	before := s.effectiveMode
 	s.count(h, -1)
+	s.members ^= n
 	l.ownerModeChanged(o, before, s.effectiveMode)
 	if s.holds == 0 {
 		t.unindexHold(l, o, h.target|groupBit)
@@ -257,6 +268,7 @@ func (t *Table) unlinkHold(n holdRef, h *hold, o *owner, l *lock) {
 // setHold changes a hold's mode or ending flag and updates the lock's counts and waiters.
 func (t *Table) setHold(h *hold, mode Mode, ending bool) {
 	l, old := t.lockOf(h), *h
+	t.meter.add(lookupSteps)
 	if !mode.Covers(h.mode) {
 		l.wakeNested(h.mode)
 	}
@@ -317,16 +329,15 @@ func (l *lock) ownerModeChanged(o *owner, before, after effectiveMode) {
 // updateSatisfied recomputes which of the owner's entries on this lock its new mode satisfies
 // (HF-4.3).
 func (l *lock) updateSatisfied(o *owner, cover Mode) {
-	for _, r := range o.requests {
-		qe := r.entryAt(l)
-		if qe == nil || qe.satisfied == cover.Covers(qe.mode) {
+	for qe := range o.entriesAt(l) {
+		if qe.satisfied == cover.Covers(qe.mode) {
 			continue
 		}
 		qe.satisfied = !qe.satisfied
 		if qe.satisfied {
 			l.waiting[qe.mode]--
 			l.wake(qe.mode)
-			l.ns.wokenRequests = append(l.ns.wokenRequests, r)
+			l.ns.wokenRequests = append(l.ns.wokenRequests, qe.request)
 		} else {
 			l.waiting[qe.mode]++
 			l.ns.markSuspect(o)

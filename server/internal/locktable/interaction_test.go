@@ -76,7 +76,11 @@ func TestThawCausesManyPermitVictims(t *testing.T) {
 		t.Errorf("the status has %d freezes, want 1", got)
 	}
 	takeAll(Queued)
-	events := f.applyWithAllocLimit(t, owners*400_000, &Thaw{Namespace: DefaultNamespace}).Events
+	effects := f.applyWithAllocLimit(t, owners*200_000, &Thaw{Namespace: DefaultNamespace})
+	events := slices.Clone(effects.Events)
+	if effects.Backlog { // the review continues (HF-4.13)
+		events = append(events, f.applyWithAllocLimit(t, owners*200_000).Events...)
+	}
 	if victims := slices.DeleteFunc(events, func(e Event) bool { return e.Outcome != DeadlockVictim }); len(victims) != owners {
 		t.Errorf("got %d victims, want %d", len(victims), owners)
 	}

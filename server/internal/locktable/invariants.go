@@ -75,7 +75,7 @@ func (t *Table) checkSessions() error {
 		if s.id == next {
 			return fmt.Errorf("session ID %d would be assigned again", s.id)
 		}
-		if s.alive() && s.deadline <= t.globals.time {
+		if s.alive() && s.deadline <= t.globals.time && !t.hasDueTimer() {
 			return fmt.Errorf("session %d is alive past its deadline %d at time %d", s.id, s.deadline, t.globals.time)
 		}
 		if err := t.checkDedup(s); err != nil {
@@ -97,7 +97,7 @@ func (t *Table) checkSessions() error {
 		return fmt.Errorf("slab has %d deduplication entries and index has %d, want %d",
 			t.store.dedup.Len(), t.dedupIndex.Len(), entries)
 	}
-	if w := &noWaits; w.requests != nil || w.targetGen != 0 || w.branchingPos != 0 || w.visited || w.isSuspect {
+	if w := &noWaits; w.requests != nil || w.targetGen != 0 || w.isBranching || w.visited || w.isSuspect {
 		return fmt.Errorf("shared noWaits was modified: %v", noWaits)
 	}
 	return nil
@@ -127,8 +127,8 @@ func (s *session) checkOwners() error {
 		return fmt.Errorf("session %d has %d registered owners, want %d", s.id, s.owners.Len(), len(grants))
 	}
 	for _, key := range slices.Sorted(maps.Keys(grants)) {
-		if o := s.findOwner(key); o.grants != grants[key] {
-			return fmt.Errorf("owner %s has a grant count of %d, want %d", formatOwner(s.id, key), o.grants, grants[key])
+		if o := s.findOwner(key); o.grants.Len != grants[key] {
+			return fmt.Errorf("owner %s has a grant count of %d, want %d", formatOwner(s.id, key), o.grants.Len, grants[key])
 		}
 	}
 	return nil
@@ -161,6 +161,7 @@ func (t *Table) checkDedup(s *session) error {
 // checkGrants verifies that tokens are valid, that holds match the named claims, and that expired
 // grants are ending (HF-3.3, HF-5.1, HF-6.1).
 func (t *Table) checkGrants() error {
+	scheduled := t.scheduledGrants()
 	tokens, holds := map[Token]bool{}, 0
 	all, found := t.grantsByID(), t.grantIndex.Len()
 	if found != len(all) || t.grantCount != len(all) {
@@ -178,16 +179,17 @@ func (t *Table) checkGrants() error {
 			return fmt.Errorf("grant %d has invalid token %d", g.id, token)
 		case g.depth < 1 || g.ended != NotEnded:
 			return fmt.Errorf("grant %d has depth %d, ended %d", g.id, g.depth, g.ended)
-		case !g.isEnding() && (g.leaseEnd != 0 && g.leaseEnd <= t.globals.time || g.finalDeadline() != 0 && g.finalDeadline() <= t.globals.time):
+		case !g.isEnding() && !t.hasDueTimer() &&
+			(g.leaseEnd != 0 && g.leaseEnd <= t.globals.time || g.finalDeadline() != 0 && g.finalDeadline() <= t.globals.time):
 			return fmt.Errorf("grant %d is live past its deadline", g.id)
-		case g.ending != NotEnded && !t.inBacklog(itemEndGrant, g.id) && g.session().alive():
+		case g.ending != NotEnded && !scheduled[g.id] && g.session().alive():
 			return fmt.Errorf("grant %d is ending and not in the backlog", g.id)
 		}
 		tokens[token] = true
 		var held []Claim
 		for h := range g.eachHold() {
 			held = append(held, t.lockOf(h).claimOf(g, h.mode))
-			if t.grantOf(h) != g {
+			if t.grantOf(h) != g || g.modeOn(t.lockOf(h).name) != h.mode {
 				return fmt.Errorf("grant %d lists a hold of another grant", g.id)
 			}
 		}
@@ -202,13 +204,17 @@ func (t *Table) checkGrants() error {
 	return nil
 }
 
-func (t *Table) inBacklog(kind backlogKind, id GrantID) bool {
-	for _, item := range t.backlog.all() {
-		if item.kind == kind && item.grant == id {
-			return true
+// scheduledGrants returns the grants that have a backlog item of their own.
+func (t *Table) scheduledGrants() map[GrantID]bool {
+	ids := map[GrantID]bool{}
+	for _, q := range t.backlog.queues {
+		for _, item := range q.items[q.head:] {
+			if item.kind == itemEndGrant {
+				ids[item.grant] = true
+			}
 		}
 	}
-	return false
+	return ids
 }
 
 // checkLocks verifies the lock indexes and checks every lock (HF-3.1, HF-3.2).

@@ -24,7 +24,7 @@ func (t *Table) checkDeclarations() error {
 				deferred++
 			}
 		}
-		if deferred != len(ns.banker.deferred) || (deferred > 0) != (t.deferring[ns.name] == ns) {
+		if deferred != len(ns.banker.deferred) || ns.banker.due || ns.banker.active.total != len(ns.banker.jobs) {
 			return fmt.Errorf("the %d deferred requests of namespace %s are not listed", deferred, ns.name)
 		}
 		if err := ns.banker.check(members); err != nil {

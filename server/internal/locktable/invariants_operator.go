@@ -6,13 +6,20 @@ import "fmt"
 // applies to it (HF-4.13). An exemption from a freeze or a move can start or end without a review.
 func (t *Table) checkSuspensions() error {
 	for _, ns := range t.namespacesByName() {
+		if ns.review != nil && ns.pendingGrants == nil {
+			return fmt.Errorf("the review of namespace %s is not in the backlog", ns.name)
+		}
 		for r := ns.order.First; r != nil; r = r.order.Next {
+			if r.reviewNext != (r == ns.review) {
+				return fmt.Errorf("waiter %s disagrees with the review's cursor", r.arrival)
+			}
+			unreviewed := ns.review != nil && r.label >= ns.review.label
 			_, f := t.firstFreeze(ns.name, r.named...)
 			mayBeExempt := f != nil && r.parents != nil || t.draining[ns.name] == Draining
 			if len(r.entries) == 0 || r.isSuspended() != (r.entries[0].mode == None) {
 				return fmt.Errorf("the queue entries of waiter %s do not match suspension %d", r.arrival, r.suspension)
 			}
-			if !mayBeExempt && t.suspensionOf(r.info()) != r.suspension {
+			if !mayBeExempt && !unreviewed && t.suspensionOf(r.info()) != r.suspension {
 				return fmt.Errorf("waiter %s has suspension %d, want %d", r.arrival, r.suspension, t.suspensionOf(r.info()))
 			}
 		}
@@ -24,18 +31,20 @@ func (t *Table) checkSuspensions() error {
 func (t *Table) checkListeners() error {
 	surplus := 0
 	for _, grants := range t.listeners.grants {
-		surplus += len(grants)
+		surplus += grants.Len()
 	}
 	for _, g := range t.grantsByID() {
 		if !g.isListener() {
 			continue
 		}
 		for key := range g.listenerKeys {
-			if surplus--; !t.listeners.grants[key][g] {
+			surplus--
+			if indexed := t.listeners.grants[key]; indexed == nil || !hasListener(indexed, g) {
 				return fmt.Errorf("listener %d is not indexed", g.id)
 			}
 			l := t.locks.At(key.lock)
-			if !g.isEnding() && l.hasWaiterFor(key.mode, g, l.sampleWaiters(key.mode)) {
+			pending := t.backlog.resumable[resumeKey{itemNotify, l.ns.name, l.name, key.mode}] != nil
+			if !pending && !g.isEnding() && l.hasWaiterFor(key.mode, g, l.sampleWaiters(key.mode)) {
 				return fmt.Errorf("listener %d blocks a waiter, but has no notice", g.id)
 			}
 		}
@@ -50,7 +59,7 @@ func (t *Table) checkListeners() error {
 func (t *Table) checkOperatorDeadlines() error {
 	surplus := t.deadlineIndex.Len()
 	for _, g := range t.grantsByID() {
-		if !g.isEnding() && g.due() != 0 && g.due() <= t.globals.time {
+		if !g.isEnding() && g.due() != 0 && g.due() <= t.globals.time && !t.hasDueTimer() {
 			return fmt.Errorf("grant %d has outlasted its deadline %d", g.id, g.due())
 		}
 		for key := range g.deadlineKeys {
@@ -73,6 +82,11 @@ func (t *Table) checkOperatorDeadlines() error {
 	return nil
 }
 
+func hasListener(listeners *listenersByID, g *grant) bool {
+	found, _ := listeners.Get(g.id)
+	return found == g
+}
+
 // checkPlacements verifies that only served namespaces have live sessions, and that nothing is held or can
 // be granted after a revocation (HF-30.3, HF-30.5).
 func (t *Table) checkPlacements() error {
@@ -88,7 +102,7 @@ func (t *Table) checkPlacements() error {
 			return fmt.Errorf("session %d is alive despite the placement %+v", s.id, t.Placement(s.namespace))
 		}
 		for r := s.waits.First; revoking && r != nil; r = r.sessionLinks.Next {
-			if r.isQueued() && !r.isSuspended() {
+			if r.isQueued() && !r.isSuspended() && s.ns.review == nil {
 				return fmt.Errorf("waiter %s can be granted after the revocation", r.arrival)
 			}
 		}

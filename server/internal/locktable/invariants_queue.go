@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -26,7 +27,8 @@ func (t *Table) checkOrder() error {
 	waits := 0
 	for _, ns := range t.namespacesByName() {
 		var ahead Index
-		label := uint64(0)
+		var size sharedCount
+		label, branching := uint64(0), map[*owner]bool{}
 		for r := ns.order.First; r != nil; r = r.order.Next {
 			waits++
 			switch {
@@ -34,24 +36,35 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s has predecessor %s, want %s", r.arrival, r.predecessor, ahead)
 			case r.label <= label:
 				return fmt.Errorf("waiter %s: labels are not increasing", r.arrival)
-			case !r.isQueued() || !r.session.alive() || r.deadline <= t.globals.time:
+			case !r.isQueued() || !r.session.alive() || r.deadline <= t.globals.time && !t.hasDueTimer():
 				return fmt.Errorf("waiter %s should have been dequeued", r.arrival)
 			case r.starved != (len(r.overtakers) >= t.tuning.PassLimit):
 				return fmt.Errorf("waiter %s was overtaken %d times, but starved is %v", r.arrival, len(r.overtakers), r.starved)
-			case r.isGrantable() && !t.hasBacklog():
+			case r.isGrantable() && t.backlog.byNamespace[ns.name] == nil:
 				return fmt.Errorf("waiter %s is grantable but still queued", r.arrival)
 			case slices.ContainsFunc(ns.rankHints, r.violates):
 				return fmt.Errorf("waiter %s violates a rank hint", r.arrival)
-			case (r.owner.grants != 0 || len(r.owner.requests) > 1) &&
-				(r.owner.branchingPos == 0 || ns.branching[r.owner.branchingPos-1] != r.owner):
-				return fmt.Errorf("owner of waiter %s is not listed as branching", r.arrival)
+			case r.owner.isBranching != (r.owner.grants.Len != 0 || len(r.owner.requests) > 1):
+				return fmt.Errorf("owner of waiter %s has isBranching=%v", r.arrival, r.owner.isBranching)
+			case r.owner.visited:
+				return fmt.Errorf("a search has left the owner of waiter %s marked", r.arrival)
 			case !slices.Contains(r.owner.requests, r):
 				return fmt.Errorf("waiter %s is not listed by its owner", r.arrival)
 			}
 			ahead, label = r.arrival, r.label
+			size.add(r.session.principal, r.size())
+			if r.owner.isBranching {
+				branching[r.owner] = true
+			}
 		}
-		if slices.ContainsFunc(ns.branching, func(o *owner) bool { return len(o.requests) == 0 }) {
-			return fmt.Errorf("an owner without waits is listed as branching")
+		if listed := ns.branching.Items(); len(listed) != len(branching) || slices.ContainsFunc(listed, func(o *owner) bool { return !branching[o] }) {
+			return fmt.Errorf("the %d branching owners of namespace %s are not listed", len(branching), ns.name)
+		}
+		if size.total != ns.queueSize.total || !maps.Equal(size.byPrincipal, ns.queueSize.byPrincipal) {
+			return fmt.Errorf("the queue size of namespace %s is %v, want %v", ns.name, ns.queueSize, size)
+		}
+		if err := ns.checkCaches(); err != nil {
+			return err
 		}
 		if len(ns.starving) > 0 {
 			return fmt.Errorf("starving waiters were not promoted")
@@ -63,6 +76,22 @@ func (t *Table) checkOrder() error {
 	return nil
 }
 
+// checkCaches verifies that the pending work of a namespace is what Restore would rebuild. Otherwise the
+// replicas would count different steps (HF-12.1).
+func (ns *namespace) checkCaches() error {
+	var sweep *request
+	if ns.t.backlog.byNamespace[ns.name] != nil {
+		sweep = ns.order.First
+	}
+	if ns.sweep != sweep || len(ns.wokenLocks)+len(ns.wokenRequests) > 0 {
+		return fmt.Errorf("the wakeups of namespace %s were not reset", ns.name)
+	}
+	if len(ns.suspects)+len(ns.permitSuspects)+len(ns.cycles.Alternatives) > 0 || ns.isSuspect || ns.banker.changed {
+		return fmt.Errorf("namespace %s has a pending search", ns.name)
+	}
+	return nil
+}
+
 // eachEdge visits every owner that r waits for, without pruning (HF-8.1).
 func (r *request) eachEdge(visit func(*owner)) {
 	for i := range r.entries {
@@ -70,7 +99,7 @@ func (r *request) eachEdge(visit func(*owner)) {
 		for h := range qe.eachBlockingHold(qe.blockingHolds()) {
 			if g := t.grantOf(h); !g.isEnding() {
 				visit(g.owner)
-				for _, child := range r.ns.children[g.id] {
+				for child := range r.ns.childrenOf(g.id) {
 					if child.owner != r.owner {
 						visit(child.owner)
 					}
@@ -142,15 +171,6 @@ func (t *Table) checkTimers() error {
 		if d.kind == leaseTimer || d.kind == maxHoldTimer {
 			if g := t.grant(GrantID(d.id.Entry)); g == nil {
 				return fmt.Errorf("an ended grant still has a timer")
-			}
-		}
-	}
-	for _, g := range grants {
-		if g.timers != nil && g.ending == NotEnded && !g.session().alive() {
-			for i := range g.timers {
-				if g.timers[i].pos == 0 && g.timers[i].at != 0 {
-					want-- // the timer fired after the session ended
-				}
 			}
 		}
 	}

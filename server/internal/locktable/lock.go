@@ -73,6 +73,7 @@ func (l *lock) compact() {
 		l.deflate()
 	}
 	if ns := l.ns; l.soleRef == 0 {
+		ns.t.meter.add(lockSteps)
 		ns.t.lockIndex.Remove(l.hash, uint32(l.self))
 		ns.names.remove(l)
 		ns.t.locks.Free(l.self)
@@ -151,6 +152,7 @@ func (l *lock) eachHold() iter.Seq[*hold] {
 		for n := l.firstHold(); n != 0; {
 			h := l.ns.t.holds.At(n)
 			n = h.links.Next
+			l.ns.t.meter.visit(1)
 			if !yield(h) {
 				return
 			}

@@ -2,7 +2,6 @@ package locktable
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 
@@ -16,7 +15,6 @@ const (
 	// These limit the work for Effects.Orders, which every request pays if it already holds a lock.
 	maxObservedGrants = 4
 	maxObservedPairs  = 8
-	maxObservedScan   = 128
 )
 
 // LockOrder records that a request was prepared to wait for one lock while its owner or a parent held
@@ -32,23 +30,23 @@ type LockOrder struct {
 }
 
 // heldClaims returns the named claims of a request's live parents and of its owner's newest live grants.
-// It examines at most maxScan grants of the session. The result is valid until the next call.
-func (t *Table) heldClaims(o *owner, parents []GrantID, maxGrants, maxScan int) []Claim {
+// The result is valid until the next call.
+func (t *Table) heldClaims(o *owner, parents []GrantID, maxGrants int) []Claim {
 	held := t.heldBuf[:0]
-	n := cmp.Or(o.soleGrant, o.session.grants.Last)
-	for remaining := min(int(o.grants), maxGrants); remaining > 0 && maxScan > 0; maxScan-- {
-		g := t.store.grants.At(n)
-		if n = g.links.Prev; g.owner != o {
-			continue
-		}
-		if remaining--; !g.isEnding() {
+	for g := range o.newestGrants {
+		if !g.isEnding() {
 			held = g.namedClaims(held)
+		}
+		maxGrants--
+		if maxGrants == 0 {
+			break
 		}
 	}
 	for g := range t.liveGrants(parents) {
 		held = g.namedClaims(held)
 	}
 	t.heldBuf = held
+	t.meter.add(entrySteps * len(held)) // the callers compare each with the requested claims
 	return held
 }
 
@@ -63,7 +61,7 @@ func (s *session) lockOrder(held, requested Claim) LockOrder {
 
 // observeOrder adds the pairs of an acquire to Effects.Orders.
 func (t *Table) observeOrder(o *owner, parents []GrantID, named []Claim) {
-	held := t.heldClaims(o, parents[max(0, len(parents)-maxObservedGrants):], maxObservedGrants, maxObservedScan)
+	held := t.heldClaims(o, parents[max(0, len(parents)-maxObservedGrants):], maxObservedGrants)
 	room := maxObservedPairs
 	for _, c := range named {
 		if room == 0 || isHeld(held, c) {
@@ -111,7 +109,7 @@ func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
 			continue
 		}
 		if last.rank == 0 {
-			held = t.heldClaims(o, parents, maxRankedGrants, math.MaxInt)
+			held = t.heldClaims(o, parents, maxRankedGrants)
 			if last = lastInOrder(p, s.namespace, held); last.rank == 0 {
 				return true
 			}

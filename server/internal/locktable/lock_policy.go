@@ -17,6 +17,7 @@ func (t *Table) rejectViolation(violation *Cause) bool {
 // lockSettings returns the settings of a named claim. A subtree lock also holds the names below it, so it is
 // subject to their max_hold (HF-28.5).
 func (t *Table) lockSettings(namespace string, c Claim) policy.LockSettings {
+	t.meter.add(lookupSteps * segments([]Claim{c}))
 	s := t.auth.Policy.Lock(namespace, c.Name)
 	if c.Mode.Covers(S) {
 		s.MaxHold = earlier(s.MaxHold, t.auth.Policy.MaxHoldBelow(namespace, c.Name))

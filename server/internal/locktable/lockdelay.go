@@ -29,6 +29,7 @@ func (t *Table) addTombstone(g *grant, delay Millis) {
 func (t *Table) attachTombstone(ts *tombstone) {
 	t.tombstones[ts.grant] = ts
 	t.chargeTombstone(ts, +1)
+	t.meter.add(entitySteps + holdSteps*len(ts.claims))
 	ts.ns = t.ensureNamespace(ts.namespace)
 	for _, c := range ts.claims {
 		l := ts.ns.ensureLock(c.Name)
@@ -51,6 +52,7 @@ func (t *Table) attachTombstone(ts *tombstone) {
 func (t *Table) dropTombstone(ts *tombstone) {
 	delete(t.tombstones, ts.grant)
 	t.chargeTombstone(ts, -1)
+	t.meter.add(entitySteps + holdSteps*len(ts.claims))
 	for _, c := range ts.claims {
 		l := ts.ns.find(c.Name)
 		if l.tombstones.Delete(ts.grant); l.tombstones.Len() == 0 {
@@ -92,6 +94,7 @@ func (t *Table) tombstoneToClear(c *ClearTombstone, access *policy.Access) (_ *t
 	if _, found := findClaim(ts.claims, c.Name); !found {
 		return nil, allowed
 	}
+	t.meter.add(entrySteps * len(ts.claims))
 	hasChild := map[string]bool{}
 	for _, claim := range ts.claims {
 		hasChild[parentOf(claim.Name)] = true

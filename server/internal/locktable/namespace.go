@@ -5,6 +5,8 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/tidwall/btree"
+
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
@@ -19,14 +21,17 @@ type namespace struct {
 	grants        int                 // includes ending grants
 	holding       list.List[*session] // sessions with grants; only views may depend on the order
 	names         nameIndex
-	noContention  *contention         // shared by the locks that are not inflated; read-only
-	order         list.List[*request] // the wait order (HF-4.4)
-	rankHints     []rankHint          // at most one per rank
-	branching     []*owner            // unordered; see updateBranching
-	pendingGrants *backlogItem        // see deferGrants
+	noContention  *contention           // shared by the locks that are not inflated; read-only
+	order         list.List[*request]   // the wait order (HF-4.4)
+	queueSize     sharedCount           // see queue_limit.go
+	review        *request              // if set, the waiters from here on have not been reviewed; see suspension.go
+	rankHints     []rankHint            // at most one per rank
+	rankHintsOf   uint64                // the batch in which rankHints are valid
+	branching     *btree.BTreeG[*owner] // see updateBranching
+	pendingGrants *backlogItem          // see deferGrants
 
-	children map[GrantID][]*request // waiters by parent grant, in order of arrival
-	overlaps int                    // number of overlapped locks
+	children map[GrantID]*list.List[*childLink] // waiters by parent grant, in order of arrival
+	overlaps int                                // number of overlapped locks
 
 	permitWaits    int      // queue entries that take permits
 	permitSuspects []*owner // see deadlock_permits.go
@@ -48,9 +53,10 @@ func (t *Table) ensureNamespace(name string) *namespace {
 	if ns == nil {
 		name = strings.Clone(name)
 		t.namespaceSeq++
-		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}}
+		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}, banker: banker{t: t}}
 		ns.order.LinksOf = func(r *request) *list.Links[*request] { return &r.order }
 		ns.holding.LinksOf = func(s *session) *list.Links[*session] { return &s.holdingLinks }
+		ns.branching = btree.NewBTreeGOptions(func(a, b *owner) bool { return a.compare(b) < 0 }, btree.Options{NoLocks: true})
 		ns.noContention = &contention{ns: ns}
 		t.namespaces[name] = ns
 	}
@@ -87,6 +93,7 @@ func (ns *namespace) ensureLock(name string) *lock {
 
 // newLock creates a lock. The name must not be in use.
 func (ns *namespace) newLock(name string) *lock {
+	ns.t.meter.add(lockSteps)
 	n, l := ns.t.locks.Alloc()
 	l.name, l.self, l.contention = strings.Clone(name), n, ns.noContention
 	l.hash = hashindex.HashString(name, ns.id)

@@ -3,6 +3,8 @@ package locktable
 import (
 	"iter"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
 // Nested grants (HF-5.4).
@@ -29,6 +31,7 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 		if ref.Session == 0 {
 			ref.Session = s.id
 		}
+		t.meter.add(lookupSteps)
 		g := t.grant(ref.Grant)
 		switch {
 		case g == nil || g.isEnding() || g.session().id != ref.Session:
@@ -46,7 +49,8 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 // The result is in ascending order, because a grant is always newer than its parents.
 func (t *Table) conversionParents(g *grant, refs []GrantRef) []GrantID {
 	return slices.Concat(g.parents, slices.DeleteFunc(t.resolveParents(g.session(), g.owner.key, refs), func(id GrantID) bool {
-		return !slices.Contains(t.grant(id).parents, g.id)
+		_, isChild := slices.BinarySearch(t.grant(id).parents, g.id)
+		return !isChild
 	}))
 }
 
@@ -54,6 +58,7 @@ func (t *Table) conversionParents(g *grant, refs []GrantRef) []GrantID {
 func (t *Table) liveGrants(ids []GrantID) iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
 		for _, id := range ids {
+			t.meter.visit(lookupSteps)
 			if g := t.grant(id); g != nil && !g.isEnding() && !yield(g) {
 				return
 			}
@@ -104,16 +109,19 @@ func (qe *queueEntry) blockingHolds() int32 {
 
 // parentBlocks reports whether waiter w has to wait for one of r's parents.
 func (r *request) parentBlocks(w *request) bool {
+	t := r.ns.t
+	t.meter.visit(1 + len(r.parents)/16)
 	if slices.Equal(r.parents, w.parents) { // the common case of siblings
 		return false
 	}
-	t := r.ns.t
-	for g := range t.liveGrants(r.parents) {
-		if w.ignores(g) {
+	for i := range w.entries {
+		other := &w.entries[i]
+		t.meter.visit(1)
+		if other.lock.conflictingHolds(other.mode) == 0 {
 			continue
 		}
-		for h := range g.eachHold() {
-			if other := w.entryAt(t.lockOf(h)); other != nil && !compatible[other.mode][h.mode] {
+		for g := range t.liveGrants(r.parents) {
+			if other.isBlockedBy(g) {
 				return true
 			}
 		}
@@ -147,25 +155,47 @@ func (g *grant) mayBlockWaiters() bool {
 }
 
 // adjustForNesting moves a request that was just queued by rank, so that nested requests stay ahead
-// of the conflicting waiters that their parents block. The opposite order would be a deadlock.
+// of the conflicting waiters that their parents block. The opposite order would be a deadlock, so if
+// a search is interrupted, it is left to deadlock detection.
 func (t *Table) adjustForNesting(r *request) {
-	if last := r.lastChildOfBlockers(); last != r {
+	last, first := r, r
+	if r.order.Next != nil {
+		t.trySearch(func() { last = r.lastChildOfBlockers() })
+	}
+	if last != r {
 		t.dequeue(r)
 		t.insertAfter(r, last)
 	}
-	if first := r.firstBlockedByParents(); first != r {
+	if r.parents != nil {
+		t.trySearch(func() { first = r.firstBlockedByParents() })
+	}
+	if first != r {
 		t.dequeue(r)
 		t.insertAfter(r, first.order.Prev)
 	}
 }
 
+// testedRequests avoids testing a waiter again in each queue that it shares with a request.
+type testedRequests map[*request]bool
+
+// add reports whether w has not been tested against r yet.
+func (tested testedRequests) add(r, w *request) bool {
+	if len(r.named) == 1 || len(w.named) == 1 { // they share only one path
+		return true
+	}
+	r.ns.t.meter.visit(lookupSteps)
+	isNew := !tested[w]
+	tested[w] = true
+	return isNew
+}
+
 // lastChildOfBlockers returns the last conflicting waiter behind r whose parent blocks r, or else r.
 func (r *request) lastChildOfBlockers() *request {
-	last := r
+	last, tested := r, testedRequests{}
 	for i := range r.entries {
 		if qe := &r.entries[i]; qe.lock.nested > 0 {
 			for other := range qe.conflictsBehind(nil) {
-				if other.request.label > last.label && other.request.parentBlocks(r) {
+				if other.request.label > last.label && other.request.parents != nil && tested.add(r, other.request) && other.request.parentBlocks(r) {
 					last = other.request
 				}
 			}
@@ -180,12 +210,13 @@ func (r *request) firstBlockedByParents() *request {
 	if !r.parentHasWaiters() {
 		return first
 	}
+	tested := testedRequests{}
 	for i := range r.entries {
 		for other := range r.entries[i].conflictsAhead() {
 			if other.request.label >= first.label {
 				break
 			}
-			if r.parentBlocks(other.request) {
+			if tested.add(r, other.request) && r.parentBlocks(other.request) {
 				first = other.request
 			}
 		}
@@ -204,39 +235,70 @@ func (t *Table) releaseParents(victim *request) {
 			t.abortWait(r, Cancelled, VictimReleased, "")
 			t.finishAborted(r)
 		}
-		t.scheduleEnd(g, VictimReleased, "")
+		if t.hasSearchSteps() {
+			t.scheduleEnd(g, VictimReleased, "")
+		} else {
+			t.enqueueBacklog(victim.ns, &backlogItem{kind: itemEndGrant, grant: g.id})
+		}
 	}
 }
 
+// childLink is a waiter's place among the children of one of its parents.
+type childLink struct {
+	request *request
+	links   list.Links[*childLink]
+}
+
+func linksOfChild(c *childLink) *list.Links[*childLink] { return &c.links }
+
 // addChild indexes a waiter under each of its parents.
 func (ns *namespace) addChild(r *request) {
-	for _, id := range r.parents {
-		if ns.children == nil {
-			ns.children = map[GrantID][]*request{}
+	if r.parents == nil {
+		return
+	}
+	if ns.children == nil {
+		ns.children = map[GrantID]*list.List[*childLink]{}
+	}
+	ns.t.meter.add(lookupSteps * len(r.parents))
+	r.childLinks = make([]childLink, len(r.parents))
+	for i, id := range r.parents {
+		children := ns.children[id]
+		if children == nil {
+			children = &list.List[*childLink]{LinksOf: linksOfChild}
+			ns.children[id] = children
 		}
-		ns.children[id] = append(ns.children[id], r)
+		r.childLinks[i].request = r
+		children.PushBack(&r.childLinks[i])
 	}
 }
 
 // removeChild undoes addChild.
 func (ns *namespace) removeChild(r *request) {
-	for _, id := range r.parents {
-		if rest := removeRequest(ns.children[id], r); len(rest) > 0 {
-			ns.children[id] = rest
-		} else {
+	ns.t.meter.add(lookupSteps * len(r.parents))
+	for i, id := range r.parents {
+		children := ns.children[id]
+		children.Remove(&r.childLinks[i])
+		if children.Len == 0 {
 			delete(ns.children, id)
 		}
 	}
+	r.childLinks = nil
 }
 
-// removeRequest removes r and preserves the order. Removing the first element takes constant time.
-func removeRequest(requests []*request, r *request) []*request {
-	i := slices.Index(requests, r)
-	if i == 0 {
-		requests[0] = nil
-		return requests[1:]
+// childrenOf yields the waiters that have a grant as a parent, in order of arrival.
+func (ns *namespace) childrenOf(id GrantID) iter.Seq[*request] {
+	return func(yield func(*request) bool) {
+		children := ns.children[id]
+		if children == nil {
+			return
+		}
+		for c := children.First; c != nil; c = c.links.Next {
+			ns.t.meter.visit(1)
+			if !yield(c.request) {
+				return
+			}
+		}
 	}
-	return slices.Delete(requests, i, i+1)
 }
 
 // updateOverlap recomputes l.overlapped after l.owners has changed.
@@ -259,7 +321,24 @@ func (l *lock) wakeNested(mode Mode) {
 	if l.nested > 0 {
 		l.wake(mode)
 	}
-	if l.overlapped && l.queued > 0 {
-		l.visitWaitingHolders(mode, nil, func(o *owner) { l.ns.wokenRequests = append(l.ns.wokenRequests, o.requests...) })
+	if !l.overlapped || l.queued == 0 {
+		return
+	}
+	// An entry is satisfied only if its owner holds the lock. Scan the holders unless the queue is shorter.
+	ns, budget := l.ns, l.queued-min(l.holders(), l.ns.branching.Len())
+	if budget > 0 {
+		l.visitWaitingHolders(mode, nil, func(o *owner) {
+			budget -= len(o.requests)
+			if budget > 0 {
+				ns.t.meter.add(len(o.requests))
+				ns.wokenRequests = append(ns.wokenRequests, o.requests...)
+			}
+		})
+	}
+	for qe := l.first; qe != nil && budget <= 0; qe = qe.next {
+		ns.t.meter.add(1)
+		if qe.satisfied && !compatible[mode][qe.mode] {
+			ns.wokenRequests = append(ns.wokenRequests, qe.request)
+		}
 	}
 }

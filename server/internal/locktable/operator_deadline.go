@@ -81,6 +81,7 @@ func (g *grant) deadlineKeys(yield func(deadlineKey) bool) {
 func (t *Table) indexGrant(g *grant) {
 	t.addListener(g)
 	for key := range g.deadlineKeys {
+		t.meter.add(holdSteps)
 		t.deadlineIndex.Set(key)
 	}
 }
@@ -88,6 +89,7 @@ func (t *Table) indexGrant(g *grant) {
 func (t *Table) unindexGrant(g *grant) {
 	t.removeListener(g)
 	for key := range g.deadlineKeys {
+		t.meter.add(holdSteps)
 		t.deadlineIndex.Delete(key)
 	}
 }
@@ -104,9 +106,10 @@ func (t *Table) inheritedDeadline(spec *grantSpec) operatorDeadline {
 	}
 	for i, l := range spec.locks {
 		for _, subtree := range [...]bool{true, false} {
-			if l == nil || spec.owner.grants == 0 || !subtree && !spec.continuesIntention(i) {
+			if l == nil || spec.owner.grants.Len == 0 || !subtree && !spec.continuesIntention(i) {
 				continue
 			}
+			t.meter.add(entrySteps)
 			t.deadlineIndex.Ascend(deadlineKey{owner: spec.owner.self, lock: l.self, subtree: subtree}, func(k deadlineKey) bool {
 				if k.owner == spec.owner.self && k.lock == l.self && k.subtree == subtree && isEarlier(k.due, k.grant) {
 					first = t.grant(k.grant)

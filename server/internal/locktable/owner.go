@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
 // owner is the unit of mutual exclusion: a session and an owner key (HF-2.4). It is derived state,
@@ -15,9 +17,9 @@ import (
 type owner struct {
 	session *session
 	key     string
-	self    ownerRef // slot in Table.owners; 0 if the owner is not registered
-	hash    uint32   // of session ID and key
-	grants  uint32   // number of grants, including ending ones
+	self    ownerRef             // slot in Table.owners; 0 if the owner is not registered
+	hash    uint32               // of session ID and key
+	grants  list.Chain[grantRef] // in ID order, including ending grants
 
 	// soleGrant is the owner's grant if that has at most maxUnindexedHolds holds and the owner has
 	// never had a second grant at the same time. Otherwise it is 0. See isIndexed.
@@ -28,12 +30,12 @@ type owner struct {
 
 // ownerWaits is allocated when an owner first waits.
 type ownerWaits struct {
-	requests     []*request  // queued requests in arrival order
-	inline       [1]*request // initial backing array of requests
-	targetGen    uint64      // equals waitForGraph.targetGen while the owner is a target
-	branchingPos int32       // one-based index into namespace.branching, or 0
-	visited      bool        // scratch flag for searches and softEdge.overtaken
-	isSuspect    bool        // the owner is in namespace.suspects
+	requests    []*request  // queued requests in arrival order
+	inline      [1]*request // initial backing array of requests
+	targetGen   uint64      // equals waitForGraph.targetGen while the owner is a target
+	isBranching bool        // the owner is in namespace.branching
+	visited     bool        // scratch flag for searches and softEdge.overtaken
+	isSuspect   bool        // the owner is in namespace.suspects
 
 	isPermitSuspect bool // the owner is in namespace.permitSuspects
 }
@@ -89,7 +91,7 @@ func (s *session) ensureOwner(key string) *owner {
 
 // removeIfIdle unregisters an owner that neither holds nor waits. The pointer remains valid.
 func (o *owner) removeIfIdle() {
-	if o.self == 0 || o.grants > 0 || len(o.requests) > 0 {
+	if o.self == 0 || o.grants.Len > 0 || len(o.requests) > 0 {
 		return
 	}
 	s := o.session
@@ -102,9 +104,9 @@ func (o *owner) removeIfIdle() {
 // are added to their locks.
 func (o *owner) addGrant(g *grant, holds int) {
 	t, previous := g.table(), o.soleGrant
-	o.grants++
+	o.grants.PushBack(grantRef(g.slot), &g.ownerLinks, t.ownerLinks(o.grants.Last))
 	o.soleGrant = 0
-	if o.grants == 1 && holds <= maxUnindexedHolds {
+	if o.grants.Len == 1 && holds <= maxUnindexedHolds {
 		o.soleGrant = grantRef(g.slot)
 	}
 	if previous == 0 {
@@ -118,29 +120,59 @@ func (o *owner) addGrant(g *grant, holds int) {
 }
 
 // removeGrant undoes addGrant after the grant's holds have been dropped.
-func (o *owner) removeGrant() {
-	o.grants--
+func (o *owner) removeGrant(g *grant) {
+	t := g.table()
+	o.grants.Remove(&g.ownerLinks, t.ownerLinks(g.ownerLinks.Prev), t.ownerLinks(g.ownerLinks.Next))
 	o.soleGrant = 0
+	o.updateBranching()
 	o.removeIfIdle()
 }
 
-// eachGrant yields the owner's grants in ID order. Unless the owner has a sole grant, it scans the
-// grants of the session. No grant may end during the iteration.
+func (t *Table) ownerLinks(n grantRef) *list.ChainLinks[grantRef] {
+	return &t.store.grants.At(n).ownerLinks
+}
+
+// eachGrant yields the owner's grants in ID order. No grant may end during the iteration.
 func (o *owner) eachGrant() iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
-		if o.soleGrant != 0 {
-			yield(o.session.ns.t.store.grants.At(o.soleGrant))
+		t := o.session.ns.t
+		for n := o.grants.First; n != 0; n = t.ownerLinks(n).Next {
+			t.meter.visit(1)
+			if !yield(t.store.grants.At(n)) {
+				return
+			}
+		}
+	}
+}
+
+// newestGrants is eachGrant in the opposite order.
+func (o *owner) newestGrants(yield func(*grant) bool) {
+	t := o.session.ns.t
+	for n := o.grants.Last; n != 0; n = t.ownerLinks(n).Prev {
+		t.meter.visit(1)
+		if !yield(t.store.grants.At(n)) {
 			return
 		}
-		remaining := o.grants
-		if remaining == 0 {
-			return
-		}
-		for g := range o.session.eachGrant() {
-			if g.owner == o {
-				if remaining--; !yield(g) || remaining == 0 {
+	}
+}
+
+// entriesAt yields the owner's entries in a lock's queue. It scans that queue or the owner's requests,
+// whichever is shorter.
+func (o *owner) entriesAt(l *lock) iter.Seq[*queueEntry] {
+	return func(yield func(*queueEntry) bool) {
+		m := l.ns.t.meter
+		if l.queued < len(o.requests) {
+			m.visit(l.queued)
+			for qe := l.first; qe != nil; qe = qe.next {
+				if qe.request.owner == o && !yield(qe) {
 					return
 				}
+			}
+			return
+		}
+		for _, r := range o.requests {
+			if qe := r.entryAt(l); qe != nil && !yield(qe) {
+				return
 			}
 		}
 	}
@@ -161,25 +193,38 @@ func (o *owner) addWait(r *request) {
 // removeWait undoes addWait.
 func (o *owner) removeWait(r *request) {
 	o.updatePruneCounts(-1)
-	o.requests = removeRequest(o.requests, r)
+	if at := arrivalIndex(o.requests, r.arrival); at == 0 {
+		o.requests[0], o.requests = nil, o.requests[1:]
+	} else {
+		r.ns.t.meter.add((len(o.requests) - at) / 16)
+		o.requests = slices.Delete(o.requests, at, at+1)
+	}
 	o.updatePruneCounts(+1)
 	o.updateBranching()
 }
 
+// arrivalIndex returns the number of requests that arrived before the given index. They must be in order.
+func arrivalIndex(requests []*request, arrival Index) int {
+	return sort.Search(len(requests), func(i int) bool { return !requests[i].arrival.before(arrival) })
+}
+
 // updateBranching maintains namespace.branching. A branching owner waits and also has a grant or a
-// second request. It stays listed until it stops waiting.
+// second request.
 //
 // Without nested grants, every cycle contains a branching owner, because soft edges only point
 // toward the front of the wait order (HF-4.4). There are usually few, even among thousands of
 // holders and waiters.
 func (o *owner) updateBranching() {
-	switch ns := o.session.ns; {
-	case o.branchingPos == 0 && (len(o.requests) > 1 || len(o.requests) == 1 && o.grants != 0):
-		ns.branching = append(ns.branching, o)
-		o.branchingPos = int32(len(ns.branching))
-	case o.branchingPos != 0 && len(o.requests) == 0:
-		last := len(ns.branching) - 1
-		ns.branching[o.branchingPos-1], ns.branching[last].branchingPos = ns.branching[last], o.branchingPos
-		ns.branching, o.branchingPos = slices.Delete(ns.branching, last, last+1), 0
+	branching := len(o.requests) > 1 || len(o.requests) == 1 && o.grants.Len > 0
+	if branching == o.isBranching {
+		return
+	}
+	ns := o.session.ns
+	ns.t.meter.add(entrySteps)
+	o.isBranching = branching
+	if branching {
+		ns.branching.Set(o)
+	} else {
+		ns.branching.Delete(o)
 	}
 }

@@ -241,7 +241,7 @@ func (t *Table) isDrained(o *owner, parents []GrantID, declaration *Declaration)
 			return false
 		}
 	}
-	return o.grants == 0
+	return o.grants.Len == 0
 }
 
 // requestReleases asks the holders of the oldest grants to release them, unless an operator already has.
@@ -270,11 +270,11 @@ func (t *Table) evictSessions(namespace string, onlyHolders bool) {
 		for g := range s.eachGrant() {
 			if !g.isEnding() {
 				t.store.touch(g.header())
-				g.mutableExtras().LockDelay += earlier(s.deadline, earlier(g.leaseEnd, g.maxHoldEnd())) - t.globals.time
+				g.mutableExtras().LockDelay += max(0, earlier(s.deadline, earlier(g.leaseEnd, g.maxHoldEnd()))-t.globals.time)
 			}
 		}
 		t.endSession(s, Moved, "")
-		t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id})
+		t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id})
 	}
 }
 

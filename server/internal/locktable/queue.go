@@ -23,13 +23,14 @@ type queueEntry struct {
 func (qe *queueEntry) findPredecessor() *queueEntry {
 	l, before := qe.lock, qe.request.order.Prev
 	for front, back := l.first, l.last; ; front, back, before = front.next, back.prev, before.order.Prev {
+		l.ns.t.meter.add(2)
 		if back == nil || back.isAheadOf(qe) {
 			return back
 		}
 		if qe.isAheadOf(front) {
 			return front.prev
 		}
-		if other := before.entryAt(l); other != nil {
+		if other := before.findEntry(l); other != nil {
 			return other
 		}
 	}
@@ -38,6 +39,7 @@ func (qe *queueEntry) findPredecessor() *queueEntry {
 // insert links the entry into its lock's queue. The request must already be in the wait order.
 func (qe *queueEntry) insert() {
 	l, at := qe.lock, qe.findPredecessor()
+	l.ns.t.meter.add(entrySteps)
 	qe.prev = at
 	if at == nil {
 		qe.next, l.first = l.first, qe
@@ -94,6 +96,7 @@ func (qe *queueEntry) unlinkMode() {
 
 func (qe *queueEntry) remove() {
 	l := qe.lock
+	l.ns.t.meter.add(entrySteps)
 	qe.unlinkMode()
 	if qe.prev == nil {
 		l.first = qe.next
@@ -151,6 +154,7 @@ func (qe *queueEntry) findNeighborsInMode(m Mode) (ahead, behind *queueEntry) {
 		return back, nil
 	}
 	for prev, next := qe.prev, qe.next; ; prev, next, front, back = prev.prev, next.next, front.nextInMode, back.prevInMode {
+		qe.lock.ns.t.meter.add(2)
 		switch {
 		case back.isAheadOf(qe):
 			return back, back.nextInMode
@@ -164,11 +168,18 @@ func (qe *queueEntry) findNeighborsInMode(m Mode) (ahead, behind *queueEntry) {
 	}
 }
 
-// entryAt returns r's entry on l, or nil. It uses binary search, because a request can have 2,048
-// entries.
+// entryAt is findEntry for a caller that may be interrupted.
 func (r *request) entryAt(l *lock) *queueEntry {
+	r.ns.t.meter.visit(1)
+	return r.findEntry(l)
+}
+
+// findEntry returns r's entry on l, or nil. It uses binary search, because a request can have 2,048
+// entries.
+func (r *request) findEntry(l *lock) *queueEntry {
 	entries := r.entries
 	for len(entries) > 8 {
+		r.ns.t.meter.add(1)
 		if half := len(entries) / 2; l.name < entries[half].lock.name {
 			entries = entries[:half]
 		} else {
@@ -204,6 +215,7 @@ func (qe *queueEntry) conflictsAhead() iter.Seq[*queueEntry] {
 	return func(yield func(*queueEntry) bool) {
 		l, rest := qe.lock, qe.lock.firstOf
 		for other := l.firstConflicting(qe.mode, &rest); other != nil && other.isAheadOf(qe); {
+			l.ns.t.meter.visit(1)
 			if other.conflicts(qe) && !yield(other) {
 				return
 			}
@@ -225,6 +237,7 @@ func (qe *queueEntry) conflictsBehind(until *request) iter.Seq[*queueEntry] {
 				continue
 			}
 			for _, other := qe.neighborsInMode(m); other != nil && (until == nil || other.request.label < until.label); other = other.nextInMode {
+				qe.lock.ns.t.meter.visit(1)
 				if other.conflicts(qe) && !yield(other) {
 					return
 				}

@@ -48,6 +48,7 @@ func (r *request) outranks(other *request) bool {
 func (t *Table) enqueue(r *request) {
 	at := r.ns.lastWithRank(r.rank())
 	for at != nil && !at.outranks(r) {
+		t.meter.add(1)
 		at = at.order.Prev
 	}
 	t.insertAfter(r, at)
@@ -55,10 +56,21 @@ func (t *Table) enqueue(r *request) {
 }
 
 // rankHint caches where a rank ends in the wait order, so that a high-priority request does not
-// have to scan past all other waiters.
+// have to scan past all other waiters. A hint lasts for one batch, because it affects the step count.
 type rankHint struct {
 	rank int64
 	at   *request // all later waiters have a lower rank; nil means all waiters do
+}
+
+// maxRankHints bounds the hints of a namespace, which every change to its wait order updates.
+const maxRankHints = 8
+
+// currentHints returns the hints that this batch has made.
+func (ns *namespace) currentHints() []rankHint {
+	if batch := ns.t.at.Entry; ns.rankHintsOf != batch {
+		ns.rankHints, ns.rankHintsOf = nil, batch
+	}
+	return ns.rankHints
 }
 
 // violates reports whether r's position contradicts the hint.
@@ -75,12 +87,14 @@ func (ns *namespace) lastWithRank(rank int64) *request {
 	if last == nil || last.rank() >= rank {
 		return last
 	}
-	i := slices.IndexFunc(ns.rankHints, func(m rankHint) bool { return m.rank == rank })
+	i := slices.IndexFunc(ns.currentHints(), func(m rankHint) bool { return m.rank == rank })
 	if i < 0 {
+		ns.rankHints = ns.rankHints[:min(len(ns.rankHints), maxRankHints-1)]
 		i, ns.rankHints = len(ns.rankHints), append(ns.rankHints, rankHint{rank, last})
 	}
 	m := &ns.rankHints[i]
 	for m.at != nil && m.at.rank() < rank {
+		ns.t.meter.add(1)
 		m.at = m.at.order.Prev
 	}
 	return m.at
@@ -91,8 +105,11 @@ func (ns *namespace) lastWithRank(rank int64) *request {
 func (t *Table) insertAfter(r, at *request) {
 	order := &r.ns.order
 	order.InsertAfter(at, r)
-	r.label = r.ns.assignLabel(r)
-	for i, m := range r.ns.rankHints {
+	r.assignLabel()
+	if review := r.ns.review; r.unreviewed && (review == nil || r.label < review.label) {
+		t.setReviewCursor(r.ns, r)
+	}
+	for i, m := range r.ns.currentHints() {
 		if r.violates(m) {
 			r.ns.rankHints[i].at = r
 		}
@@ -109,13 +126,17 @@ func (t *Table) insertAfter(r, at *request) {
 // dequeue removes r from the wait order and its queues. It does not wake other waiters.
 func (t *Table) dequeue(r *request) {
 	next := r.order.Next
-	for i, m := range r.ns.rankHints {
+	for i, m := range r.ns.currentHints() {
 		if m.at == r {
 			r.ns.rankHints[i].at = r.order.Prev
 		}
 	}
 	if r.ns.sweep == r {
 		r.ns.sweep = next
+	}
+	r.unreviewed = r.registered && r.ns.review != nil && r.label >= r.ns.review.label
+	if r.ns.review == r {
+		t.setReviewCursor(r.ns, next)
 	}
 	r.ns.order.Remove(r)
 	if next != nil {
@@ -138,34 +159,51 @@ func (t *Table) updatePredecessor(r *request) {
 	}
 }
 
-// assignLabel returns a label between those of r's neighbors. If none is free, it relabels all
-// waiters.
-func (ns *namespace) assignLabel(r *request) uint64 {
-	prev, next := r.order.Prev, r.order.Next
+// assignLabel gives r a label between those of its neighbors. If none is free, it spreads out the smallest
+// run of n successors that spans more than n*n labels, which takes amortized logarithmic time (Dietz and
+// Sleator). Labels differ between replicas, so this work is not counted in steps.
+func (r *request) assignLabel() {
 	low := uint64(0)
-	if prev != nil {
+	if prev := r.order.Prev; prev != nil && prev.label < 1<<63 {
 		low = prev.label
+	} else if prev != nil { // start over before the labels overflow
+		spreadLabels(r.ns.order.First, nil, 0, labelGap)
+		return
 	}
-	if next == nil {
-		if low < 1<<63 {
-			return low + labelGap
-		}
-	} else if next.label-low > 1 {
-		return low + min((next.label-low)/2, labelStep)
+	n, end := uint64(2), r.order.Next
+	if end != nil && end.label-low > 1 {
+		r.label = low + min((end.label-low)/2, labelStep)
+		return
 	}
-	label := uint64(0)
-	for other := ns.order.First; other != nil; other = other.order.Next {
-		label += labelGap
-		other.label = label
+	for end != nil && end.label-low <= n*n {
+		n, end = n+1, end.order.Next
 	}
-	return r.label
+	gap := uint64(labelGap)
+	if end != nil {
+		gap = (end.label - low) / n
+	}
+	spreadLabels(r, end, low, gap)
+}
+
+// spreadLabels assigns evenly spaced labels above low to the waiters from first up to, but not including, end.
+func spreadLabels(first, end *request, low, gap uint64) {
+	for r := first; r != end; r = r.order.Next {
+		low += gap
+		r.label = low
+	}
 }
 
 // countOvertakes records that r has overtaken other waiters (HF-4.6). On each lock, the overtake is
 // counted for one waiter only: the oldest of those that arrived before r, conflict with it and are
 // now behind it. If r has moved, until is its former successor; waiters from there on were already
-// behind it.
+// behind it. If the search is interrupted, the remaining overtakes are not counted.
 func (t *Table) countOvertakes(r *request, until *request) {
+	if r.order.Next != nil {
+		t.trySearch(func() { t.countOvertakesOnLocks(r, until) })
+	}
+}
+
+func (t *Table) countOvertakesOnLocks(r *request, until *request) {
 	for i := range r.entries {
 		qe := &r.entries[i]
 		if qe.next == nil {
@@ -188,6 +226,7 @@ func (t *Table) countOvertakes(r *request, until *request) {
 }
 
 func (t *Table) addOvertaker(w *request, by Index) {
+	t.meter.add(entitySteps + len(w.overtakers)/4)
 	for _, i := range w.overtakers {
 		if i == by {
 			return
@@ -196,7 +235,7 @@ func (t *Table) addOvertaker(w *request, by Index) {
 	t.store.touch(w.header())
 	w.overtakers = append(w.overtakers, by)
 	if len(w.overtakers) == t.tuning.PassLimit && !w.starved {
-		w.ns.starving = append(w.ns.starving, w)
+		w.ns.starving = slices.Insert(w.ns.starving, arrivalIndex(w.ns.starving, w.arrival), w)
 	}
 }
 
@@ -204,20 +243,18 @@ func (t *Table) addOvertaker(w *request, by Index) {
 // promotion can bring other waiters to the limit (HF-4.6).
 func (t *Table) promoteStarved(ns *namespace) {
 	for len(ns.starving) > 0 {
-		first := 0
-		for i, w := range ns.starving {
-			if w.arrival.before(ns.starving[first].arrival) {
-				first = i
-			}
-		}
-		w := ns.starving[first]
-		ns.starving = append(ns.starving[:first], ns.starving[first+1:]...)
+		w := ns.starving[0]
+		ns.starving = ns.starving[1:]
 		if !w.isQueued() || w.starved || w.dropped {
 			continue
 		}
 		t.store.touch(w.header())
 		w.starved = true
-		t.move(w, func() { t.enqueue(w) })
+		if t.hasSearchSteps() {
+			t.move(w, func() { t.enqueue(w) })
+		} else {
+			ns.rankHints = nil // it stays in its place, where no new request can overtake it
+		}
 	}
 }
 

@@ -41,7 +41,7 @@ func (t *Table) recoverCluster(c *Recover) {
 		if s.alive() {
 			t.blockNamesOf(s)
 			t.endSession(s, Restored, "")
-			t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id})
+			t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id})
 		}
 	}
 	t.globals.epoch, t.globals.sessionKey = c.Epoch, c.SessionKey
@@ -117,8 +117,12 @@ func (t *Table) endGraceIfDue() {
 	}
 	t.globals.graceEnd = 0
 	for _, ns := range t.namespacesByName() {
-		t.startReview(ns)
-		if ns.firstGrantable() != nil {
+		if t.mayFireTimers() {
+			t.startReview(ns)
+		} else {
+			t.setReviewCursor(ns, ns.order.First)
+		}
+		if ns.review != nil || ns.firstGrantable() != nil {
 			t.deferGrants(ns, false)
 		}
 	}

@@ -45,9 +45,10 @@ func heldByOwnGrant(g *grant, named []Claim) Result {
 }
 
 // coveringGrant returns the owner's oldest live grant that covers all claims by itself, or nil
-// (HF-5.1). locks[i] is the lock of claims[i], or nil.
+// (HF-5.1). locks[i] is the lock of claims[i], or nil. It also returns nil if the search is interrupted,
+// so that the request gets a grant of its own.
 func (o *owner) coveringGrant(claims []Claim, locks []*lock) *grant {
-	if o.grants == 0 || hasPermits(claims) {
+	if o.grants.Len == 0 || hasPermits(claims) {
 		return nil
 	}
 	for _, l := range locks {
@@ -70,16 +71,20 @@ func (o *owner) coveringGrant(claims []Claim, locks []*lock) *grant {
 	if best == nil {
 		return nil
 	}
-	for g := range best.candidateGrants(o, fewest) {
-		if !g.isEnding() && g.covers(claims) {
-			return g
+	var found *grant
+	o.session.ns.t.trySearch(func() {
+		for g := range best.candidateGrants(o, fewest) {
+			if !g.isEnding() && g.modeOn(best.name) != None && g.covers(claims) {
+				found = g
+				return
+			}
 		}
-	}
-	return nil
+	})
+	return found
 }
 
 // candidateGrants yields grants of o in ID order, including all that hold l. holds is the number of
-// o's holds on l. It scans the lock's holders or the session's grants, whichever are fewer.
+// o's holds on l. It scans the lock's holders or the owner's grants, whichever are fewer.
 func (l *lock) candidateGrants(o *owner, holds int32) iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
 		t := l.ns.t
@@ -87,7 +92,7 @@ func (l *lock) candidateGrants(o *owner, holds int32) iter.Seq[*grant] {
 			yield(t.grantOf(h))
 			return
 		}
-		if int(o.session.grants.Len) < l.holders() {
+		if int(o.grants.Len) < l.holders() {
 			o.eachGrant()(yield)
 			return
 		}
@@ -101,16 +106,13 @@ func (l *lock) candidateGrants(o *owner, holds int32) iter.Seq[*grant] {
 	}
 }
 
-// covers reports whether g holds every claim in at least the given mode. The claims must be sorted
-// by name. No grant covers a claim for permits (HF-27.4).
+// covers reports whether g holds every claim in at least the given mode. No grant covers a claim for
+// permits (HF-27.4).
 func (g *grant) covers(claims []Claim) bool {
-	if hasPermits(claims) {
-		return false
-	}
-	for h := range g.eachHold() {
-		if len(claims) > 0 && g.table().lockOf(h).name == claims[0].Name && h.mode.Covers(claims[0].Mode) {
-			claims = claims[1:]
+	for _, c := range claims {
+		if c.takesPermits() || !g.modeOn(c.Name).Covers(c.Mode) {
+			return false
 		}
 	}
-	return len(claims) == 0
+	return true
 }

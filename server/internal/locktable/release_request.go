@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/btree"
 )
 
 // Release requests (HF-28.9, HF-28.10).
@@ -83,9 +85,11 @@ type listenerKey struct {
 	mode Mode
 }
 
+type listenersByID = btree.Map[GrantID, *grant]
+
 // listenerIndex is derived state.
 type listenerIndex struct {
-	grants  map[listenerKey]map[*grant]bool
+	grants  map[listenerKey]*listenersByID
 	changed map[listenerKey]bool // keys with a new listener or waiter in this batch
 }
 
@@ -109,9 +113,11 @@ func (t *Table) addListener(g *grant) {
 	x := &t.listeners
 	for key := range g.listenerKeys {
 		if x.grants[key] == nil {
-			x.grants[key] = map[*grant]bool{}
+			x.grants[key] = new(listenersByID)
 		}
-		x.grants[key][g], x.changed[key] = true, true
+		t.meter.add(2 * holdSteps)
+		x.grants[key].Set(g.id, g)
+		x.changed[key] = true
 	}
 }
 
@@ -122,7 +128,9 @@ func (t *Table) removeListener(g *grant) {
 	}
 	x := &t.listeners
 	for key := range g.listenerKeys {
-		if delete(x.grants[key], g); len(x.grants[key]) == 0 {
+		t.meter.add(entrySteps)
+		x.grants[key].Delete(g.id)
+		if x.grants[key].Len() == 0 {
 			delete(x.grants, key)
 			delete(x.changed, key)
 		}
@@ -131,7 +139,7 @@ func (t *Table) removeListener(g *grant) {
 
 // noteWaiter marks the listeners and jobs for which a request may have started to wait.
 func (t *Table) noteWaiter(r *request) {
-	r.ns.banker.waitsChanged = true
+	r.ns.markChanged(false)
 	switch x := &t.listeners; {
 	case len(x.grants) == 0:
 	case r.isDeferred():
@@ -148,6 +156,7 @@ func (t *Table) noteWaiter(r *request) {
 }
 
 func (x *listenerIndex) markChanged(l *lock) {
+	l.ns.t.meter.add(holdSteps)
 	for m := range modeCount {
 		if key := (listenerKey{l.self, m}); x.grants[key] != nil {
 			x.changed[key] = true
@@ -155,35 +164,100 @@ func (x *listenerIndex) markChanged(l *lock) {
 	}
 }
 
-// notifyListeners gives a notice to every listener that blocks a waiter, in grant ID order (HF-28.9).
+// notifyListeners gives a notice to every listener that blocks a waiter, in grant ID order (HF-28.9). The
+// keys for which it has no steps left continue from the backlog.
 func (t *Table) notifyListeners() {
 	x := &t.listeners
 	if len(x.changed) == 0 {
 		return
 	}
-	contended := map[GrantID]*grant{}
+	var keys []listenerKey
 	for key := range x.changed {
-		l := t.locks.At(key.lock)
-		waiters, rivals := l.sampleWaiters(key.mode), l.deferredRivals(key.mode)
-		if waiters == nil && rivals == nil {
-			continue
-		}
-		for g := range x.grants[key] {
-			if !g.isEnding() && (l.hasWaiterFor(key.mode, g, waiters) || g.defersAny(rivals)) {
-				contended[g.id] = g
-			}
+		if l := t.locks.At(key.lock); l.queued > 0 || len(l.ns.banker.deferred) > 0 {
+			keys = append(keys, key)
 		}
 	}
 	x.changed = map[listenerKey]bool{}
+	t.meter.add(holdSteps * len(keys))
+	slices.SortFunc(keys, func(a, b listenerKey) int {
+		la, lb := t.locks.At(a.lock), t.locks.At(b.lock)
+		return cmp.Or(strings.Compare(la.ns.name, lb.ns.name), strings.Compare(la.name, lb.name), cmp.Compare(a.mode, b.mode))
+	})
+	contended := map[GrantID]*grant{}
+	for _, key := range keys {
+		l := t.locks.At(key.lock)
+		if t.restartScan(resumeKey{itemNotify, l.ns.name, l.name, key.mode}) {
+			continue
+		}
+		if next, done := t.findContended(l, key.mode, 0, contended); !done {
+			t.resumeLater(l.ns, &backlogItem{kind: itemNotify, name: l.name, mode: key.mode, grant: next})
+		}
+	}
+	t.notify(contended)
+}
+
+// resumeNotices continues notifyListeners for one key. l is nil if the lock no longer exists.
+func (t *Table) resumeNotices(l *lock, mode Mode, from GrantID) (next GrantID, done bool) {
+	if l == nil {
+		return 0, true
+	}
+	contended := map[GrantID]*grant{}
+	next, done = t.findContended(l, mode, from, contended)
+	t.notify(contended)
+	return next, done
+}
+
+func (t *Table) notify(contended map[GrantID]*grant) {
 	for _, id := range slices.Sorted(maps.Keys(contended)) {
 		t.setNotice(contended[id], contentionNotice)
 	}
+}
+
+// findContended adds the listeners of one key that block a waiter, starting at a grant ID. If it runs out
+// of steps, it returns the ID of the next listener.
+func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[GrantID]*grant) (next GrantID, done bool) {
+	listeners := t.listeners.grants[listenerKey{l.self, mode}]
+	if listeners == nil {
+		return 0, true
+	}
+	if !t.hasBacklogSteps() {
+		return from, false
+	}
+	var waiters []*request
+	var rivals []*job
+	t.backlogWork(func() { waiters, rivals = l.sampleWaiters(mode), l.deferredRivals(mode) })
+	if waiters == nil && rivals == nil {
+		return 0, true
+	}
+	done = true
+	examined := false // every call makes progress
+	listeners.Ascend(from, func(id GrantID, g *grant) bool {
+		if examined && !t.hasBacklogSteps() {
+			next, done = id, false
+			return false
+		}
+		examined = true
+		t.backlogWork(func() {
+			t.meter.add(lookupSteps)
+			if contended[id] != nil || g.isEnding() || !l.hasWaiterFor(mode, g, waiters) && !g.defersAny(rivals) {
+				return
+			}
+			contended[id] = g
+			t.meter.add(2 * entitySteps) // pays for the notice in advance, so that it is within the allowance
+			for range g.eachHold() {
+				t.meter.add(holdSteps)
+			}
+		})
+		return true
+	})
+	return next, done
 }
 
 // findWaiter returns a matching request that conflicts with the held mode, or nil.
 func (l *lock) findWaiter(held Mode, matches func(*request) bool) *request {
 	for m, qe := range l.firstOf {
 		for ; qe != nil && !compatible[held][m]; qe = qe.nextInMode {
+			l.ns.t.meter.visit(1)
 			if matches(qe.request) {
 				return qe.request
 			}
@@ -224,6 +298,7 @@ func (l *lock) deferredRivals(held Mode) (rivals []*job) {
 	res := b.resources[l.name]
 	for i := 0; res != nil && i < len(b.deferred) && len(rivals) < 2; i++ {
 		d := b.deferred[i]
+		l.ns.t.meter.visit(lookupSteps)
 		n := res.needs[d.job]
 		if n == nil || slices.Contains(rivals, d.job) {
 			continue

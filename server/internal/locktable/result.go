@@ -55,6 +55,8 @@ const (
 	NotServed                     // the cluster does not serve Result.Namespace (HF-30.10)
 	Fenced                        // the command's fence is not the table's (HF-30.2)
 	PlacementRefused              // a sharding command cannot take effect; see Result.Err
+	Throttled                     // the batch has no steps left for the sender, so the command had no effect (HF-12.1)
+	QueueTooLarge                 // the sender has used its share of the namespace's wait queue (HF-12.2)
 )
 
 // EndReason is the reason why a session or grant ended.
@@ -72,6 +74,7 @@ const (
 	VictimReleased // a deadlock victim with ReleaseOwner had the same owner or was nested in the grant
 	Restored       // the epoch was raised
 	Moved          // the namespace is leaving the cluster
+	SearchLimit    // only for a deadlock victim: the search ran out of steps (HF-8.7)
 )
 
 // Deadlines are points in cluster time; 0 means none.
@@ -221,6 +224,7 @@ type Effects struct {
 	Results []Result // one per command
 	Events  []Event  // in order of occurrence
 	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
+	Steps   int      // the work of the batch, which is the same on all replicas (HF-12.1)
 
 	Auth *AuthState // nil unless the batch changed it
 

@@ -149,6 +149,7 @@ func (s *semaphore) isContended(take uint32) bool { return !s.fits(take) || s.qu
 func (s *semaphore) oldestOvertaken(qe *queueEntry, until, oldest *request) *request {
 	s.queue.Ascend(qe, func(other *queueEntry) bool {
 		w := other.request
+		w.ns.t.meter.visit(1)
 		if until != nil && w.label >= until.label {
 			return false
 		}

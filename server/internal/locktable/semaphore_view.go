@@ -1,6 +1,9 @@
 package locktable
 
-import "sort"
+import (
+	"math/bits"
+	"sort"
+)
 
 // PermitUsage describes a semaphore. It is zero for a name that is not in use as one (HF-27.8).
 type PermitUsage struct {
@@ -21,6 +24,7 @@ func (qe *queueEntry) permitWaitersAhead() int {
 		return 0
 	}
 	queue := qe.lock.semaphore.queue
+	qe.lock.ns.t.meter.visit(bits.Len(uint(queue.Len())) * lookupSteps)
 	return sort.Search(queue.Len(), func(i int) bool {
 		other, _ := queue.GetAt(i)
 		return !other.isAheadOf(qe)
@@ -66,6 +70,7 @@ func (s *semaphore) waitingFor(g *grant) (requests int, total Millis) {
 	}
 	seen, last := 0, Millis(0)
 	s.queue.Reverse(func(qe *queueEntry) bool {
+		g.table().meter.add(1)
 		last = qe.request.timeBlockedBy(g)
 		seen, total = seen+1, total+last
 		return seen < maxBlockingScan

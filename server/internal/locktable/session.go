@@ -48,6 +48,7 @@ func (t *Table) openSession(c *OpenSession) {
 
 func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, nonce string) *session {
 	t.globals.sessionsOpened++
+	t.meter.add(2 * entitySteps)
 	s := &session{
 		id: t.NthSessionID(t.globals.sessionsOpened), principal: strings.Clone(principal), namespace: t.ensureNamespace(namespace).name,
 		metadata: strings.Clone(metadata), nonce: strings.Clone(nonce), ttl: ttl, openedAt: t.globals.time,
@@ -137,7 +138,9 @@ func (t *Table) authorizeIn(namespace string, c *Caller) *session {
 
 func (t *Table) renewSession(c *RenewSession) {
 	if s := t.authorize(c.Session, c.Principal); s != nil {
-		t.acknowledge(s, c.Acked)
+		if !t.isThrottled() { // the client repeats the acknowledgement in later commands
+			t.acknowledge(s, c.Acked)
+		}
 		t.succeed()
 	}
 }
@@ -180,7 +183,7 @@ func (t *Table) endByCommand(s *session, reason EndReason, detail string) {
 	t.endSession(s, reason, detail)
 	t.emitSessionEnded(s)
 	t.result.SessionDeadline = 0
-	t.enqueueBacklog(&backlogItem{kind: itemEndSession, sessionID: s.id, announced: true})
+	t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id, announced: true})
 	t.grantWaitersOrDefer(s.ns)
 }
 
@@ -189,6 +192,7 @@ func (t *Table) endByCommand(s *session, reason EndReason, detail string) {
 // waits and grants.
 func (t *Table) endSession(s *session, reason EndReason, detail string) {
 	t.store.touch(s.header())
+	t.meter.add(entitySteps + s.waits.Len)
 	s.ended, s.detail, s.endedAt = reason, detail, t.globals.time
 	t.deadlines.remove(&s.timer)
 	s.tenant.charge(Usage{Sessions: -1, Bytes: int64(len(detail))})
@@ -227,19 +231,20 @@ func (t *Table) endImplicit(s *session, reason EndReason, detail string) {
 }
 
 // evictEnded deletes the ended sessions and cancelled nonces that exceed the retention time or
-// count. A session is kept until the backlog has finished with it.
-func (t *Table) evictEnded() {
+// count. A session is kept until the backlog has finished with it. It returns false if it ran out of steps.
+func (t *Table) evictEnded() (done bool) {
 	limit := t.tuning.RetainedSessions
 	if t.hasBacklog() { // suspend the count limit during a mass expiry
 		limit = math.MaxInt
 	}
 	var pinned []*session
-	for t.endedSessions.len() > 0 {
+	for t.endedSessions.len() > 0 && t.mayEvict() {
 		s := t.endedSessions.all()[0]
 		if s.endedAt+endedSessionRetention > t.globals.time && t.endedSessions.len() <= limit {
 			break
 		}
 		t.endedSessions.pop()
+		t.meter.add(entitySteps)
 		if s.endItem != nil && !t.isItemDone(s.endItem) || s.waits.Len > 0 || s.grants.Len > 0 {
 			pinned = append(pinned, s)
 			continue
@@ -258,16 +263,15 @@ func (t *Table) evictEnded() {
 		s.ns.sessions--
 		s.ns.removeIfEmpty()
 	}
-	if pinned != nil {
-		t.endedSessions.items = append(pinned, t.endedSessions.all()...)
-		t.endedSessions.head = 0
-	}
-	for t.cancelledNonces.len() > 0 && (t.cancelledNonces.all()[0].expiresAt <= t.globals.time || t.cancelledNonces.len() > limit) {
+	t.endedSessions.restore(pinned)
+	for t.cancelledNonces.len() > 0 && t.mayEvict() && (t.cancelledNonces.all()[0].expiresAt <= t.globals.time || t.cancelledNonces.len() > limit) {
 		n := t.cancelledNonces.pop()
+		t.meter.add(entitySteps)
 		t.chargeByName(n.namespace, n.principal, -n.bytes())
 		delete(t.nonces, n.nonceKey)
 		t.store.drop(n)
 	}
+	return t.mayEvict()
 }
 
 func (t *Table) sessionsByID() []*session {

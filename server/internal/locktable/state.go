@@ -123,9 +123,10 @@ type grant struct {
 	ended  EndReason // set once the grant is removed from its locks
 
 	// Derived.
-	refs  uint16                    // deduplication entries that refer to the grant
-	holds holdRef                   // first hold; the named claims are encoded from this list
-	links list.ChainLinks[grantRef] // in session.grants
+	refs       uint16                    // deduplication entries that refer to the grant
+	holds      holdRef                   // first hold; the named claims are encoded from this list
+	links      list.ChainLinks[grantRef] // in session.grants
+	ownerLinks list.ChainLinks[grantRef] // in owner.grants
 }
 
 // grantExtras holds the fields that most grants do not use. Call mutableExtras before writing to
@@ -140,8 +141,9 @@ type grantExtras struct {
 	operatorDeadline
 
 	// Derived.
-	pendingConvert *request  // the grant's waiting conversion, if any
-	timers         *[2]timer // lease and finalDeadline
+	pendingConvert *request           // the grant's waiting conversion, if any
+	timers         *[2]timer          // lease and finalDeadline
+	holdsByName    map[string]holdRef // nil unless the grant has more than maxUnindexedHolds holds
 }
 
 // noExtras is shared by all grants that have no extras. It must not be modified.
@@ -150,7 +152,8 @@ var noExtras grantExtras
 // isDefault reports whether no field is set.
 func (x *grantExtras) isDefault() bool {
 	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.detail == "" &&
-		x.parents == nil && x.operatorDeadline == operatorDeadline{} && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil
+		x.parents == nil && x.operatorDeadline == operatorDeadline{} && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil &&
+		x.holdsByName == nil
 }
 
 // mutableExtras returns the grant's own extras and allocates them if necessary.
@@ -210,6 +213,7 @@ type request struct {
 	onDeadlock     DeadlockAction
 	noReentry      bool
 	suspension     suspension
+	reviewNext     bool      // the request is namespace.review
 	parents        []GrantID // as in grantExtras; an upgrade may also list children (see conversionParents)
 	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
 	starved        bool      // promoted after reaching the pass limit (HF-4.6)
@@ -230,6 +234,9 @@ type request struct {
 	order        list.Links[*request] // in namespace.order
 	label        uint64               // strictly increasing along namespace.order
 	sessionLinks list.Links[*request] // in session.waits
+	childLinks   []childLink          // in namespace.children; parallel to parents
+	blockedIn    uint64               // equals grantScan.id if that scan has found the request blocked
+	unreviewed   bool                 // it was dequeued from a place that the current review had not reached
 	timer        timer
 }
 
@@ -273,14 +280,17 @@ type nonceKey struct {
 // backlogItem is a piece of deferred work (HF-2.3a). Its kind determines which fields are set.
 type backlogItem struct {
 	entityHeader
-	seq       int64
+	seq       int64 // position in its namespace's queue
+	turn      int64 // position in the whole backlog, while it is the first in that queue
 	kind      backlogKind
-	sessionID SessionID // itemEndSession
-	arrival   Index     // itemEndWait
-	grant     GrantID   // itemEndGrant, itemEndTombstone
-	namespace string    // itemPendingGrants
+	namespace string
+	sessionID SessionID // itemEndSession, itemEndOwner
+	arrival   Index     // itemEndWait; the next request for itemAdmit
+	grant     GrantID   // itemEndGrant, itemEndTombstone; the last one for itemEndOwner, the next for itemNotify
+	name      string    // the owner key of itemEndOwner, or the lock of itemNotify
+	mode      Mode      // itemNotify
 	announced bool      // itemEndSession: EventSessionEnded was emitted
-	done      bool      // itemPendingGrants: completed or superseded
+	done      bool      // itemPendingGrants, itemAdmit, itemNotify: completed or superseded
 
 	// Derived.
 	session   *session
@@ -295,7 +305,10 @@ const (
 	itemEndWait
 	itemEndGrant
 	itemEndTombstone
-	itemPendingGrants
+	itemPendingGrants // serve the namespace
+	itemEndOwner      // the rest of a deadlock victim's grants
+	itemAdmit         // the rest of an examination of deferred requests
+	itemNotify        // the rest of a lock's listeners
 )
 
 // deadlockReport records a resolved deadlock (HF-8.5).

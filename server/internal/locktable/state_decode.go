@@ -230,6 +230,7 @@ func (r *request) decode(d *decoder) SessionID {
 		r.suspension = suspension(d.uint())
 		d.failed = d.failed || r.suspension > byDeclaration
 	}
+	r.reviewNext = d.extension(extReviewNext)
 	if d.extension(extGroups) {
 		r.groups = d.strings()
 	}
@@ -263,13 +264,16 @@ func (n *nonce) decode(d *decoder) {
 func (item *backlogItem) decode(d *decoder) {
 	item.seq = d.int()
 	item.kind = backlogKind(d.uint())
-	d.failed = d.failed || item.kind < itemEndSession || item.kind > itemPendingGrants
+	d.failed = d.failed || item.kind < itemEndSession || item.kind > itemNotify
 	item.sessionID = SessionID(d.uint())
 	item.arrival = d.index()
 	item.grant = GrantID(d.int())
 	item.namespace = d.string()
 	item.announced = d.bool()
 	item.done = d.bool()
+	item.turn = d.int()
+	item.name = d.string()
+	item.mode = d.mode()
 }
 
 func (r *deadlockReport) decode(d *decoder) {

@@ -244,6 +244,7 @@ func (r *request) encode(to []byte) []byte {
 	if e.extension(extSuspension, r.isSuspended()) {
 		e.uint(uint64(r.suspension))
 	}
+	e.extension(extReviewNext, r.reviewNext)
 	if e.extension(extGroups, len(r.groups) > 0) {
 		e.strings(r.groups)
 	}
@@ -291,6 +292,9 @@ func (item *backlogItem) encode(to []byte) []byte {
 	e.string(item.namespace)
 	e.bool(item.announced)
 	e.bool(item.done)
+	e.int(item.turn)
+	e.string(item.name)
+	e.uint(uint64(item.mode))
 	return e
 }
 

@@ -50,6 +50,7 @@ const (
 	extCapacity
 	extReserved
 	extHoldLimit
+	extReviewNext // has no value
 
 	firstUnknownTag
 )

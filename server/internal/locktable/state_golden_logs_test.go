@@ -14,7 +14,7 @@ var goldenLogs = []struct {
 	replay func(*testing.T) *Table
 }{
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
-	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog},
+	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
@@ -234,5 +234,23 @@ func replayGoldenShardingLog(t *testing.T) *Table {
 	f.mustApply(t, &SetPlacement{Fence: f.Fence(), Placement: Placement{DefaultNamespace, 6, Draining, "west"}}, Done)
 	f.mustApply(t, acquire(2, exclusive("c")), Queued)
 	f.mustApply(t, &Recover{Epoch: 2, SessionKey: 43, Grace: 5000}, Done)
+	return f.Table
+}
+
+// replayGoldenStepsLog leaves a review and contention notices unfinished.
+func replayGoldenStepsLog(t *testing.T) *Table {
+	t.Helper()
+	f, acquire := newGoldenFixture(t)
+	for range 3 {
+		listener := acquire(1, Claim{Name: "a", Mode: S})
+		listener.NotifyContention = true
+		f.mustApply(t, listener, Granted)
+	}
+	f.mustApply(t, acquire(1, exclusive("b")), Granted)
+	for range 3 {
+		f.mustApply(t, acquire(2, exclusive("b")), Queued)
+	}
+	f.tuning.Steps = 20
+	f.apply([]Command{acquire(3, exclusive("a")), &Freeze{Principal: policy.AdminPrincipal, Namespace: DefaultNamespace, Prefix: "b"}})
 	return f.Table
 }

@@ -239,9 +239,11 @@ func (l *loader) build() error {
 	if err := l.buildBacklog(); err != nil {
 		return err
 	}
-	for _, ns := range t.namespaces { // wakeups are not in the snapshot, so recheck every waiter
-		ns.sweep = ns.order.First
+	for _, ns := range t.namespaces { // leave the caches as they are at the end of a batch
+		ns.resetWakeups()
+		ns.banker.changed, ns.banker.due = false, false
 	}
+	t.admissionDue, t.listeners.changed, t.backlog.changed = nil, map[listenerKey]bool{}, map[string]bool{}
 	t.store.flushDirty(0)
 	t.claimBuf = nil // it borrows from the snapshot's buffers
 	return nil
@@ -365,6 +367,9 @@ func (l *loader) buildRequests() error {
 			}
 			delete(behind[ns], pos)
 			t.insertAfter(r, at)
+			if r.reviewNext {
+				ns.review = r
+			}
 			at = r
 		}
 	}
@@ -432,13 +437,14 @@ func (l *loader) buildBacklog() error {
 			item.session.endItem = item
 		case item.kind == itemPendingGrants && !item.done:
 			t.ensureNamespace(item.namespace).pendingGrants = item
+		case (item.kind == itemAdmit || item.kind == itemNotify) && !item.done:
+			t.backlog.resumable[item.resumeKey()] = item
 		case item.kind == itemEndWait && item.request == nil:
 			item.request = &request{entityHeader: entityHeader{dropped: true}}
 		case item.kind == itemEndTombstone && item.tombstone == nil:
 			item.tombstone = &tombstone{entityHeader: entityHeader{dropped: true}}
 		}
-		t.backlog.items = append(t.backlog.items, item)
-		t.store.add(item)
+		t.attachItem(item)
 	}
 	return nil
 }

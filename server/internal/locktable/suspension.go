@@ -79,6 +79,7 @@ func (r *request) info() *requestInfo {
 
 // review brings a waiter's suspension up to date, and reports whether it has changed.
 func (t *Table) review(r *request) bool {
+	t.meter.add(1)
 	reason := t.suspensionOf(r.info())
 	if reason == r.suspension {
 		return false
@@ -87,12 +88,39 @@ func (t *Table) review(r *request) bool {
 	return true
 }
 
-// startReview reviews the waiters of a namespace after a freeze, a placement or the grace period has
-// changed. The caller must then serve the namespace.
+// startReview begins to review the waiters of a namespace after a freeze, a placement or the grace period
+// has changed. The caller must then serve the namespace, which completes the review.
 func (t *Table) startReview(ns *namespace) {
-	for r := ns.order.First; r != nil; r = r.order.Next {
-		t.review(r)
+	t.setReviewCursor(ns, ns.order.First)
+	t.continueReview(ns)
+}
+
+// reviewGroupSize bounds the waiters that are resumed together, times the size of the wait queue. Each of
+// them may need a deadlock search of that whole queue.
+const reviewGroupSize = 1 << 17
+
+// continueReview reviews waiters until it has changed a group of them.
+func (t *Table) continueReview(ns *namespace) {
+	r, end := ns.review, t.meter.steps+t.allowed.limit/8
+	for group := max(1, reviewGroupSize/max(1, ns.queueSize.total)); r != nil && group > 0 && t.meter.steps <= end; r = r.order.Next {
+		if t.review(r) {
+			group--
+		}
 	}
+	t.setReviewCursor(ns, r)
+}
+
+// setReviewCursor records where the namespace's review continues. r is nil at its end.
+func (t *Table) setReviewCursor(ns *namespace, r *request) {
+	if old := ns.review; old != nil {
+		t.store.touch(old.header())
+		old.reviewNext = false
+	}
+	if r != nil {
+		t.store.touch(r.header())
+		r.reviewNext = true
+	}
+	ns.review = r
 }
 
 // reviewAndServe is startReview for a command.
@@ -106,6 +134,7 @@ func (t *Table) reviewAndServe(namespace string) {
 // setSuspension suspends or resumes a waiter without moving it.
 func (t *Table) setSuspension(r *request, reason suspension) {
 	t.store.touch(r.header())
+	t.meter.add(entitySteps + entrySteps*len(r.entries))
 	t.wakeBehind(r)
 	if r.Declaration != nil {
 		r.uncountInJob()

@@ -24,12 +24,14 @@ type Tuning struct {
 	Tokens           int // limit on API tokens, and on retained revoked tokens (HF-15.4)
 	ReservedResults  int // cached results that a tenant may have when it is out of bytes or memory (HF-16.2)
 	MaxResults       int // cached results per principal; 0 disables this limit and the previous one
-	Declarations     int // active declarations per namespace, and members of each declaration (HF-29.10)
+	Declarations     int // active declarations of one principal in a namespace, and members of each declaration (HF-29.10)
+	Steps            int // the unit of a batch's step allowances (HF-12.1); 0 disables them
+	QueueSize        int // size of one principal's waiters in a namespace (HF-12.2); 0 disables this limit
 }
 
 // DefaultTuning has the values that the specification prescribes.
 var DefaultTuning = Tuning{
-	BatchWork: 1024, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000,
+	BatchWork: 1024, Steps: 300_000, QueueSize: 1 << 18, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000,
 	Tokens: 10_000, ReservedResults: 1 << 14, MaxResults: 1 << 20, Declarations: maxDeclarations,
 }
 
@@ -44,7 +46,6 @@ type Table struct {
 	nonces          map[nonceKey]*nonce
 	tombstones      map[GrantID]*tombstone
 	namespaces      map[string]*namespace
-	deferring       map[string]*namespace // those with deferred requests
 	namespaceSeq    uint64
 	restoring       bool // new locks are added to the name index in bulk later
 	locks           slab.Slab[lockRef, lock]
@@ -87,8 +88,11 @@ type Table struct {
 	// State of the current batch.
 	at                Index  // position of the current command
 	budget            int    // remaining units of Tuning.BatchWork
+	meter             *meter // nil outside Apply
+	allowed           allowances
 	batchVersion      uint32 // see versionFor
 	skipBlockers      bool
+	evictionsDone     bool
 	results           []Result
 	events            []Event
 	orders            []LockOrder
@@ -96,6 +100,7 @@ type Table struct {
 	currentRequest    *request     // if this request finishes, its outcome becomes the result
 	converted         *Tenure      // Event.Before of the next event; set by setClaim
 	suspectNamespaces []*namespace // see resolveRemainingDeadlocks
+	admissionDue      []*namespace // see admitDeferred
 
 	// Caches and scratch space.
 	claimBuf      []Claim // see expandClaims
@@ -105,6 +110,7 @@ type Table struct {
 	claimArena    []Claim // see allocClaims
 	cachedSession *session
 	cachedAccess  senderAccess
+	scan          grantScan
 	graph         waitForGraph
 	search        waitgraph.Search[*owner]
 }
@@ -128,7 +134,7 @@ func newTable(tuning Tuning) *Table {
 		sessions:   map[SessionID]*session{},
 		nonces:     map[nonceKey]*nonce{},
 		tombstones: map[GrantID]*tombstone{},
-		deferring:  map[string]*namespace{},
+		backlog:    backlog{byNamespace: map[string]*backlogQueue{}, resumable: map[resumeKey]*backlogItem{}, changed: map[string]bool{}},
 		namespaces: map[string]*namespace{},
 		accounts:   [scopeCount]map[string]*account{{}, {}},
 		tokens:     map[string]*storedToken{},
@@ -136,13 +142,14 @@ func newTable(tuning Tuning) *Table {
 		freezes:    map[string][]*frozenPrefix{},
 		draining:   map[string]PlacementState{},
 		directory:  map[string]*storedDirectoryRecord{},
-		listeners:  listenerIndex{map[listenerKey]map[*grant]bool{}, map[listenerKey]bool{}},
+		listeners:  listenerIndex{map[listenerKey]*listenersByID{}, map[listenerKey]bool{}},
 
 		deadlineIndex: newDeadlineIndex(),
 	}
 	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
 	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }
 	t.dedupIndex.HashOf = t.hashOfDedupEntry
+	t.graph.t = t
 	t.search.Graph = &t.graph
 	t.holdIndex.HashOf = t.hashOfHold
 	return t
@@ -161,6 +168,7 @@ func (t *Table) Apply(b Batch) Effects {
 	t.at = Index{Entry: b.Index}
 	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
+	t.startCounting()
 	t.events, t.orders, t.skipBlockers = t.events[:0], t.orders[:0], b.SkipBlockers
 	t.store.touch(t.globals.header())
 	t.globals.index = b.Index
@@ -175,21 +183,25 @@ func (t *Table) Apply(b Batch) Effects {
 		if c.MinVersion() > t.batchVersion {
 			t.reject(InvalidVersion)
 		} else if !t.globals.sharding.Enabled() || t.requireServed(c) {
-			c.apply(t)
+			t.execute(c)
 		}
 		t.result.At = t.at
 		t.drainBacklog()
 		t.finalizeResult()
 	}
 	t.result = nil
-	if len(t.deferring) > 0 {
-		t.admitDeferred()
-	}
+	t.admitDeferred()
 	t.notifyListeners()
+	t.finishBacklog()
+	t.takeSuspectNamespaces()
 	t.refreshFirstTimer()
+	t.meter = nil
 	t.purgeEndedSessions()
 	t.store.flushDirty(maxDirty)
-	effects := Effects{Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders, Backlog: t.hasBacklog()}
+	effects := Effects{
+		Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders,
+		Backlog: t.hasBacklog() || t.hasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.steps,
+	}
 	if t.auth != authBefore {
 		effects.Auth = t.auth
 	}
@@ -241,6 +253,7 @@ func (t *Table) nextToken() Token {
 }
 
 func (t *Table) emit(e Event) {
+	t.meter.add(eventSteps + len(e.Claims) + len(e.Cycle))
 	e.At = t.at
 	e.Before, t.converted = t.converted, nil
 	t.events = append(t.events, e)

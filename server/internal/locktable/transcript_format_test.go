@@ -27,7 +27,8 @@ var rejections = map[locktable.Rejection]string{
 	locktable.InvalidVersion: "invalid version", locktable.AccessDenied: "access denied",
 	locktable.InvalidPolicy: "invalid policy", locktable.RevisionMismatch: "revision mismatch",
 	locktable.TokenExists: "token exists", locktable.TokenNotFound: "token not found",
-	locktable.TooManyTokens:  "too many tokens",
+	locktable.TooManyTokens: "too many tokens",
+	locktable.Throttled:     "throttled", locktable.QueueTooLarge: "queue too large",
 	locktable.PolicyViolated: "policy violated", locktable.NotFrozen: "not frozen", locktable.NoSuchTombstone: "no such tombstone",
 	locktable.NotServed: "not served", locktable.Fenced: "fenced", locktable.PlacementRefused: "refused",
 }
@@ -36,6 +37,7 @@ var reasons = map[locktable.EndReason]string{
 	locktable.Released: "released", locktable.Closed: "closed", locktable.Abandoned: "abandoned",
 	locktable.SessionTTLExpired: "ttl expired", locktable.LeaseExpired: "lease expired",
 	locktable.MaxHoldExpired: "max hold expired", locktable.RevokedByOperator: "revoked",
+	locktable.SearchLimit:    "search limit",
 	locktable.VictimReleased: "victim released", locktable.Restored: "restored", locktable.Moved: "moved",
 }
 

@@ -160,6 +160,8 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 			return nil, true, fmt.Errorf("tuning must precede the first entry")
 		}
 		s.tuning.BatchWork = int(in.number("batch-work", int64(s.tuning.BatchWork)))
+		s.tuning.Steps = int(in.number("steps", int64(s.tuning.Steps)))
+		s.tuning.QueueSize = int(in.number("queue-size", int64(s.tuning.QueueSize)))
 		s.tuning.PassLimit = int(in.number("pass-limit", int64(s.tuning.PassLimit)))
 		s.tuning.DedupEntries = int(in.number("dedup-entries", int64(s.tuning.DedupEntries)))
 		s.tuning.RetainedSessions = int(in.number("retained-sessions", int64(s.tuning.RetainedSessions)))

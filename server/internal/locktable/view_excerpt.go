@@ -90,7 +90,7 @@ func (x *excerpt) snapshot() []byte {
 	for i := 0; i < len(requests) && len(data) <= maxExcerptBytes; i++ {
 		predecessor := relinked.arrival
 		relinked = *requests[i]
-		relinked.predecessor = predecessor
+		relinked.predecessor, relinked.reviewNext = predecessor, false
 		data = appendRecord(data, &relinked)
 	}
 	if len(data) > maxExcerptBytes {
@@ -101,7 +101,7 @@ func (x *excerpt) snapshot() []byte {
 
 func (x *excerpt) followGrant(g *grant) {
 	x.followOwner(g.owner)
-	for _, child := range g.session().ns.children[g.id] {
+	for child := range g.session().ns.childrenOf(g.id) {
 		x.add(child)
 	}
 	for h := range g.eachHold() {
@@ -130,7 +130,7 @@ func (x *excerpt) followOwner(o *owner) {
 	for _, r := range o.requests {
 		x.add(r)
 	}
-	if o.grants > 0 && (o.soleGrant != 0 || x.spend(int(o.session.grants.Len))) { // see eachGrant
+	if x.spend(int(o.grants.Len)) {
 		for held := range o.eachGrant() {
 			x.add(held)
 		}

@@ -1,6 +1,7 @@
 package locktable
 
-import "sort"
+// maxExplainScan limits the holds and waiters that an explanation or a list of waits examines.
+const maxExplainScan = 1 << 20
 
 // WaitStep is a direct or indirect blocker of a request. Distance is 1 for a direct blocker.
 type WaitStep struct {
@@ -63,6 +64,7 @@ func (t *Table) explain(r *request, limit int) Explanation {
 		distance int
 		step     int
 	}
+	scanned := 0
 	seen := map[*owner]bool{r.owner: true}
 	queue := []reached{{r.owner, 1, 0}}
 	follow := func(o *owner, distance int) {
@@ -79,9 +81,10 @@ func (t *Table) explain(r *request, limit int) Explanation {
 			requests = []*request{r}
 		}
 		for _, q := range requests {
-			if len(e.Steps) == limit {
-				break
+			if len(e.Steps) == limit || scanned > maxExplainScan {
+				return e
 			}
+			scanned += q.blockerScanBound()
 			_, blockers, _ := q.blockers()
 			for _, b := range blockers {
 				if len(e.Steps) == limit {
@@ -91,10 +94,12 @@ func (t *Table) explain(r *request, limit int) Explanation {
 				step.Blocks = at.step
 				e.Steps = append(e.Steps, step)
 				follow(next, at.distance+1)
-				if children := r.ns.children[b.Grant]; b.Kind == Holder || b.Kind == Rival {
-					for _, child := range children[:min(len(children), limit)] {
-						follow(child.owner, at.distance+1)
+				for child := range r.ns.childrenOf(b.Grant) {
+					if b.Kind != Holder && b.Kind != Rival || len(queue) > limit {
+						break
 					}
+					scanned++
+					follow(child.owner, at.distance+1)
 				}
 			}
 		}
@@ -118,9 +123,9 @@ func (t *Table) explainBlocker(b Blocker, distance int) (WaitStep, *owner) {
 		step.Since, step.Metadata, step.Claims, step.LockDelay = g.grantedAt, g.Metadata, g.namedClaims(nil), g.blockedAfter(RevokedByOperator)
 	}
 	o := s.findOwner(b.Owner)
-	step.Waiting = o != nil && len(o.requests) > 0 || len(s.ns.children[b.Grant]) > 0
+	step.Waiting = o != nil && len(o.requests) > 0 || s.ns.children[b.Grant] != nil
 	if o != nil && b.Arrival != (Index{}) {
-		r := o.requests[sort.Search(len(o.requests), func(i int) bool { return !o.requests[i].arrival.before(b.Arrival) })]
+		r := o.requests[arrivalIndex(o.requests, b.Arrival)]
 		step.Since, step.Metadata, step.Claims = r.arrivedAt, r.Metadata, r.named
 	}
 	return step, o

@@ -9,6 +9,9 @@ import (
 // A preview predicts a revocation by applying it to a copy of the affected part of the table (HF-9.9).
 // It therefore has no grant rule of its own that could disagree with the real one.
 
+// previewSteps suffices to complete any revocation in an excerpt, unless its deadlocks are contrived.
+const previewSteps = 16 << 20
+
 // RevokePreview is a revocation that can be simulated without access to the table.
 type RevokePreview struct {
 	Lost       []HolderView // the oldest of the grants that would be revoked
@@ -61,13 +64,14 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 		return nil, nil
 	}
 	tuning := DefaultTuning
-	tuning.BatchWork = math.MaxInt32
+	tuning.BatchWork, tuning.Steps = math.MaxInt32, previewSteps
 	t, err := RestoreWithTuning(tuning, bytes.NewReader(p.snapshot))
 	if err != nil {
 		return nil, err
 	}
 	start, waiters, earlier := t.Time(), map[Index]WaiterView{}, maps.Clone(t.tombstones)
 	for _, ns := range t.namespaces {
+		ns.sweepAll() // the excerpt omits the backlog, which may have had waiters to grant
 		for r := ns.order.First; r != nil; r = r.order.Next {
 			waiters[r.arrival] = r.view()
 		}

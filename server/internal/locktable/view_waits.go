@@ -33,11 +33,12 @@ func (t *Table) LongestWaits(namespace string, match func(Claim) bool, limit int
 
 // waitViews describes as many of the requests as the limits on a view allow, and at least one.
 func (t *Table) waitViews(requests []*request) (views []WaitView) {
-	entries, work := 0, 0
+	entries, work, scanned := 0, 0, 0
 	for _, r := range requests {
-		if entries >= maxPageEntries || work >= maxWaitScan {
+		if entries >= maxPageEntries || work >= maxWaitScan || scanned > maxExplainScan {
 			break
 		}
+		scanned += r.blockerScanBound()
 		position, blockers, total := r.blockers()
 		v := WaitView{Waiter: r.view(), BlockersTotal: total}
 		v.Waiter.Position = position

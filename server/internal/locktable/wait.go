@@ -15,6 +15,8 @@ func (t *Table) abortWait(r *request, outcome Outcome, ended EndReason, detail s
 func (t *Table) detachWait(r *request) {
 	t.dequeue(r)
 	t.deadlines.remove(&r.timer)
+	t.meter.add(entitySteps + r.size())
+	r.ns.queueSize.add(r.session.principal, -r.size())
 	t.waiterCount--
 	r.session.tenant.charge(Usage{Waiters: -1, Bytes: -r.bytes()})
 	if r.converts == 0 {

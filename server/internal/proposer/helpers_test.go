@@ -24,6 +24,7 @@ type fakeTable struct {
 	t           locktable.Millis
 	hasDeadline bool
 	backlog     int // number of batches needed to drain the backlog
+	maxCommands int // if not 0, further commands of a batch are throttled; -1 throttles all
 	commands    []locktable.Command
 	stamps      []locktable.Millis // cluster time after each batch
 }
@@ -52,6 +53,9 @@ func (l *fakeTable) Apply(b locktable.Batch) locktable.Effects {
 		r := locktable.Result{At: locktable.Index{Entry: b.Index, Offset: uint32(i)}, Outcome: locktable.Done}
 		if release, ok := c.(*locktable.Release); ok {
 			r.Grant.ID = release.Grant
+		}
+		if l.maxCommands != 0 && i >= l.maxCommands {
+			r = locktable.Result{At: r.At, Outcome: locktable.Rejected, Rejection: locktable.Throttled}
 		}
 		e.Results = append(e.Results, r)
 	}

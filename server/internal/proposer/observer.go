@@ -38,7 +38,7 @@ func (p *Proposer) Applied(a Applied) {
 	for _, part := range e.parts {
 		part.call.response.ProposedAt = e.proposedAt
 		switch c := part.call; {
-		case !c.addResults(part, a.Effects):
+		case !c.addResults(part, a.Effects), p.requeueThrottled(part):
 		case c.OnApplied != nil:
 			ready = append(ready, part)
 		case c.state != callDone:
@@ -110,6 +110,39 @@ func (c *call) addResults(part entryPart, effects locktable.Effects) bool {
 	c.applied += part.n
 	c.response.Index, c.response.Time = effects.Index, effects.Time
 	return c.applied == len(c.Commands)
+}
+
+// maxThrottleDelay is how long after its first entry a call's throttled commands are proposed again. It
+// is shorter than a request's timeout, so that the caller learns which of them had no effect.
+const maxThrottleDelay = time.Second
+
+// requeueThrottled queues the last commands of a fully applied call again if their entry had no steps left
+// for them (HF-12.1), and reports whether it did. It requires p.mu.
+func (p *Proposer) requeueThrottled(part entryPart) bool {
+	c := part.call
+	results, done := c.response.Results, len(c.Commands)
+	for done > len(c.Commands)-part.n && results[done-1].Rejection == locktable.Throttled {
+		done--
+	}
+	if done == len(c.Commands) || c.state == callDone || !p.isLeader || p.closed {
+		return false
+	}
+	if c.throttledAt.IsZero() {
+		c.throttledAt = time.Now()
+	} else if time.Since(c.throttledAt) >= maxThrottleDelay {
+		return false
+	}
+	spans := slices.DeleteFunc(c.response.spans, func(s span) bool { return s.end > done })
+	c.response.Results, c.response.spans = results[:done], append(spans, span{done, c.response.Time})
+	c.proposed, c.applied, c.size, c.policy = done, done, 0, immediate
+	for _, command := range c.Commands[done:] {
+		c.size += command.Size()
+	}
+	if done == 0 {
+		c.state = callQueued
+	}
+	p.queue.push(c, time.Time{})
+	return true
 }
 
 // findInFlight returns the in-flight entry with the given ID, or nil. It requires p.mu.

@@ -15,9 +15,9 @@ import (
 )
 
 // Batch is a list of commands from one caller. They are applied in order, and in a single entry
-// unless they exceed the entry size limits.
+// unless they exceed the entry's size limits or its steps (HF-12.1).
 type Batch struct {
-	// Session selects the queue. A session's batches are applied in submission order, and sessions
+	// Session selects the queue. A session's batches are proposed in submission order, and sessions
 	// are served round-robin. If it is 0, the batch gets a queue of its own.
 	Session locktable.SessionID
 	// Commands may be empty, which makes the batch a read barrier: it completes when an entry

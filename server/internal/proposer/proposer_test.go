@@ -371,3 +371,32 @@ func TestEntriesCarryActiveSemanticsVersion(t *testing.T) {
 		}
 	})
 }
+
+// HF-12.1: commands for which an entry had no steps continue in the next one.
+func TestThrottledCommandsAreProposedAgain(t *testing.T) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
+		r.set(func(table *fakeTable) { table.maxCommands = 2 })
+		o := <-r.submit(r.Context(), 1, releases(1, 0, 5)...)
+		r.wantOK(o)
+		for i, result := range o.response.Results {
+			if result.Outcome != locktable.Done || int(result.Grant.ID) != i || o.response.TimeOf(i) != r.stamps()[i/2] {
+				t.Errorf("result %d = %+v at time %d", i, result, o.response.TimeOf(i))
+			}
+		}
+		if got, want := r.sizes(), []int{5, 3, 1}; !slices.Equal(got, want) || len(o.response.Results) != 5 {
+			t.Errorf("got %d results from entries of sizes %v, want 5 from %v", len(o.response.Results), got, want)
+		}
+	})
+}
+
+func TestThrottledCommandsAreReturnedAfterOneSecond(t *testing.T) {
+	asLeader(t, proposer.Config{}, func(r *fixture) {
+		r.set(func(table *fakeTable) { table.maxCommands = -1 })
+		start := time.Now()
+		o := <-r.submit(r.Context(), 1, release(1, 7))
+		r.wantOK(o)
+		if took := o.at.Sub(start); took != time.Second+latency || o.response.Results[0].Rejection != locktable.Throttled {
+			t.Errorf("got %+v after %v, want Throttled after %v", o.response.Results, took, time.Second+latency)
+		}
+	})
+}

@@ -40,13 +40,14 @@ type call struct {
 	next         *call // next call in sessionQueue
 	queued       bool  // the call is linked into sessionQueue
 
-	state    callState
-	proposed int // commands added to entries
-	inFlight int // in-flight entries that contain part of this call
-	applied  int // commands that have results
-	done     chan struct{}
-	response Response
-	err      error
+	state       callState
+	proposed    int       // commands added to entries
+	inFlight    int       // in-flight entries that contain part of this call
+	applied     int       // commands that have results
+	throttledAt time.Time // when the lock table first throttled one of its commands
+	done        chan struct{}
+	response    Response
+	err         error
 }
 
 // newCall returns a call for b. It may linger only if all its commands have the same flush policy.

@@ -26,6 +26,18 @@ func lowered[T any](limits T, v values) T {
 	return limits
 }
 
+// loweredTuning is lowered, with the amounts scaled so that a few commands fit into them.
+func loweredTuning(v values) locktable.Tuning {
+	tuning := lowered(locktable.DefaultTuning, v)
+	if tuning.Steps != locktable.DefaultTuning.Steps {
+		tuning.Steps *= 30
+	}
+	if tuning.QueueSize != locktable.DefaultTuning.QueueSize {
+		tuning.QueueSize *= 6
+	}
+	return tuning
+}
+
 // setLimit sets the nth unsigned field of a message. A 64-bit field counts bytes, so its value is scaled.
 func setLimit(m protoreflect.Message, n, value int) {
 	var limits []protoreflect.FieldDescriptor

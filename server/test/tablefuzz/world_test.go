@@ -84,7 +84,7 @@ func run(s script, h hooks) (f *failure) {
 			f = &failure{"panic", fmt.Sprintf("panic: %v\n%s", p, debug.Stack())}
 		}
 	}()
-	w := &world{hooks: h, tuning: lowered(locktable.DefaultTuning, s.tuning), consumers: newConsumers(), exported: map[string][]byte{}}
+	w := &world{hooks: h, tuning: loweredTuning(s.tuning), consumers: newConsumers(), exported: map[string][]byte{}}
 	defer w.consumers.close()
 	w.table = locktable.NewWithTuning(w.tuning)
 	w.propose(&locktable.Bootstrap{ClusterID: "fuzz", SessionKey: 1})
@@ -236,6 +236,7 @@ func (w *world) follow(batch locktable.Batch, want *locktable.Effects) {
 			}
 		}
 		compareLists("results", got.Results, want.Results)
+		compareLists("steps and backlog", []any{got.Steps, got.Backlog}, []any{want.Steps, want.Backlog})
 		compareLists("events", got.Events, want.Events)
 		compareLists("lock orders", got.Orders, want.Orders)
 		w.compareState()

@@ -201,7 +201,8 @@ def outcome_error(op: Op, result: Any) -> HoldfastError:
             e.message += "; wait limit reached"
     elif reason is Reason.DEADLOCK_VICTIM:
         e.cycle = cycle_from_proto(result.cycle)
-        e.message = f"{op.label} was aborted to resolve a deadlock: {_format_cycle(e.cycle)}"
+        why = _detail(result) or _format_cycle(e.cycle)
+        e.message = f"{op.label} was aborted to resolve a deadlock: {why}"
         e.hint = "release your locks and retry, or use Client.run"
     elif reason is Reason.REVOKED:
         e.message += ": the wait was revoked by an administrator"

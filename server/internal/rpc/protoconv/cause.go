@@ -41,11 +41,11 @@ func causeError(c *locktable.Cause) *v1.Error {
 	case locktable.PermitsNotDeclared:
 		return declarationError("it would take %d of %d permits of %s, but declares %d of %d", n[0], n[1], name, n[2], n[3])
 	case locktable.TooManyDeclarations:
-		return declarationLimitError(n[0], "active declarations per namespace")
+		return declarationLimitError(n[0], "active declarations per namespace, or fewer while other principals have some")
 	case locktable.TooManyDeclaredMembers:
 		return declarationLimitError(n[0], "grants and requests per declaration")
 	case locktable.TooManyDeclaredWaiters:
-		return declarationLimitError(n[0], "waiting requests with a declaration per namespace")
+		return declarationLimitError(n[0], "waiting requests with a declaration per namespace, or fewer while other principals have some")
 	case locktable.CauseCodeEnd:
 	}
 	return apierror.Unsupported("cause", c.Code)

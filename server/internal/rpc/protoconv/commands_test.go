@@ -154,3 +154,19 @@ func TestBatchConversionDoesNotAllocatePerOperation(t *testing.T) {
 		t.Errorf("got %v allocations for 200 operations, want at most 20", allocations)
 	}
 }
+
+// HF-12.2
+func TestRequestSizeIsLimited(t *testing.T) {
+	req := &v1.AcquireRequest{}
+	for i := range maxClaims {
+		req.Claims = append(req.Claims, &v1.Claim{Name: fmt.Sprint(i, strings.Repeat("/a", 31))})
+	}
+	operation := &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: req}}
+	for parents := range 9 {
+		_, err := Commands(&peerv1.Call{Call: &peerv1.Call_Operation{Operation: operation}}, Sender{})
+		if tooLarge := parents == 8; (err != nil) != tooLarge || tooLarge && (err.GetField() != "parents" || err.GetLimit() != "at most 16384") {
+			t.Errorf("with %d parents, got the error %v", parents, err)
+		}
+		req.Parents = append(req.Parents, &v1.GrantRef{GrantId: 1, SessionId: 1})
+	}
+}

@@ -172,6 +172,10 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockta
 	if c.Parents, err = path.parseParents(req.GetParents()); err != nil {
 		return nil, err
 	}
+	if size := locktable.RequestSize(c.Claims, len(c.Parents)); size > locktable.MaxRequestSize {
+		return nil, path.invalid("parents", fmt.Sprintf("the segments of all names, times one more than the parents, are %d", size),
+			fmt.Sprintf("at most %d", locktable.MaxRequestSize))
+	}
 	if c.LockDelay, err = path.parseDuration("lock_delay", req.GetLockDelay(), 0); err != nil {
 		return nil, err
 	}

@@ -92,6 +92,10 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 	case locktable.QueueFull:
 		detail := apierror.New(apierror.QueueFull, a.Name, a.Limit)
 		return withLimit(detail, a, "a requested lock", "waiters")
+	case locktable.QueueTooLarge:
+		return queueTooLargeError(a.Namespace)
+	case locktable.Throttled:
+		return throttledError()
 	case locktable.QuotaExceeded:
 		return quotaError(a)
 	case locktable.PermissionDenied:
@@ -154,6 +158,21 @@ func withLimit(detail *v1.Error, a Applied, scope, resource string) *v1.Error {
 		return detail
 	}
 	detail.Limit = fmt.Sprintf("at most %d %s", a.Limit, resource)
+	return detail
+}
+
+func queueTooLargeError(namespace string) *v1.Error {
+	detail := apierror.New(apierror.QueueFull, "", 0)
+	detail.Message = "the caller has used its share of the wait queue of namespace " + namespace
+	detail.Limit = fmt.Sprintf("a total size of at most %d, or less while other principals are waiting", locktable.DefaultTuning.QueueSize)
+	detail.Hint = "wait for fewer locks at a time, or spread them over several namespaces; " +
+		"the size of a waiter is 4, plus the segments of its names times one more than its parents"
+	return detail
+}
+
+func throttledError() *v1.Error {
+	detail := apierror.New(apierror.RateLimited, "earlier requests have used up the work that the cluster performs at a time")
+	detail.Limit = fmt.Sprintf("at most %d steps per principal in a log entry, and twice that for all", locktable.DefaultTuning.Steps)
 	return detail
 }
 

@@ -45,6 +45,7 @@ var (
 		locktable.VictimReleased:    v1.EndReason_END_REASON_DEADLOCK_VICTIM,
 		locktable.Restored:          v1.EndReason_END_REASON_RESTORED,
 		locktable.Moved:             v1.EndReason_END_REASON_MOVED,
+		locktable.SearchLimit:       v1.EndReason_END_REASON_UNSPECIFIED, // the detail explains it
 	}
 	blockerKinds = [...]v1.BlockerKind{
 		locktable.Holder:      v1.BlockerKind_BLOCKER_KIND_HOLDER,

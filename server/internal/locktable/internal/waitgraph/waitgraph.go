@@ -33,8 +33,8 @@ type Graph[N comparable] interface {
 	Compare(a, b N) int
 }
 
-// Search runs searches on one graph and reuses its buffers between them. It is not safe for
-// concurrent use.
+// Search runs searches on one graph and reuses its buffers between them. A method of the graph may
+// panic to interrupt a search, which leaves the Search usable. It is not safe for concurrent use.
 type Search[N comparable] struct {
 	Graph Graph[N]
 
@@ -57,6 +57,11 @@ func (s *Search[N]) explore(starts []N) (found bool) {
 			*seen, s.nodes = true, append(s.nodes, n)
 		}
 	}
+	defer func() {
+		for _, n := range s.nodes {
+			*s.Graph.Visited(n) = false
+		}
+	}()
 	for _, n := range starts {
 		visit(n)
 	}
@@ -70,9 +75,6 @@ func (s *Search[N]) explore(starts []N) (found bool) {
 		}
 		layer = s.nodes[known:]
 		found = slices.ContainsFunc(layer, s.Graph.HasEdgeToTarget)
-	}
-	for _, n := range s.nodes {
-		*s.Graph.Visited(n) = false
 	}
 	return found
 }
@@ -97,6 +99,11 @@ type CycleFamily[N comparable] struct {
 // contain one of them. needed is a subset that still has this property. Both results are empty if
 // the graph is acyclic.
 func (s *Search[N]) Shortest(through []N) (best CycleFamily[N], needed []N) {
+	defer func() {
+		for _, start := range through {
+			*s.Graph.Visited(start) = false
+		}
+	}()
 	for i, start := range through {
 		f := s.shortestThrough(through[i : i+1])
 		*s.Graph.Visited(start) = true // exclude it from the remaining searches
@@ -109,9 +116,6 @@ func (s *Search[N]) Shortest(through []N) (best CycleFamily[N], needed []N) {
 			best = CycleFamily[N]{Cycle: slices.MinFunc([][]N{best.Cycle, f.Cycle}, s.compareCycles)}
 		}
 		needed = append(needed, start)
-	}
-	for _, start := range through {
-		*s.Graph.Visited(start) = false
 	}
 	return best, needed
 }

@@ -329,7 +329,8 @@ public final class Outcomes {
       case OUTCOME_DEADLOCK_VICTIM -> {
         List<CycleStep> cycle = ProtoConv.toCycle(outcome.cycle);
         d.cycle(cycle).hint("release your locks and retry")
-            .message(op.label + " was aborted to break a deadlock: " + cycleText(cycle));
+            .message(op.label + " was aborted to break a deadlock: "
+                + (cycle.isEmpty() ? outcome.detail : cycleText(cycle)));
       }
       case OUTCOME_REVOKED -> d.message(op.label + ": the wait was revoked by an operator"
           + (outcome.detail.isEmpty() ? "" : ": " + outcome.detail));

@@ -1,0 +1,65 @@
+package locktable
+
+import "strings"
+
+// The size of a wait queue (HF-12.2).
+//
+// Granting a waiter, ending a session and several other units of work can visit all queue entries of a
+// namespace, so their number is limited. The principals of a namespace share that limit by a dynamic
+// threshold, as the ports of a switch share its buffer: a principal may use as much as remains free.
+// For example, with a limit L:
+//
+//	A alone can use       L
+//	B can then use        L/2
+//	C can then use        L/4
+
+// waiterBaseSize is the part of a waiter's size that does not depend on its claims.
+const waiterBaseSize = 4
+
+// MaxRequestSize limits the RequestSize of an acquire. The caller of Apply must enforce it.
+const MaxRequestSize = 1 << 14
+
+// RequestSize returns the number of name segments in the claims, times one more than the number of parents.
+// It bounds the work of testing whether a request can be granted.
+func RequestSize(claims []Claim, parents int) int { return segments(claims) * (1 + parents) }
+
+func segments(claims []Claim) (n int) {
+	for _, c := range claims {
+		n += 1 + strings.Count(c.Name, "/")
+	}
+	return n
+}
+
+func (r *request) size() int { return waiterBaseSize + RequestSize(r.named, len(r.parents)) }
+
+// sharedCount is an amount that the principals of a namespace use together.
+type sharedCount struct {
+	total       int
+	byPrincipal map[string]int // has no zero values
+}
+
+func (c *sharedCount) add(principal string, n int) {
+	if c.byPrincipal == nil {
+		c.byPrincipal = map[string]int{}
+	}
+	c.total += n
+	c.byPrincipal[principal] += n
+	if c.byPrincipal[principal] == 0 {
+		delete(c.byPrincipal, principal)
+	}
+}
+
+// available returns how much more a principal may use. limit is what it could use alone.
+func (c *sharedCount) available(principal string, limit int) int {
+	return (2*limit - c.total - c.byPrincipal[principal]) / 2
+}
+
+// checkQueueSize rejects the command and returns false if the request does not fit into its principal's
+// share of the namespace's wait queue.
+func (t *Table) checkQueueSize(r *request) bool {
+	if limit := t.tuning.QueueSize; limit > 0 && r.size() > r.ns.queueSize.available(r.session.principal, limit) {
+		t.reject(QueueTooLarge)
+		return false
+	}
+	return true
+}
