@@ -48,15 +48,19 @@ func TestFailoverFromFrozenNode(t *testing.T) {
 	})
 }
 
-// startFreezingProxy starts an endpoint that never responds. It forwards the first write to url and
-// then calls done.
+// startFreezingProxy starts an endpoint that responds only to the preview that precedes a revocation. It
+// forwards the first write to url and then calls done.
 func startFreezingProxy(t *testing.T, url string, done func()) (endpoint string) {
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(url, "://")
 	}}
 	write := regexp.MustCompile(`/(Acquire|Release|RevokeGrant)$`)
 	var forwarded atomic.Bool
-	frozen := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	frozen := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/PreviewRevoke") {
+			proxy.ServeHTTP(w, r)
+			return
+		}
 		if write.MatchString(r.URL.Path) && !forwarded.Swap(true) {
 			proxy.ServeHTTP(httptest.NewRecorder(), r)
 			done()
