@@ -292,3 +292,23 @@ func BenchmarkAdmission(b *testing.B) {
 	}
 	b.ReportMetric(float64(cpuTime()-used)/float64(b.N), "cpu-ns/op")
 }
+
+// HF-29.8: an admission can stall a job, and the deadlock that this hides must not wait for another batch.
+func TestAdmissionThatStallsJobRevealsDeadlock(t *testing.T) {
+	f := newFixture(3)
+	declared := func(s SessionID, id string) *Acquire {
+		c := f.acquireX(s, "", "a")
+		c.Declaration = &Declaration{ID: id, Claims: c.Claims}
+		return c
+	}
+	first := f.mustApply(t, declared(1, "p"), Granted).Grant.ID
+	f.mustApply(t, declared(2, "q"), Queued)
+	f.mustApply(t, f.acquireX(3, "", "a"), Queued)
+	f.mustApply(t, declared(3, "r"), Queued)
+
+	// Session 3 gets a without a declaration. Then q is admitted and waits for it, while r is deferred behind q.
+	f.mustApply(t, &Release{Caller: f.caller(1, 0), Grant: first}, Done)
+	if waiting := f.Status().Waiting; waiting != 1 {
+		t.Errorf("%d requests wait, want only that of q:\n%s", waiting, f.Dump())
+	}
+}

@@ -246,7 +246,7 @@ func (t *Table) unlinkHold(n holdRef, h *hold, o *owner, l *lock) {
 	if l.semaphore != nil {
 		l.semaphore.removeHolder(t.grantOf(h))
 	}
-	l.wakeNested(h.mode)
+	l.wakeNested(h.mode, o)
 	l.holds.Remove(&h.links, t.holdLinks(h.links.Prev), t.holdLinks(h.links.Next))
 	l.held[h.mode]--
 	if !h.grouped {
@@ -270,7 +270,7 @@ func (t *Table) setHold(h *hold, mode Mode, ending bool) {
 	l, old := t.lockOf(h), *h
 	t.meter.add(lookupSteps)
 	if !mode.Covers(h.mode) {
-		l.wakeNested(h.mode)
+		l.wakeNested(h.mode, t.grantOf(h).owner)
 	}
 	if !h.mode.Covers(mode) {
 		l.markNestedSuspects(t.grantOf(h), t.ownerOf(h))

@@ -316,8 +316,9 @@ func (l *lock) updateOverlap() {
 
 // wakeNested is called before a hold in the given mode is dropped or converted. It wakes the waiters
 // that ownerModeChanged would miss: nested ones, which depend on individual grants and not on an owner's
-// combined mode, and those that wait on a satisfied claim.
-func (l *lock) wakeNested(mode Mode) {
+// combined mode, and those that wait on a satisfied claim. It must not look up the holds of the hold's owner:
+// the grant may have unlinked this one, and the answer would then depend on owner.soleGrant, which a restore resets.
+func (l *lock) wakeNested(mode Mode, holder *owner) {
 	if l.nested > 0 {
 		l.wake(mode)
 	}
@@ -327,7 +328,7 @@ func (l *lock) wakeNested(mode Mode) {
 	// An entry is satisfied only if its owner holds the lock. Scan the holders unless the queue is shorter.
 	ns, budget := l.ns, l.queued-min(l.holders(), l.ns.branching.Len())
 	if budget > 0 {
-		l.visitWaitingHolders(mode, nil, func(o *owner) {
+		l.visitWaitingHolders(mode, holder, func(o *owner) {
 			budget -= len(o.requests)
 			if budget > 0 {
 				ns.t.meter.add(len(o.requests))

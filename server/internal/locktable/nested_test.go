@@ -137,3 +137,23 @@ func BenchmarkApplySiblings(b *testing.B) {
 		})
 	}
 }
+
+// HF-12.1: step counts decide what a batch does, so a restore must not change them. It does change how the holds
+// of an owner that once had two grants are found.
+func TestEndingParentTakesEqualStepsAfterRestore(t *testing.T) {
+	f := newFixture(3)
+	other := f.mustApply(t, f.acquireX(1, "", "b"), Granted).Grant.ID
+	parent := f.mustApply(t, f.acquireX(1, "", "a"), Granted).Grant.ID
+	f.mustApply(t, &Release{Caller: f.caller(1, 0), Grant: other}, Done)
+	child := f.acquireX(2, "", "a")
+	child.Parents = []GrantRef{{Grant: parent, Session: 1}}
+	f.mustApply(t, child, Granted)
+	f.mustApply(t, f.acquireX(3, "", "a"), Queued)
+	f.mustApply(t, f.acquireIn(S, 1, "", "a/x"), Queued)
+
+	restored := f.restored(t)
+	batch := Batch{Index: f.index + 1, Commands: []Command{&RevokeGrant{Grant: parent}}}
+	if got, want := restored.Apply(batch).Steps, f.Apply(batch).Steps; got != want {
+		t.Errorf("the restored table took %d steps, want %d", got, want)
+	}
+}
