@@ -28,7 +28,6 @@ func (w *world) liftHolds() bool {
 	for _, namespace := range namespaces {
 		for _, f := range w.table.Freezes(namespace) {
 			w.propose(&locktable.Thaw{Namespace: namespace, Prefix: f.Prefix})
-			w.commit() // a second command in the entry could be throttled
 		}
 		if p := w.table.Placement(namespace); p.State == locktable.Draining || p.State == locktable.Revoking {
 			p.Generation, p.State = p.Generation+1, locktable.Serving
