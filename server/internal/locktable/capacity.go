@@ -20,8 +20,10 @@ import (
 // share in any case, from a reserve beyond the capacity.
 
 const (
-	shareFactor = 16 // a principal's bytes per free byte
-	minShares   = 64 // size of the reserve, in minimum shares
+	// ShareFactor is the number of bytes that a principal may use for each byte that remains free.
+	ShareFactor = 16
+
+	minShares = 64 // size of the reserve, in minimum shares
 
 	// bytesPerReservedResult converts the minimum share to a number of cached results.
 	bytesPerReservedResult = 2 * resultSize
@@ -53,7 +55,7 @@ func (t *Table) share(principal *account) int64 {
 	if principal.name == "" { // authentication is disabled, so there are no others
 		return max(0, available)
 	}
-	return max(0, available*shareFactor/(shareFactor+1), min(minShare, available+minShares*minShare))
+	return max(0, available*ShareFactor/(ShareFactor+1), min(minShare, available+minShares*minShare))
 }
 
 // exceedsShare reports whether an account would be above its share with need more bytes. Namespaces have no

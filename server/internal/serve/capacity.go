@@ -9,8 +9,9 @@ import (
 )
 
 // The lock table divides a capacity among the principals (HF-16.11, ADR 26). It counts nominal sizes, of which
-// a small lock uses a third and other state up to twice as much. The leader therefore keeps the capacity at
-// the bytes that are counted now, plus those that fit into its free memory in the worst case.
+// a small lock uses a fifth and other state up to twice as much. The leader therefore keeps the capacity at
+// the bytes that are counted now, plus those that fit below the watermark at their nominal size, and
+// below the memory limit in the worst case.
 
 const (
 	capacityWatermark = 0.8 // fraction of the memory limit at which no capacity is free
@@ -37,7 +38,7 @@ func (m *capacityMonitor) estimate(limit int64, inUse float64, now locktable.Mem
 		m.inUse, m.measured = inUse, m.previous
 	}
 	m.previous = now
-	free := int64((capacityWatermark-inUse)*float64(limit)) / maxBytesPerCount
+	free := int64(min(capacityWatermark-inUse, (1-inUse)/maxBytesPerCount) * float64(limit))
 	// Freed state may have used less than it counted for, so it adds nothing before it has been measured.
 	allocated := min(now.Bytes-now.Reserved, m.measured.Bytes-m.measured.Reserved)
 	return locktable.Capacity{
@@ -45,10 +46,14 @@ func (m *capacityMonitor) estimate(limit int64, inUse float64, now locktable.Mem
 	}
 }
 
-// isStale reports whether a collection would raise the estimate. A node that rejects requests allocates too
-// little to trigger one.
-func (m *capacityMonitor) isStale() bool {
-	return m.inUse > capacityWatermark/2 && 10*m.previous.Bytes < 9*m.measured.Bytes
+// isStale reports whether the table has changed so much that it must be measured again. Otherwise, requests
+// could be rejected while there is memory for them, and would allocate too little to trigger a collection.
+func (m *capacityMonitor) isStale(c locktable.Capacity) bool {
+	used := m.previous.Bytes
+	room := int64(c.Bytes) - used - used/locktable.ShareFactor // for a single principal
+	hasGrown := used-m.measured.Bytes > max(room/3, used/100)
+	hasShrunk := m.inUse > capacityWatermark/2 && 10*used < 9*m.measured.Bytes
+	return hasGrown || hasShrunk
 }
 
 // needsUpdate reports whether the free capacity is off by over an eighth, and by more than a minimum share.
@@ -71,7 +76,7 @@ func (w *memoryMonitor) updateCapacity(ctx context.Context, status *locktable.St
 			w.log.Debug("failed to update the capacity", "error", err)
 		}
 	}
-	if w.capacity.isStale() {
+	if want.Bytes > 0 && w.capacity.isStale(want) {
 		w.capacity.measured = status.Memory
 		runtime.GC()
 	}
