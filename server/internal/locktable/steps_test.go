@@ -126,6 +126,23 @@ func TestInterruptedWorkIsReproducible(t *testing.T) {
 	}
 }
 
+// HF-12.1: a batch that could reuse a cache of the previous one counts the same steps after a restore.
+func TestStepsDoNotDependOnCaches(t *testing.T) {
+	// In each workload, the last two bursts need the same cache.
+	urgent := burst{Count: 1, Owner: "p", Wait: day, Priority: 1}
+	rival := burst{Count: 1, Owner: "r", Root: "y", Declared: "x", Wait: day}
+	for name, w := range map[string]workload{
+		"rank hints": {{Count: 4, Owner: "w", PerOwner: 1, Wait: day}, urgent, urgent},
+		"outlook":    {{Count: 1, Owner: "j", Root: "x", Declared: "y"}, rival, rival},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRunner(DefaultTuning)
+			r.apply = applyWithTwin(t, r.Table, w)
+			r.run(w)
+		})
+	}
+}
+
 // applyWithTwin returns a function that applies a batch to a table and to a follower that was just restored
 // from its snapshot, and compares them.
 func applyWithTwin(t *testing.T, table *Table, w workload) func(Batch) Effects {
