@@ -1,6 +1,10 @@
 package locktable
 
-import "math"
+import (
+	"math"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
 
 // Step limits (HF-12.1).
 //
@@ -8,7 +12,7 @@ import "math"
 // Tuning.Steps, a batch has these allowances:
 //
 //	work                               allowance   when it is spent
-//	renewals that change a duration    S/4         they do not precede the timers
+//	renewals that change a duration    S/4         they lose to an expiry in the same batch
 //	timers and evictions               S/2         the rest fire in the next batch
 //	backlog, grants to waiters,        S           the rest continues from the backlog
 //	admissions and contention notices
@@ -168,7 +172,7 @@ func (t *Table) execute(c Command) {
 		a.byPrincipal[a.principal] = a.used
 		a.principal, a.used = principal, a.byPrincipal[principal]
 	}
-	if t.isThrottled() && mayThrottle(c) {
+	if t.isThrottled() && t.mayThrottle(c) {
 		t.reject(Throttled)
 		return
 	}
@@ -186,14 +190,14 @@ func (t *Table) isThrottled() bool {
 	return t.allowed.used >= t.allowed.limit || t.allowed.commands >= 2*t.allowed.limit
 }
 
-// mayThrottle is false for a session's renewal, and for the commands of administrators and nodes.
-func mayThrottle(c Command) bool {
-	switch c.(type) {
-	case *OpenSession, *CloseSession, *Acquire, *Release, *Convert, *Renew, *Cancel,
-		*RequestRelease, *ClearTombstone, *Freeze, *Thaw, *RevokeGrant, *RevokeSession:
+// mayThrottle is false for a session's renewal, and for the commands that can end a flood of requests.
+func (t *Table) mayThrottle(c Command) bool {
+	switch c.(type) { //nolint:gochecksumtype // the other commands are renewals, or need an administrator or a node
+	case *OpenSession, *CloseSession, *Acquire, *Release, *Convert, *Renew, *Cancel:
 		return true
-	case *RenewSession, *SetPolicy, *CreateToken, *RevokeToken, *Bootstrap, *SetLimits, *SetSemantics, *Recover, *SetMemoryFull, *SetCapacity,
-		*RecordAction, *EnableSharding, *AttachDirectory, *SetPlacement, *Reconcile, *UpdateDirectory, *SyncTokens:
+	case *RequestRelease, *ClearTombstone, *Freeze, *Thaw, *RevokeGrant, *RevokeSession:
+		principal, groups := c.Sender()
+		return principal == "" || !t.accessOf(principal, groups).AllowsCluster(policy.Admin)
 	}
 	return false
 }
