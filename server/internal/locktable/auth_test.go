@@ -30,7 +30,7 @@ func TestDeniedRevocationRevealsNothing(t *testing.T) {
 			empty, used := newFixture(0), newFixture(1)
 			empty.apply([]Command{allowJobs()})
 			used.apply([]Command{allowJobs(), used.acquireX(1, "", "secret")})
-			if missing, hidden := empty.mustApply(t, c, Rejected), used.mustApply(t, c, Rejected); !reflect.DeepEqual(missing, hidden) {
+			if missing, hidden := empty.mustApply(t, c, Rejected), used.mustApply(t, c, Rejected); !reflect.DeepEqual(missing, hidden) { //nolint:govet // Result.Err is nil here
 				t.Errorf("%+v returned %+v for a missing target, but %+v for a forbidden one", c, missing, hidden)
 			}
 			used.mustHold(t, 1)

@@ -78,7 +78,7 @@ func TestSkipBlockersOnlyOmitsBlockers(t *testing.T) {
 		r := &want.Results[i]
 		r.Position, r.Blockers, r.BlockersTotal = 0, nil, 0
 	}
-	if !reflect.DeepEqual(got, want) || follower.Hash() != leader.Hash() {
+	if !reflect.DeepEqual(got, want) || follower.Hash() != leader.Hash() { //nolint:govet // Result.Err is nil here
 		t.Errorf("got\n%+v, hash %x; want\n%+v, hash %x", got, follower.Hash(), want, leader.Hash())
 	}
 }

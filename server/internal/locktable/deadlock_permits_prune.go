@@ -71,7 +71,7 @@ func (ns *namespace) reachedByPermitSuspects() (reached []*request) {
 			s.addOwner(o)
 		}
 	}
-	for i := 0; i < len(s.owners); i++ {
+	for i := 0; i < len(s.owners); i++ { //nolint:intrange // the loop appends to s.owners
 		for _, r := range s.owners[i].requests {
 			s.followRequest(r)
 			reached = append(reached, r)

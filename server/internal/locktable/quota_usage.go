@@ -188,8 +188,8 @@ func (ts *tombstone) bytes() int64 {
 	return tombstoneSize + claimBytes(ts.claims) + delayedClaimSize*int64(len(ts.claims))
 }
 
-func (n nonceKey) bytes() int64 {
-	return int64(nonceSize + len(n.namespace) + len(n.principal) + len(n.nonce))
+func (k nonceKey) bytes() int64 {
+	return int64(nonceSize + len(k.namespace) + len(k.principal) + len(k.nonce))
 }
 
 // bytes counts toward maxReportBytes. Reports belong to no tenant.

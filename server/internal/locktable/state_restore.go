@@ -159,6 +159,8 @@ func (l *loader) load(record string) error {
 		token := &storedToken{}
 		token.decode(d)
 		l.t.tokens[token.ID] = token
+	case firstUnknownRecord:
+		fallthrough
 	default:
 		return fmt.Errorf("%w: unknown record kind %d", ErrUnsupportedVersion, record[0])
 	}

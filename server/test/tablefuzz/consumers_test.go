@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -212,7 +213,7 @@ func checkReply(reply *peerv1.Reply) {
 		}
 	}
 	for _, e := range errors {
-		if e != nil && (e.GetReason() == v1.ErrorReason_ERROR_REASON_INTERNAL || e.GetMessage() == "" || bytes.Contains([]byte(e.GetMessage()), []byte("%!"))) {
+		if e != nil && (e.GetReason() == v1.ErrorReason_ERROR_REASON_INTERNAL || e.GetMessage() == "" || strings.Contains(e.GetMessage(), "%!")) {
 			failf("a reply has the error %v", e)
 		}
 	}

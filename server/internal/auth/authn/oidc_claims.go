@@ -27,7 +27,7 @@ type claims map[string]any
 // parseClaims rejects duplicate names. It keeps numbers as text, so that large IDs are compared exactly.
 func parseClaims(payload []byte) (c claims, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(payload))
-	decoder.UseNumber()
+	decoder.SetNumberType(json.UnmarshalJSONNumber)
 	err = decoder.Decode(&c)
 	return c, err
 }

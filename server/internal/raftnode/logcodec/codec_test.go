@@ -514,7 +514,7 @@ func TestCommandAboveEntryVersionIsRejectedByOlderNodes(t *testing.T) {
 	older, newer := locktable.New(), locktable.New()
 	got := older.Apply(locktable.Batch{Index: 1, Version: 1, Commands: decoded.Commands}).Results
 	want := newer.Apply(locktable.Batch{Index: 1, Version: 1, Commands: commands}).Results
-	if !reflect.DeepEqual(got, want) || got[0].Rejection != locktable.InvalidVersion || got[1].Outcome != locktable.Done {
+	if !reflect.DeepEqual(got, want) || got[0].Rejection != locktable.InvalidVersion || got[1].Outcome != locktable.Done { //nolint:govet // Result.Err is nil here
 		t.Errorf("results = %+v, want %+v with only the first command rejected", got, want)
 	}
 	if older.Hash() != newer.Hash() {
