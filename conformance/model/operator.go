@@ -69,12 +69,16 @@ func (t *Table) clearTombstone(c Command) Result {
 func (t *Table) firstFreeze(r *Request) (Claim, *Freeze) {
 	for _, c := range r.named() {
 		for _, f := range t.Freezes {
-			if f.Namespace == r.Session.Namespace && (under(c.Name, f.Prefix) || under(f.Prefix, c.Name) && !isIntention(c.Mode)) {
+			if f.stops(r, c) {
 				return c, &f
 			}
 		}
 	}
 	return Claim{}, nil
+}
+
+func (f Freeze) stops(r *Request, c Claim) bool {
+	return f.Namespace == r.Session.Namespace && (under(c.Name, f.Prefix) || under(f.Prefix, c.Name) && !isIntention(c.Mode))
 }
 
 func (t *Table) freezeBlockers(r *Request) []blockerInfo {
@@ -84,16 +88,17 @@ func (t *Table) freezeBlockers(r *Request) []blockerInfo {
 	return nil
 }
 
-// frozen reports whether a freeze stops a request that no parent from before the freeze covers.
+// frozen reports whether a freeze stops an upgrade, or an acquire that no parent from before the freeze covers.
 func (t *Table) frozen(r *Request) bool {
-	_, f := t.firstFreeze(r)
-	if f == nil {
-		return false
-	}
-	older := without(r.Parents, func(id int64) bool {
-		return slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.ID == id && g.Since > f.Since })
+	return slices.ContainsFunc(t.Freezes, func(f Freeze) bool {
+		if !slices.ContainsFunc(r.named(), func(c Claim) bool { return f.stops(r, c) }) {
+			return false
+		}
+		older := without(r.Parents, func(id int64) bool {
+			return slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.ID == id && g.Since > f.Since })
+		})
+		return r.Converts != nil || t.inheritedToken(&Request{Parents: older, Claims: r.named()}) == 0
 	})
-	return t.inheritedToken(&Request{Parents: older, Claims: r.named()}) == 0
 }
 
 // requestRelease executes a RequestRelease whose time limit is c.Wait (HF-28.10).

@@ -39,7 +39,7 @@ func (t *Table) continues(r *Request, g *Grant) bool {
 		held := modeOf(g.Claims, c.Name)
 		contended := slices.ContainsFunc(t.Queue, func(w *Request) bool {
 			wanted := claimOn(w.activeClaims(), c.Name)
-			return w.Session.Namespace == r.Session.Namespace && (!compatible(c.Mode, wanted.Mode) || c.Take > 0 && wanted.Take > 0)
+			return w.Session.Namespace == r.Session.Namespace && (!compatible(c.Mode, wanted.Mode) || !compatible(IX, wanted.Mode) || c.Take > 0 && wanted.Take > 0)
 		})
 		return held != None && (!isIntention(held) || modeOf(r.named(), c.Name) != None && c.Take == 0 || contended)
 	})

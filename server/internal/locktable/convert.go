@@ -103,7 +103,7 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 	// nothing that the grant does not hold, so it must not be suspended.
 	changed := g.upgradeClaims(to)
 	if len(changed) > 0 {
-		r.suspension = t.suspensionOf(&requestInfo{owner: o, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: t.at})
+		r.suspension = t.suspensionOf(&requestInfo{owner: o, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: t.at, upgrade: true})
 	}
 	r.initEntries(changed, s.ns.findAll(changed))
 	t.grantOrQueue(r, c.WaitLimit, func() {

@@ -50,15 +50,24 @@ func (t *Table) firstFreeze(namespace string, named ...Claim) (Claim, *frozenPre
 }
 
 // isFrozen reports whether a freeze stops a request. Re-entry from a nested scope is exempt, because the
-// holder could not finish otherwise. The parent must predate the freeze, or a holder could keep moving to a new
-// grant faster than an operator can name the current one.
-func (t *Table) isFrozen(namespace string, named []Claim, parents []GrantID) bool {
+// holder could not finish otherwise. The parent must predate every such freeze, or a holder could keep moving to a
+// new grant faster than an operator can name the current one. An upgrade is never exempt, because it does not inherit
+// the parent's deadline (HF-28.12).
+func (t *Table) isFrozen(c *requestInfo) bool {
+	namespace, named := c.owner.session.namespace, c.named
 	_, f := t.firstFreeze(namespace, named...)
-	if f == nil {
-		return false
+	if f == nil || c.upgrade || len(c.parents) == 0 {
+		return f != nil
 	}
-	for parent := range t.liveGrants(parents) {
-		if parent.grantedAt <= f.Since && parent.covers(named) {
+	since := f.Since
+	t.meter.visit(len(named) * len(t.freezes[namespace]))
+	for _, other := range t.freezes[namespace] {
+		if other.Since < since && slices.ContainsFunc(named, other.stops) {
+			since = other.Since
+		}
+	}
+	for parent := range t.liveGrants(c.parents) {
+		if parent.grantedAt <= since && parent.covers(named) {
 			return false
 		}
 	}

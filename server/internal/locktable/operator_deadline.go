@@ -152,10 +152,11 @@ func (spec *grantSpec) continues(g *grant) bool {
 }
 
 // continuesIntention reports whether the claim expanded[i] continues an intention hold on its lock, which must
-// exist. Grants that merely share an ancestor or a semaphore are unrelated, unless they keep out a waiter.
+// exist. Grants that merely share an ancestor or a semaphore are unrelated, unless they keep out a waiter. IS counts as
+// IX, because an upgrade can make it so, and an upgrade inherits nothing.
 func (spec *grantSpec) continuesIntention(i int) bool {
 	c, l := spec.expanded[i], spec.locks[i]
-	if c.takesPermits() && l.hasPermitWaiters() || l.findWaiter(c.Mode, func(*request) bool { return true }) != nil {
+	if c.takesPermits() && l.hasPermitWaiters() || l.findWaiter(c.Mode.Join(IX), func(*request) bool { return true }) != nil {
 		return true
 	}
 	_, named := findClaim(spec.named, c.Name)

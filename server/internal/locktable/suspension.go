@@ -32,6 +32,7 @@ type requestInfo struct {
 	declaration *Declaration
 	arrival     Index
 	admission   admission
+	upgrade     bool
 }
 
 // admission tells suspensionOf what is known about the safety of a declared request (HF-29.7).
@@ -47,7 +48,7 @@ const (
 func (t *Table) suspensionOf(c *requestInfo) suspension {
 	s := c.owner.session
 	switch {
-	case t.freezeCount > 0 && t.isFrozen(s.namespace, c.named, c.parents):
+	case t.freezeCount > 0 && t.isFrozen(c):
 		return byFreeze
 	case len(t.draining) > 0 && t.isDrained(c.owner, c.parents, c.declaration):
 		return byMove
@@ -67,7 +68,7 @@ func (r *request) isDeferred() bool { return r.suspension == byDeclaration }
 
 // info describes a waiter. Once a declared request has been tested, only admitDeferred tests it again.
 func (r *request) info() *requestInfo {
-	c := &requestInfo{owner: r.owner, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: r.arrival}
+	c := &requestInfo{owner: r.owner, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: r.arrival, upgrade: r.converts != 0}
 	switch {
 	case !r.isSuspended():
 		c.admission = admitted
