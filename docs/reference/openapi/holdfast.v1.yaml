@@ -3382,7 +3382,17 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Tombstone'
           title: tombstones
-          description: Tombstones of ended grants whose lock delay or minimum hold has not expired (HF-4.11, HF-28.1).
+          description: |-
+            Tombstones of ended grants whose lock delay or minimum hold has not expired (HF-4.11, HF-28.1).
+             Sorted by grant ID, and truncated to 1,000 entries.
+        tombstonesTotal:
+          type: integer
+          title: tombstones_total
+          description: Total number of tombstones, including those omitted from `tombstones`.
+        subtreeLocksTotal:
+          type: integer
+          title: subtree_locks_total
+          description: Total number of holders and tombstones in the mode S, SIX or X, which covers every name below this one.
         freeze:
           title: freeze
           description: The freeze that would stop an exclusive request for this name, if any (HF-28.7).

@@ -107,7 +107,7 @@ func (d *drain) verify(ctx context.Context, listed *holdfastv1.ListLocksResponse
 		if !visible {
 			left.add("the check needs the read action on those names", "%s may have holders that you cannot see", formatPrefix(d.prefix))
 		}
-		above, err := d.subtreeLocksAbove(ctx, d.prefix, &left)
+		above, err := d.subtreeLocksAbove(ctx, d.prefix, &left, &left)
 		if err != nil {
 			return err
 		}
@@ -119,6 +119,7 @@ func (d *drain) verify(ctx context.Context, listed *holdfastv1.ListLocksResponse
 			free = addHolders(&left, l, deadline, "ask the holders above the prefix with --grant") && free
 		}
 		addUnlistedHolders(&left, listed)
+		left.addUnlistedTombstones(listed.GetLocks(), "")
 		left.addTombstones(append(above, listed.GetLocks()...), "", func(ts *holdfastv1.Tombstone) bool {
 			end := listed.GetStamp().GetTimeMs() + ts.GetExpiresIn().AsDuration().Milliseconds()
 			return ts.GetMinHold() && end > deadline || end > deadline+(maxLockDelay+time.Second).Milliseconds()
@@ -148,7 +149,7 @@ func (d *drain) verify(ctx context.Context, listed *holdfastv1.ListLocksResponse
 // addHolders adds the holders of a lock that outlast the deadline, and reports whether the lock is free now.
 func addHolders(left *remaining, l *holdfastv1.Lock, deadline int64, hint string) (free bool) {
 	for _, h := range l.GetHolders() {
-		if ending := h.GetGrant().GetExpiresIn().AsDuration() == 0; !ending && !isRevokedBy(h, deadline) {
+		if outlasts(h, deadline) {
 			left.addHolder(h, hint)
 		}
 	}
@@ -177,7 +178,7 @@ func addUnlistedHolders(left *remaining, listed *holdfastv1.ListLocksResponse) {
 	}
 	for _, l := range listed.GetLocks() {
 		if unlisted := int(l.GetHoldersTotal()) - holders[l.GetName()]; unlisted > 0 && len(l.GetHolders()) < int(l.GetHoldersTotal()) {
-			left.add("repeat the command once the first holders have gone", "%s has %s that were not listed", l.GetName(), pluralize(unlisted, "holder"))
+			left.add(unlistedHint, "%s has %s that could not be listed", l.GetName(), pluralize(unlisted, "holder"))
 		}
 	}
 }

@@ -69,7 +69,12 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 			if err != nil || revokeAfter == 0 {
 				return err
 			}
-			return a.checkSuccessors(ctx, res.GetGrant(), ref.SessionID, res.GetStamp(), res.GetStamp().GetTimeMs()+revokeAfter.Milliseconds())
+			var left remaining
+			deadline := res.GetStamp().GetTimeMs() + revokeAfter.Milliseconds()
+			if err := a.addSuccessors(ctx, &left, res.GetGrant(), ref.SessionID, res.GetStamp(), deadline); err != nil {
+				return err
+			}
+			return left.err(successorSummary)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "ask every holder in the namespace")

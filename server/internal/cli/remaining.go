@@ -19,6 +19,12 @@ const (
 	maxRemainingLines = 20
 	// recheckInterval separates the reads of a command that waits for names to become free.
 	recheckInterval = 250 * time.Millisecond
+	// unlistedHint is for what a lock's truncated lists omit (HF-9.1).
+	unlistedHint = "repeat the command once the first holders and tombstones in 'holdfast get NAME' have gone"
+	// successorHint is for the grants that outlast a decision about another grant.
+	successorHint = "repeat the command for these grants, or run 'holdfast freeze' and 'holdfast request-release' on the name"
+	// successorSummary introduces the list of those grants.
+	successorSummary = "the client may still hold its locks through other grants"
 )
 
 // remaining collects what still blocks the names. The zero value is empty.
@@ -114,41 +120,53 @@ func ancestorsOf(name string) (ancestors []string) {
 }
 
 // subtreeLocksAbove returns the ancestors of a name, with only the holders and tombstones that cover their whole
-// subtree. It reports the ancestors that it cannot examine to left.
-func (a *app) subtreeLocksAbove(ctx context.Context, name string, left *remaining) (locks []*holdfastv1.Lock, err error) {
+// subtree. It reports those that are not listed to left, and the ancestors that it may not read to denied.
+func (a *app) subtreeLocksAbove(ctx context.Context, name string, left, denied *remaining) (locks []*holdfastv1.Lock, err error) {
 	for _, ancestor := range ancestorsOf(name) {
 		res, err := a.getLock(ctx, ancestor)
 		if isDenied(err) {
-			left.add("the check needs the read action on those names", "%s may have a subtree lock", ancestor)
+			denied.add("the check needs the read action on those names", "%s may have a subtree lock", ancestor)
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
 		l := res.GetLock()
-		if mayHideSubtreeLock(l) {
-			left.add("inspect them with: holdfast explain NAME", "%s has too many holders to rule out a subtree lock", ancestor)
-		}
 		l.Holders = slices.DeleteFunc(l.Holders, func(h *holdfastv1.Holder) bool { return isIntention(h.GetMode()) })
 		l.Tombstones = slices.DeleteFunc(l.Tombstones, func(ts *holdfastv1.Tombstone) bool { return isIntention(ts.GetMode()) })
+		if unlisted := int(l.GetSubtreeLocksTotal()) - len(l.GetHolders()) - len(l.GetTombstones()); unlisted > 0 {
+			left.add(unlistedHint, "%s has %s that could not be listed", ancestor, pluralize(unlisted, "subtree lock"))
+		}
 		locks = append(locks, l)
 	}
 	return locks, nil
 }
 
-// mayHideSubtreeLock reports whether a holder that is not listed could have the mode S, SIX or X. These conflict
-// with the IX of another owner unless the grants are nested, and a grant has far fewer parents than a list has holders.
-func mayHideSubtreeLock(l *holdfastv1.Lock) bool {
-	if len(l.GetHolders()) == int(l.GetHoldersTotal()) {
-		return false
-	}
-	writers := map[string]bool{}
-	for _, h := range l.GetHolders() {
-		if h.GetMode() == holdfastv1.Mode_MODE_INTENTION_EXCLUSIVE {
-			writers[ownerName(h.GetSessionId(), h.GetOwner())] = true
+// addUnlistedTombstones adds the locks whose truncated list omits a tombstone that no other lock shows.
+func (r *remaining) addUnlistedTombstones(locks []*holdfastv1.Lock, where string) {
+	below := map[string]map[int64]bool{} // the listed tombstones at and below each lock with a truncated list
+	for _, l := range locks {
+		if len(l.GetTombstones()) < int(l.GetTombstonesTotal()) {
+			below[l.GetName()] = map[int64]bool{}
 		}
 	}
-	return len(writers) < 2
+	for _, l := range locks {
+		for _, name := range append(ancestorsOf(l.GetName()), l.GetName()) {
+			for i := 0; below[name] != nil && i < len(l.GetTombstones()); i++ {
+				below[name][l.GetTombstones()[i].GetGrantId()] = true
+			}
+		}
+	}
+	for _, l := range locks {
+		if listed := below[l.GetName()]; listed != nil && len(listed) < int(l.GetTombstonesTotal()) {
+			r.add(unlistedHint, "%s has %s that could not be listed%s", l.GetName(), pluralize(int(l.GetTombstonesTotal())-len(listed), "tombstone"), where)
+		}
+	}
+}
+
+// outlasts reports whether a holder's grant is neither ending (HF-2.3a) nor revoked by a cluster time.
+func outlasts(h *holdfastv1.Holder, deadline int64) bool {
+	return h.GetGrant().GetExpiresIn().AsDuration() != 0 && !isRevokedBy(h, deadline)
 }
 
 // isRevokedBy reports whether a release request ends the holder's grant no later than a cluster time.
@@ -157,12 +175,28 @@ func isRevokedBy(h *holdfastv1.Holder, deadline int64) bool {
 	return at != 0 && at <= deadline
 }
 
-// checkSuccessors fails if the client of a grant keeps one of its names beyond a cluster time, through another
-// grant that it got before it was asked or revoked. Later ones inherit the deadline (HF-28.12).
-func (a *app) checkSuccessors(ctx context.Context, g *holdfastv1.Grant, session uint64, decided *holdfastv1.Stamp, deadline int64) error {
+// checkRevoked fails if the client keeps a name of the grants in a preview, which have since been revoked.
+func (a *app) checkRevoked(ctx context.Context, preview *holdfastv1.PreviewRevokeResponse, previewErr error) error {
+	if previewErr != nil {
+		return exitErrorf(exitFailed, "check with: holdfast get NAME", "cannot tell whether the client has other grants: %v", previewErr)
+	}
 	var left remaining
+	for _, lost := range preview.GetLost() {
+		if err := a.addSuccessors(ctx, &left, lost.GetHolder().GetGrant(), lost.GetHolder().GetSessionId(), preview.GetStamp(), 0); err != nil {
+			return err
+		}
+	}
+	if unchecked := int(preview.GetLostTotal()) - len(preview.GetLost()); unchecked > 0 {
+		left.add("to end the client's other sessions too, use: holdfast revoke principal", "%s may have nested grants", pluralize(unchecked, "further grant"))
+	}
+	return left.err(successorSummary)
+}
+
+// addSuccessors adds the grants through which the client of g keeps one of its names beyond a cluster time. It got
+// them before it was asked or revoked, because later ones inherit the deadline (HF-28.12).
+func (a *app) addSuccessors(ctx context.Context, left *remaining, g *holdfastv1.Grant, session uint64, decided *holdfastv1.Stamp, deadline int64) error {
 	for _, c := range g.GetClaims() {
-		above, err := a.subtreeLocksAbove(ctx, c.GetName(), new(remaining))
+		above, err := a.subtreeLocksAbove(ctx, c.GetName(), left, new(remaining))
 		if err != nil {
 			return err
 		}
@@ -170,19 +204,22 @@ func (a *app) checkSuccessors(ctx context.Context, g *holdfastv1.Grant, session 
 		if err != nil {
 			return err
 		}
+		if unlisted := int(res.GetLock().GetHoldersTotal()) - len(res.GetLock().GetHolders()); unlisted > 0 {
+			left.add(successorHint, "%s has %s that could not be listed", c.GetName(), pluralize(unlisted, "holder"))
+		}
 		for _, l := range append(above, res.GetLock()) {
 			for _, h := range l.GetHolders() {
 				nested := h.GetGrant().GetToken() == g.GetToken() || slices.Contains(h.GetParentGrantIds(), g.GetId())
 				// Two grants of a session that are held together, one of them exclusively, have one owner or scope.
 				together := h.GetSessionId() == session && res.GetStamp().GetTimeMs()-h.GetAge().AsDuration().Milliseconds() < decided.GetTimeMs()
 				exclusive := c.GetMode() == holdfastv1.Mode_MODE_EXCLUSIVE || h.GetMode() == holdfastv1.Mode_MODE_EXCLUSIVE
-				if (nested || together && exclusive) && h.GetGrant().GetId() != g.GetId() && !isRevokedBy(h, deadline) {
-					left.addHolder(h, "repeat the command for these grants, or run 'holdfast freeze' and 'holdfast request-release' on the name")
+				if (nested || together && exclusive) && h.GetGrant().GetId() != g.GetId() && outlasts(h, deadline) {
+					left.addHolder(h, successorHint)
 				}
 			}
 		}
 	}
-	return left.err("the client also holds its locks through other grants")
+	return nil
 }
 
 // isFrozen reports whether a freeze covers the lock itself, and not only a name below it.

@@ -22,8 +22,8 @@ func newRevokeCommand(a *app) *cobra.Command {
 immediately, unless the grant has a lock delay. The holder is notified, but it may still
 have writes in flight, which only a fencing token check can reject.
 
-'revoke grant' lists the grants through which the client still holds the same names, such
-as nested ones, and then exits with 1.`,
+If the client still holds the same names through other grants, such as nested ones, the
+command lists them and exits with 1.`,
 		Example: `  holdfast revoke grant 35-7301948265530412877 --reason "stuck since noon"
   holdfast revoke session 7301948265530412877`,
 	}
@@ -54,10 +54,7 @@ as nested ones, and then exits with 1.`,
 			if err := a.printResult(res, "%s grant=%s", revokedOrEnded(res.GetStamp()), grant); err != nil {
 				return err
 			}
-			if len(preview.GetLost()) == 0 {
-				return exitErrorf(exitFailed, "check with: holdfast get NAME", "cannot tell whether the client has other grants: %v", previewErr)
-			}
-			return a.checkSuccessors(cmd.Context(), preview.GetLost()[0].GetHolder().GetGrant(), grant.SessionID, preview.GetStamp(), 0)
+			return a.checkRevoked(cmd.Context(), preview, previewErr)
 		},
 	}, &cobra.Command{
 		Use: "session SESSION", Short: "Revoke a session with all its grants and waiting requests", Args: cobra.ExactArgs(1),
@@ -70,6 +67,7 @@ as nested ones, and then exits with 1.`,
 			if dryRun {
 				return a.previewRevoke(cmd.Context(), id, 0)
 			}
+			preview, previewErr := a.fetchPreview(cmd.Context(), id, 0)
 			res, err := invoke(cmd.Context(), a, true,
 				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeSessionResponse, error) {
 					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: a.namespace, Reason: reason})
@@ -77,7 +75,10 @@ as nested ones, and then exits with 1.`,
 			if err != nil {
 				return err
 			}
-			return a.printResult(res, "%s session=%d", revokedOrEnded(res.GetStamp()), id)
+			if err := a.printResult(res, "%s session=%d", revokedOrEnded(res.GetStamp()), id); err != nil {
+				return err
+			}
+			return a.checkRevoked(cmd.Context(), preview, previewErr)
 		},
 	})
 	for _, sub := range cmd.Commands() {

@@ -144,6 +144,7 @@ func (a *app) addRemainsOf(ctx context.Context, left *remaining, principal, name
 		})
 		if len(sessions) > 0 || !holds {
 			left.addTombstones(listed.GetLocks(), " in namespace "+namespace, func(ts *holdfastv1.Tombstone) bool { return ts.GetPrincipal() == principal })
+			left.addUnlistedTombstones(listed.GetLocks(), " in namespace "+namespace)
 			return nil
 		}
 		if err := waitToRecheck(ctx); err != nil {

@@ -85,6 +85,9 @@ type LockView struct {
 	WaitersTotal int
 	Tombstones   []TombstoneView // the first 1,000 by grant ID
 	Freeze       *FreezeView     // nil unless an exclusive request would be frozen
+
+	TombstonesTotal int
+	SubtreeLocks    int // all holders and tombstones in S, SIX or X
 }
 
 // entries measures the view's size as its number of claims and tombstones.
@@ -162,6 +165,7 @@ func (t *Table) Lock(namespace, name string) LockView {
 func (l *lock) view() LockView {
 	v := LockView{Name: l.name, HoldersTotal: l.holders(), Waiters: l.waiterViews(), WaitersTotal: l.queued, Semaphore: l.permitUsage()}
 	v.Freeze = l.ns.t.freezeOn(l.ns.name, l.name)
+	v.TombstonesTotal, v.SubtreeLocks = int(l.delayed.conflicting(X)), int(l.conflictingHolds(IX)+l.delayed.conflicting(IX))
 	for h := range l.eachHold() {
 		if len(v.Holders) == maxViewEntries {
 			break

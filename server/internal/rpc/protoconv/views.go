@@ -19,6 +19,9 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 		PermitsTaken: l.Semaphore.Taken,
 		WaitersTotal: uint32(l.WaitersTotal),
 		Freeze:       Freeze(l.Freeze, now),
+
+		TombstonesTotal:   uint32(l.TombstonesTotal),
+		SubtreeLocksTotal: uint32(l.SubtreeLocks),
 	}
 	for i := range l.Holders {
 		out.Holders = append(out.Holders, toHolder(&l.Holders[i], now))

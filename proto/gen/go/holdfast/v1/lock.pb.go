@@ -2206,7 +2206,12 @@ type Lock struct {
 	// Total number of waiters, including those omitted from `waiters`.
 	WaitersTotal uint32 `protobuf:"varint,5,opt,name=waiters_total,json=waitersTotal,proto3" json:"waiters_total,omitempty"`
 	// Tombstones of ended grants whose lock delay or minimum hold has not expired (HF-4.11, HF-28.1).
+	// Sorted by grant ID, and truncated to 1,000 entries.
 	Tombstones []*Tombstone `protobuf:"bytes,6,rep,name=tombstones,proto3" json:"tombstones,omitempty"`
+	// Total number of tombstones, including those omitted from `tombstones`.
+	TombstonesTotal uint32 `protobuf:"varint,8,opt,name=tombstones_total,json=tombstonesTotal,proto3" json:"tombstones_total,omitempty"`
+	// Total number of holders and tombstones in the mode S, SIX or X, which covers every name below this one.
+	SubtreeLocksTotal uint32 `protobuf:"varint,9,opt,name=subtree_locks_total,json=subtreeLocksTotal,proto3" json:"subtree_locks_total,omitempty"`
 	// The freeze that would stop an exclusive request for this name, if any (HF-28.7).
 	Freeze        *Freeze `protobuf:"bytes,7,opt,name=freeze,proto3" json:"freeze,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2297,6 +2302,20 @@ func (x *Lock) GetTombstones() []*Tombstone {
 		return x.Tombstones
 	}
 	return nil
+}
+
+func (x *Lock) GetTombstonesTotal() uint32 {
+	if x != nil {
+		return x.TombstonesTotal
+	}
+	return 0
+}
+
+func (x *Lock) GetSubtreeLocksTotal() uint32 {
+	if x != nil {
+		return x.SubtreeLocksTotal
+	}
+	return 0
 }
 
 func (x *Lock) GetFreeze() *Freeze {
@@ -3444,7 +3463,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05locks\x18\x01 \x03(\v2\x11.holdfast.v1.LockR\x05locks\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xe6\x02\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xc1\x03\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\aholders\x18\x02 \x03(\v2\x13.holdfast.v1.HolderR\aholders\x12#\n" +
@@ -3455,7 +3474,9 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\rwaiters_total\x18\x05 \x01(\rR\fwaitersTotal\x126\n" +
 	"\n" +
 	"tombstones\x18\x06 \x03(\v2\x16.holdfast.v1.TombstoneR\n" +
-	"tombstones\x12+\n" +
+	"tombstones\x12)\n" +
+	"\x10tombstones_total\x18\b \x01(\rR\x0ftombstonesTotal\x12.\n" +
+	"\x13subtree_locks_total\x18\t \x01(\rR\x11subtreeLocksTotal\x12+\n" +
 	"\x06freeze\x18\a \x01(\v2\x13.holdfast.v1.FreezeR\x06freeze\"\xa3\x03\n" +
 	"\x06Holder\x12\x1d\n" +
 	"\n" +
