@@ -53,6 +53,10 @@ type topicEvent struct {
 	topic  *topic
 }
 
+// refBytes is the size of a topicEvent and its number in the topic. One event can match 2,000 topics, so
+// the references have a limit of their own, which equals that of the ring.
+const refBytes = 24
+
 // topic indexes the events of one session or prefix. It exists only while it has subscriptions.
 type topic struct {
 	numbers       []uint64 // matching events in the ring, ascending
@@ -122,7 +126,7 @@ func (h *Hub) addSessionEvent(e *locktable.Event, pos position) {
 // addLockEvent appends h.encoded to the lock ring, evicting old events as needed.
 func (h *Hub) addLockEvent(e *locktable.Event, pos position) {
 	r := &h.lockEvents
-	for r.full() {
+	for r.full() || len(h.prefixRefs)*refBytes >= r.maxBytes {
 		for len(h.prefixRefs) > 0 && h.prefixRefs[0].number == r.from {
 			h.prefixRefs[0].topic.evict(r.from)
 			h.prefixRefs = h.prefixRefs[1:]
@@ -131,8 +135,10 @@ func (h *Hub) addLockEvent(e *locktable.Event, pos position) {
 	}
 	if len(h.prefixes) > 0 {
 		for _, t := range h.matchingTopics(e) {
-			t.add(r.to)
-			h.prefixRefs = append(h.prefixRefs, topicEvent{r.to, t})
+			if !t.endsWith(r.to) {
+				t.add(r.to)
+				h.prefixRefs = append(h.prefixRefs, topicEvent{r.to, t})
+			}
 		}
 	}
 	r.add(h.encoded, e.Session, pos)
@@ -254,10 +260,11 @@ func hasPathPrefix(name, prefix string) bool {
 	return n == 0 || len(name) >= n && name[:n] == prefix && (len(name) == n || name[n] == '/')
 }
 
+func (t *topic) endsWith(n uint64) bool {
+	return len(t.numbers) > 0 && t.numbers[len(t.numbers)-1] == n
+}
+
 func (t *topic) add(n uint64) {
-	if last := len(t.numbers) - 1; last >= 0 && t.numbers[last] == n {
-		return
-	}
 	t.numbers = append(t.numbers, n)
 	t.wake()
 }

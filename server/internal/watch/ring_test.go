@@ -96,3 +96,29 @@ func TestRingMemoryIsBounded(t *testing.T) {
 		t.Errorf("%d bytes in %d chunks remain after clear", r.bytes, len(r.chunks))
 	}
 }
+
+// An event with many deep names matches the same topic many times, and can match thousands of topics.
+func TestReferencesToEventsAreBounded(t *testing.T) {
+	const maxBytes, depth = 64 << 10, 30
+	f := newFeed(t, Config{MaxBytes: maxBytes})
+	var names []string
+	for _, root := range []string{"a/a", "a/b", "a/c"} {
+		names = append(names, root+strings.Repeat("/x", depth))
+	}
+	f.prefix("a", "")
+	f.events(grantedAt(names...))
+	if got := len(f.prefixRefs); got != 1 {
+		t.Errorf("one topic has %d references to one event", got)
+	}
+	for _, name := range names {
+		for i := range depth {
+			f.prefix(name[:len(name)-2*i], "")
+		}
+	}
+	for range 1000 {
+		f.events(grantedAt(names...))
+	}
+	if got, limit := len(f.prefixRefs), maxBytes/refBytes+1+len(names)*depth; got > limit {
+		t.Errorf("got %d references, want at most %d", got, limit)
+	}
+}
