@@ -15,11 +15,11 @@ func TestDeferredRequestAsksForRelease(t *testing.T) {
 		f.mustApply(t, holder, Granted)
 		f.mustApply(t, &Freeze{Namespace: DefaultNamespace}, Done)
 		f.mustApply(t, f.declared("q", names...), Queued)
-		if got := f.ReleaseRequests(1); got != nil {
+		if got := f.ReleaseRequests(1, 0); got != nil {
 			t.Errorf("a frozen request for %s caused %+v", names[0], got)
 		}
 		f.mustApply(t, &Thaw{Namespace: DefaultNamespace}, Done)
-		if got := f.ReleaseRequests(1); len(got) != 1 {
+		if got := f.ReleaseRequests(1, 0); len(got) != 1 {
 			t.Errorf("a deferred request for %s caused %d release requests, want 1", names[0], len(got))
 		}
 	}

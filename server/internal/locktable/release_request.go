@@ -315,13 +315,30 @@ func (g *grant) defersAny(rivals []*job) bool {
 	return g.Declaration != nil && slices.ContainsFunc(rivals, func(j *job) bool { return j != g.session().job(g.Declaration) })
 }
 
-// ReleaseRequests returns the live grants of a session that have a release request, in ID order.
-func (t *Table) ReleaseRequests(id SessionID) (grants []GrantInfo) {
-	if s := t.sessions[id]; s != nil {
-		for g := range s.eachGrant() {
-			if g.notice != nil && !g.isEnding() {
-				grants = append(grants, g.info(g.namedClaims(nil)))
-			}
+// maxReleaseRequestHolds ends a page of release requests. It is small because every Events stream keeps a
+// page in memory for as long as its client does not read.
+const maxReleaseRequestHolds = 256
+
+// ReleaseRequests returns a page of a session's live grants that have a release request and an ID greater
+// than after, in ID order. The page is empty if there are no more.
+func (t *Table) ReleaseRequests(id SessionID, after GrantID) (grants []GrantInfo) {
+	s := t.sessions[id]
+	if s == nil {
+		return nil
+	}
+	next := s.grants.First
+	if g := t.liveGrant(s, after); g != nil {
+		next = g.links.Next
+	}
+	for holds := 0; next != 0 && holds < maxReleaseRequestHolds; {
+		g := t.store.grants.At(next)
+		next = g.links.Next
+		if g.id <= after || g.notice == nil || g.isEnding() {
+			continue
+		}
+		grants = append(grants, g.info(g.namedClaims(nil)))
+		for range g.eachHold() {
+			holds++
 		}
 	}
 	return grants

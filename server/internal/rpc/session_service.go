@@ -148,15 +148,20 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 // repeatReleaseRequests sends the pending release requests, whose events the client may have missed
 // (HF-28.11). The subscription is already open, so it delivers any later ones.
 func (s sessionEventSender) repeatReleaseRequests() error {
-	var grants []locktable.GrantInfo
-	var stamp *v1.Stamp
-	s.Node.View(func(t *locktable.Table) { grants, stamp = t.ReleaseRequests(s.id), protoconv.TableStamp(t) })
-	for i := range grants {
-		if err := s.sendState(protoconv.PendingReleaseRequest(&grants[i], stamp)); err != nil {
-			return err
+	for after := locktable.GrantID(0); ; {
+		var page []locktable.GrantInfo
+		var stamp *v1.Stamp
+		s.Node.View(func(t *locktable.Table) { page, stamp = t.ReleaseRequests(s.id, after), protoconv.TableStamp(t) })
+		if len(page) == 0 {
+			return nil
 		}
+		for i := range page {
+			if err := s.sendState(protoconv.PendingReleaseRequest(&page[i], stamp)); err != nil {
+				return err
+			}
+		}
+		after = page[len(page)-1].ID
 	}
-	return nil
 }
 
 func (s sessionEventSender) sendHeartbeat() error {

@@ -83,7 +83,7 @@ func (w *world) readSession(s *session) {
 	response := &v1.GetSessionResponse{}
 	protoconv.SetSessionDetails(response, new(w.table.SessionDetails(s.id, pageSize)), w.table.Time())
 	checkRedacted(response)
-	for _, g := range w.table.ReleaseRequests(s.id) {
+	for _, g := range w.table.ReleaseRequests(s.id, 0) {
 		marshal(protoconv.PendingReleaseRequest(&g, nil))
 	}
 }
