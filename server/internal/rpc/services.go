@@ -113,6 +113,7 @@ type Services struct {
 	limits        *ratelimit.Limiter
 	decodeLimiter *admission.Limiter // decoding of large requests
 	watchLimiter  *admission.Limiter // encoding of WatchLocks events
+	burstLimiter  *admission.Limiter // encoding of session events during a burst
 	streams       streamGroup
 }
 
@@ -147,6 +148,7 @@ func New(config Config) *Services {
 		}),
 		decodeLimiter: admission.NewLimiter(config.Budget, "large requests"),
 		watchLimiter:  admission.NewLimiter(config.Budget, "watch events"),
+		burstLimiter:  admission.NewLimiter(config.Budget, "session events"),
 	}
 	s.streams.ctx, s.streams.cancel = context.WithCancelCause(s.router.Stopping()) //nolint:fatcontext // runs once
 	return s

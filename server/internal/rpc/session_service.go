@@ -105,7 +105,7 @@ func (s sessionService) Events(
 	}
 	defer sub.Close()
 	need := guard.Requirement{Namespace: s.limits.NamespaceOf(principal, id)} // no action; see admitStream
-	// Session events need no limiter: they have no fan-out, and blocked acquires depend on them.
+	// Blocked acquires depend on session events, so these normally need no permit.
 	return s.runStream(ctx, need, sub, sessionEventSender{s.Services, id, sub, stream}, nil)
 }
 
@@ -142,12 +142,13 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 	if err := s.sendState(state); err != nil {
 		return err
 	}
-	return s.repeatReleaseRequests()
+	return s.repeatReleaseRequests(ctx)
 }
 
 // repeatReleaseRequests sends the pending release requests, whose events the client may have missed
 // (HF-28.11). The subscription is already open, so it delivers any later ones.
-func (s sessionEventSender) repeatReleaseRequests() error {
+func (s sessionEventSender) repeatReleaseRequests(ctx context.Context) error {
+	w := streamWriterFrom(ctx)
 	for after := locktable.GrantID(0); ; {
 		var page []locktable.GrantInfo
 		var stamp *v1.Stamp
@@ -155,13 +156,28 @@ func (s sessionEventSender) repeatReleaseRequests() error {
 		if len(page) == 0 {
 			return nil
 		}
-		for i := range page {
-			if err := s.sendState(protoconv.PendingReleaseRequest(&page[i], stamp)); err != nil {
-				return err
-			}
+		w.startBatch()
+		err := s.encodeReleaseRequests(ctx, page, stamp, after != 0)
+		if err := cmp.Or(w.flushBatch(), err); err != nil {
+			return err
 		}
 		after = page[len(page)-1].ID
 	}
+}
+
+func (s sessionEventSender) encodeReleaseRequests(ctx context.Context, page []locktable.GrantInfo, stamp *v1.Stamp, isBurst bool) error {
+	if isBurst {
+		if _, err := s.burstLimiter.AcquireOrTick(ctx, s.streams.current(), nil); err != nil {
+			return err
+		}
+		defer s.burstLimiter.Release()
+	}
+	for i := range page {
+		if err := s.sendState(protoconv.PendingReleaseRequest(&page[i], stamp)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s sessionEventSender) sendHeartbeat() error {

@@ -20,6 +20,10 @@ import (
 // heartbeatInterval is how often a stream sends a heartbeat with an up-to-date cursor (HF-9.3).
 const heartbeatInterval = 10 * time.Second
 
+// burstBytes is the size of a write after which a session's stream needs a permit to encode more. One
+// command can cause megabytes of events for each of thousands of streams (HF-16.8).
+const burstBytes = 4 << 10
+
 var (
 	// errEndOfStream ends a stream successfully.
 	errEndOfStream = errors.New("end of stream")
@@ -38,8 +42,8 @@ type eventSender interface {
 // runStream sends events and heartbeats until the client disconnects, the subscription ends, the caller
 // no longer meets need (HF-15.10), or the node shuts down or loses its leader.
 //
-// If limiter is not nil, events are encoded under one of its permits. They are buffered and written
-// after the permit is released, so a slow client cannot hold up other streams.
+// Events are encoded under a permit of limiter. If that is nil, they need a permit only during a burst.
+// They are buffered and written after the permit is released, so a slow client cannot hold up other streams.
 func (s *Services) runStream(
 	ctx context.Context, need guard.Requirement, sub *watch.Subscription, sender eventSender, limiter *admission.Limiter,
 ) error {
@@ -65,6 +69,7 @@ func (s *Services) runStream(
 	heartbeat := time.NewTicker(heartbeatInterval)
 	defer heartbeat.Stop()
 	pending := true // whether sub may have unread events
+	current := limiter
 	for {
 		var heartbeatDue bool
 		var err error
@@ -72,15 +77,19 @@ func (s *Services) runStream(
 			heartbeatDue, err = sub.Wait(ctx, stop, heartbeat.C)
 			pending = err == nil && !heartbeatDue
 		}
-		if pending && limiter != nil {
-			heartbeatDue, err = limiter.AcquireOrTick(ctx, stop, heartbeat.C)
+		if pending && current != nil {
+			heartbeatDue, err = current.AcquireOrTick(ctx, stop, heartbeat.C)
 		}
 		if heartbeatDue {
 			w.extendDeadline()
 			err = sender.sendHeartbeat()
 		} else if err == nil {
 			w.startBatch()
-			pending, err = encodeEvents(sub, sender, tracker, limiter)
+			pending, err = encodeEvents(sub, sender, tracker, current)
+			current = limiter
+			if limiter == nil && w.batch.Len() >= burstBytes {
+				current = s.burstLimiter
+			}
 			err = cmp.Or(w.flushBatch(), err)
 		}
 		if err != nil {

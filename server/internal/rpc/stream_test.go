@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -202,6 +203,44 @@ func TestWatchEncodingIsLimited(t *testing.T) {
 			t.Errorf("%d of %d watchers received the event", eventWrites.Load(), watchers)
 		}
 	})
+}
+
+// HF-16.8, HF-28.11: a session's stream sends the start of a burst without a permit, and the rest with one.
+func TestSessionBurstsAreLimited(t *testing.T) {
+	const count = 1000
+	for name, repeated := range map[string]int{"events": 0, "repeated release requests": count} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := newTableServices(repeated+1, func(i int) locktable.Command {
+				if i == repeated {
+					return acquireCommand("busy", i, locktable.X, "")
+				}
+				c := acquireCommand("busy", i, locktable.S, "").(*locktable.Acquire)
+				c.NotifyContention = true
+				return c
+			})
+			exhaust(t, s.burstLimiter)
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost,
+				holdfastv1connect.SessionServiceEventsProcedure, bytes.NewReader(envelope(&v1.EventsRequest{SessionId: 1})))
+			r.Header.Set("Content-Type", connectStreamType)
+			w := httptest.NewRecorder()
+			go s.Handler().ServeHTTP(w, r)
+			synctest.Wait()
+			event := locktable.Event{Kind: locktable.EventOutcome, Session: 1, Outcome: locktable.Granted}
+			event.Grant = locktable.GrantInfo{ID: 1, Claims: []locktable.Claim{{Name: "busy", Mode: locktable.S}}}
+			s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 2, Events: slices.Repeat([]locktable.Event{event}, count-repeated)}})
+			sent := func() int {
+				synctest.Wait()
+				return bytes.Count(w.Body.Bytes(), []byte("busy"))
+			}
+			if got := sent(); got == 0 || got > count/2 {
+				t.Errorf("%s: %d of %d were sent without a permit", name, got, count)
+			}
+			s.burstLimiter.Release()
+			if got := sent(); got != count {
+				t.Errorf("%s: %d of %d were sent with a permit", name, got, count)
+			}
+		})
+	}
 }
 
 // stallOnMatchWriter simulates a client that stops reading at the first write containing substring.
