@@ -9,8 +9,9 @@ import (
 // A preview predicts a revocation by applying it to a copy of the affected part of the table (HF-9.9).
 // It therefore has no grant rule of its own that could disagree with the real one.
 
-// previewSteps suffices to complete any revocation in an excerpt, unless its deadlocks are contrived.
-const previewSteps = 16 << 20
+// previewSteps limits a whole simulation, which can have a batch for every waiter. It suffices for any
+// revocation in an excerpt, unless its deadlocks or declarations are contrived.
+const previewSteps = 8 << 20
 
 // RevokePreview is a revocation that can be simulated without access to the table.
 type RevokePreview struct {
@@ -58,7 +59,8 @@ func (t *Table) PreviewRevoke(session SessionID, grant GrantID, limit int) *Revo
 }
 
 // Simulate returns the outcomes of requests, in order, until the revocation's last lock delay has
-// expired. It assumes that no other grant ends. It may run concurrently with Apply.
+// expired. It assumes that no other grant ends. It may run concurrently with Apply. If it runs out of steps,
+// it sets Incomplete.
 func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 	if p.Incomplete {
 		return nil, nil
@@ -76,8 +78,11 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 			waiters[r.arrival] = r.view()
 		}
 	}
+	steps := 0
 	apply := func(at Millis, commands ...Command) {
-		for _, e := range t.Apply(Batch{Index: t.Index() + 1, Stamp: at, Version: t.globals.version, Commands: commands}).Events {
+		effects := t.Apply(Batch{Index: t.Index() + 1, Stamp: at, Version: t.globals.version, Commands: commands})
+		steps += effects.Steps
+		for _, e := range effects.Events {
 			if e.Kind == EventOutcome {
 				outcomes = append(outcomes, PredictedOutcome{Waiter: waiters[e.Arrival], Outcome: e.Outcome, Delay: at - start})
 			}
@@ -90,8 +95,12 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 			end = max(end, ts.deadline)
 		}
 	}
-	for t.skipHolderTimers(); len(t.deadlines) > 0 && t.deadlines[0].at <= end; t.skipHolderTimers() {
+	for t.skipHolderTimers(); steps <= previewSteps && len(t.deadlines) > 0 && t.deadlines[0].at <= end; t.skipHolderTimers() {
 		apply(t.deadlines[0].at)
+	}
+	if steps > previewSteps {
+		p.Incomplete = true
+		return nil, nil
 	}
 	return outcomes, nil
 }

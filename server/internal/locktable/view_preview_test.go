@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -127,5 +128,41 @@ func TestPreviewIsBounded(t *testing.T) {
 	f.mustApply(t, f.acquireX(3, "waiter", "tenants"), Queued)
 	if p := f.PreviewRevoke(1, grant, 1); !p.Incomplete || len(p.Lost) != 1 {
 		t.Errorf("incomplete %t with %d lost grants, want true and 1", p.Incomplete, len(p.Lost))
+	}
+}
+
+// HF-9.9: each wait limit is a batch of its own, and each of these batches examines all deferred requests.
+func TestSimulationIsBounded(t *testing.T) {
+	const jobs, waits = 100, 900
+	f := newFixture(1)
+	holder := f.acquireX(1, "holder", "x")
+	holder.LockDelay = 60_000
+	grant := f.mustApply(t, holder, Granted).Grant.ID
+	link := func(id string, first, second int) *Acquire {
+		c := f.declared(id, fmt.Sprint("r", first), fmt.Sprint("r", second))
+		c.Declaration.Claims = append(c.Declaration.Claims, Claim{Name: "x", Mode: S})
+		for i := range 16 {
+			c.Declaration.Claims = append(c.Declaration.Claims, Claim{Name: fmt.Sprint("s", i), Mode: S})
+		}
+		slices.SortFunc(c.Declaration.Claims, func(a, b Claim) int { return strings.Compare(a.Name, b.Name) })
+		return c
+	}
+	for i := range jobs {
+		f.mustApply(t, link(fmt.Sprint("j", i), i, i+1), Granted)
+	}
+	for i := range waits {
+		c := link(fmt.Sprint("j", i%jobs), i%jobs, i%jobs+1)
+		c.Claims, c.WaitLimit = []Claim{{Name: "x", Mode: S}}, 10_000+10*Millis(i)
+		f.mustApply(t, c, Queued)
+	}
+	for i := range jobs {
+		f.mustApply(t, link(fmt.Sprint("k", i), jobs, 0), Queued)
+	}
+	p := f.PreviewRevoke(1, grant, 1)
+	if p.Incomplete {
+		t.Fatal("the excerpt is too large")
+	}
+	if outcomes, err := p.Simulate(); err != nil || !p.Incomplete || outcomes != nil {
+		t.Errorf("got %d outcomes, incomplete %t and error %v, want an incomplete preview", len(outcomes), p.Incomplete, err)
 	}
 }
