@@ -45,7 +45,7 @@ func newNode(t testing.TB, options ...func(*Config)) *node {
 	for _, set := range options {
 		set(&config)
 	}
-	n := &node{Log: Open(config), t: t, table: lt.New(), epoch: time.Now().Add(-24 * time.Hour).Truncate(time.Second)}
+	n := &node{Log: Open(config), t: t, table: newTable(), epoch: time.Now().Add(-24 * time.Hour).Truncate(time.Second)}
 	t.Cleanup(n.shutDown)
 	n.apply(&lt.Bootstrap{ClusterID: "c", SessionKey: 7})
 	return n
@@ -81,7 +81,7 @@ func (n *node) apply(commands ...lt.Command) (first lt.Result) {
 func (n *node) restart(snapshot int) {
 	n.shutDown()
 	entries := n.entries
-	n.Log, n.table, n.entries = Open(n.config), lt.New(), nil
+	n.Log, n.table, n.entries = Open(n.config), newTable(), nil
 	replay := func(entries [][]lt.Command) {
 		for _, commands := range entries {
 			n.apply(commands...)
@@ -197,4 +197,11 @@ func (n *node) flipBit(path string, offset int64) {
 	check(n.t, err)
 	data[offset] ^= 1
 	check(n.t, os.WriteFile(path, data, 0o600))
+}
+
+// newTable returns a table without step limits, because some tests put thousands of commands into one entry.
+func newTable() *lt.Table {
+	tuning := lt.DefaultTuning
+	tuning.Steps = 0
+	return lt.NewWithTuning(tuning)
 }

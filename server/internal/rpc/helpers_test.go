@@ -121,11 +121,13 @@ func (*tableNode) Leader() (id, addr string) { return "", "" }
 // command(commands-1).
 func newTableServices(commands int, command func(i int) locktable.Command) (*Services, *tableNode) {
 	n := &tableNode{table: locktable.New(), onView: func() {}}
-	batch := locktable.Batch{Index: 1, Version: 1, Commands: []locktable.Command{openSessionCommand("")}}
-	for i := range commands {
-		batch.Commands = append(batch.Commands, command(i))
+	apply := func(c locktable.Command) {
+		n.table.Apply(locktable.Batch{Index: n.table.Index() + 1, Version: 1, Commands: []locktable.Command{c}})
 	}
-	n.table.Apply(batch)
+	apply(openSessionCommand(""))
+	for i := range commands {
+		apply(command(i)) // one batch would not have the steps for all of them
+	}
 
 	return newTestServices(n), n
 }

@@ -47,7 +47,7 @@ var unredactedFields = map[string][]string{
 		"NamespaceHome.namespace", "NamespaceHome.cluster", "NamespaceHome.cluster_id", "NamespaceHome.endpoints",
 	},
 	"the handler returns only visible locks": {
-		"Lock.name", "ListLocksResponse.next_page_token",
+		"Lock.name", "Tombstone.principal", "ListLocksResponse.next_page_token",
 		"Lock.holders Holder.owner", "Lock.holders Holder.principal", "Lock.holders Holder.session_metadata",
 		"Lock.waiters Waiter.owner", "Lock.waiters Waiter.principal", "Lock.waiters Waiter.session_metadata",
 		"LockSummary.name", "ListChildrenResponse.next_page_token", "SearchLocksResponse.next_page_token",
