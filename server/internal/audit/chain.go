@@ -142,7 +142,7 @@ func (c *chain) rotate() error {
 	}
 	c.close()
 	h.file, h.size, h.created = h.seq+1, 0, now()
-	first, next := c.seal(h, nil, c.usage.pool(c.minAccountBytes()))
+	first, next := c.seal(h, nil, c.usage.summarize(c.minAccountBytes()))
 	path := filePath(c.Dir, c.category, h.file)
 	if err := datadir.WriteFileAtomic(c.Dir, filepath.Base(path), first); err != nil {
 		return err

@@ -74,14 +74,21 @@ const (
 	actionKey    = `,"action":"`
 )
 
-// leading returns the value of one of those members, still escaped, or nil. It is much cheaper than
-// decoding the record. Quotes within strings are escaped, so a value cannot imitate a key.
+// namespaceKey follows the action and its result, if the record has a namespace.
+const namespaceKey = `,"namespace":"`
+
+// leading returns the value of a member up to the action, still escaped, or nil. It is much cheaper
+// than decoding the record. Quotes within strings are escaped, so a value cannot imitate a key.
 func (l line) leading(key string) []byte {
-	start := bytes.Index(l.members, []byte(key))
-	if start < 0 || start > bytes.Index(l.members, []byte(actionKey)) {
+	if bytes.Index(l.members, []byte(key)) > bytes.Index(l.members, []byte(actionKey)) {
 		return nil
 	}
-	value := l.members[start+len(key):]
+	return l.first(key)
+}
+
+// first is like leading, but searches the whole record, including its details.
+func (l line) first(key string) []byte {
+	_, value, _ := bytes.Cut(l.members, []byte(key))
 	for i := 0; i < len(value); i++ {
 		switch value[i] {
 		case '\\':
@@ -143,7 +150,7 @@ type Checkpoint struct {
 	// File is the first line of the file that contains the checkpoint, and thereby its name.
 	File uint64 `json:"file"`
 	// Usage is set on the first line of a file, and describes the previous file.
-	Usage     map[string]Usage  `json:"usage,omitempty"`
+	Usage     map[string][]Run  `json:"usage,omitempty"`
 	Key       ed25519.PublicKey `json:"key"`
 	Signature []byte            `json:"signature,omitempty"`
 }

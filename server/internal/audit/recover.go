@@ -90,8 +90,8 @@ func (h *head) scan(f *os.File, usage ledger) (size int64, err error) {
 		case l.checkpoint == nil:
 			batch.charge(l)
 		default:
-			for account, u := range batch {
-				usage.add(account, u)
+			for account, runs := range batch {
+				usage[account] = append(usage[account], runs...)
 			}
 			clear(batch)
 			h.link, h.checkpoint, h.size = end, *l.checkpoint, size

@@ -1,8 +1,11 @@
 package audit
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -80,8 +83,9 @@ func (c *chain) expire(files []closedFile, h *head) (first uint64, limit string,
 	for i, over := range excess(ledgers, c.MaxBytes/2) {
 		f := files[i]
 		var size, kept int64
-		for account, u := range f.usage {
-			size, kept = size+u.Bytes, kept+u.Bytes-over[account]
+		for account, runs := range f.usage {
+			used := totalBytes(runs)
+			size, kept = size+used, kept+used-over[account]
 		}
 		switch {
 		case time.Since(f.end.Time) > c.MaxAge:
@@ -104,30 +108,44 @@ func (c *chain) expire(files []closedFile, h *head) (first uint64, limit string,
 	return first, limit, copies
 }
 
-// appendCopies appends the records of f to copies, except for the first bytes of each account that over
+// appendCopies appends the records of f to copies, except for the oldest bytes of each account that over
 // specifies. It copies nothing if the file has been modified, since the node would sign the change.
 func (c *chain) appendCopies(copies []byte, f closedFile, over map[string]int64) []byte {
-	before := len(copies)
+	type candidate struct {
+		account     string
+		originalSeq uint64
+		size        int64
+		members     []byte // of the copy, or nil if the record expires in any case
+	}
+	var candidates []candidate
 	err := c.readSigned(f.end, func(l line) {
-		account := accountOf(l)
-		if _, ok := f.usage[account]; !ok {
-			account = sourceOf(account) + pooled
+		r := candidate{account: accountOf(l), originalSeq: l.originalSeq(), size: int64(len(l.raw))}
+		if _, ok := f.usage[r.account]; !ok {
+			r.account = poolOf(r.account)
 		}
-		if over[account] > 0 { // rounds a share down, or many accounts could exceed the reserve together
-			over[account] -= int64(len(l.raw))
+		if over[r.account] >= totalBytes(f.usage[r.account]) {
 			return
 		}
 		at, err := time.Parse(time.RFC3339Nano, string(l.leading(timeKey))) // the first Raft entry has no time
-		if err == nil && time.Since(at) > c.MaxAge || string(l.leading(actionKey)) == actionPrune {
-			return
+		switch {
+		case err == nil && time.Since(at) > c.MaxAge, string(l.leading(actionKey)) == actionPrune:
+		case l.copyOf == 0:
+			r.members = append(strconv.AppendUint([]byte(copyPrefix), l.seq, 10), l.members...)
+		default:
+			r.members = bytes.Clone(l.members)
 		}
-		if l.copyOf == 0 {
-			copies = strconv.AppendUint(append(copies, copyPrefix...), l.seq, 10)
-		}
-		copies = append(append(copies, l.members...), '\n')
+		candidates = append(candidates, r)
 	})
 	if err != nil {
-		return c.appendDamage(copies[:before], Range{f.end.File, f.next() - 1}, err)
+		return c.appendDamage(copies, Range{f.end.File, f.next() - 1}, err)
+	}
+	slices.SortFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.originalSeq, b.originalSeq) })
+	for _, r := range candidates {
+		if over[r.account] > 0 { // rounds a share down, or many accounts could exceed the reserve together
+			over[r.account] -= r.size
+		} else if r.members != nil {
+			copies = append(append(copies, r.members...), '\n')
+		}
 	}
 	return copies
 }

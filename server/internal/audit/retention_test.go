@@ -19,6 +19,10 @@ type traffic struct {
 	*node
 	category activity.Category
 	index    uint64
+	// namespace is set in every record.
+	namespace string
+	// syncEvery, unless 0, ends a batch after that many records, so that the files do not depend on scheduling.
+	syncEvery uint64
 }
 
 func runTraffic(t *testing.T, category activity.Category, test func(t *testing.T, s *traffic)) {
@@ -35,9 +39,12 @@ func (s *traffic) send(l *Log, principal, action string, count, size int) {
 	for range count {
 		s.index++
 		l.Append(s.index, []activity.Record{{
-			Category: s.category, Time: now(), Index: s.index, Ordinal: 1, Action: action,
+			Category: s.category, Time: now(), Index: s.index, Ordinal: 1, Action: action, Namespace: s.namespace,
 			Principal: strings.ReplaceAll(principal, "#", fmt.Sprint(s.index)), Reason: strings.Repeat("x", max(size-200, 0)),
 		}})
+		if s.syncEvery > 0 && s.index%s.syncEvery == 0 {
+			check(s.t, l.Sync())
+		}
 	}
 	check(s.t, l.Sync())
 }
@@ -103,22 +110,79 @@ func TestFloodDoesNotDisplaceOtherPrincipals(t *testing.T) {
 	}
 }
 
-// HF-17.5: a principal that has filled the log keeps its newest records, and can still add new ones.
+// HF-17.5: records that no principal caused are not one account for all tenants.
+func TestFloodDoesNotDisplaceNoticesOrDeadlocksOfOthers(t *testing.T) {
+	for _, c := range []struct{ name, action, victim, flooder string }{
+		{"notices to one holder", actionNotify, "token:billing", "token:web"},
+		{"notices to many holders", actionNotify, "oidc:staff:ann", "oidc:corp:#"},
+		{"deadlocks", actionDeadlock, "", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			runTraffic(t, activity.Locks, func(t *testing.T, s *traffic) {
+				s.run(func(l *Log) {
+					s.namespace = "billing"
+					s.send(l, c.victim, c.action, 50, 1000)
+					s.namespace = "web"
+					s.send(l, c.flooder, c.action, 2500, 1000)
+					s.wantBounded()
+					if got := slices.DeleteFunc(s.indexes(l, "", c.action), func(i uint64) bool { return i > 50 }); len(got) != 50 {
+						t.Errorf("got the victim's entries %v, want all 50", got)
+					}
+				})
+			})
+		})
+	}
+}
+
+// HF-17.5: a principal that has filled the log keeps its newest records, and can still add new ones,
+// wherever the files end.
 func TestBusyPrincipalKeepsItsShare(t *testing.T) {
+	for _, syncEvery := range []uint64{0, 6, 25} {
+		t.Run(fmt.Sprint("sync every ", syncEvery), func(t *testing.T) {
+			runTraffic(t, activity.Locks, func(t *testing.T, s *traffic) {
+				s.syncEvery = syncEvery
+				s.run(func(l *Log) {
+					s.send(l, "token:billing", "lock.acquire", 1500, 1000)
+					var recent []uint64
+					for range 40 {
+						s.send(l, "token:billing", "lock.acquire", 3, 1000)
+						recent = append(recent, s.index-2, s.index-1, s.index)
+						s.send(l, "token:web", "lock.acquire", 130, 1000)
+						s.wantBounded()
+					}
+					got := s.indexes(l, "token:billing", "")
+					missing := slices.DeleteFunc(recent, func(i uint64) bool { return slices.Contains(got, i) })
+					if len(got) < testMaxBytes/4/1000*95/100 || len(missing) > 0 {
+						t.Errorf("got %d records without the recent entries %v, want a quarter of the log with all of them", len(got), missing)
+					}
+				})
+			})
+		})
+	}
+}
+
+// HF-17.5: a file can have a new record of a principal before or after copies of its oldest ones.
+func TestOldestRecordsOfAnAccountExpireFirst(t *testing.T) {
 	runTraffic(t, activity.Locks, func(t *testing.T, s *traffic) {
+		s.syncEvery = 10
 		s.run(func(l *Log) {
-			s.send(l, "token:billing", "lock.acquire", 1500, 1000)
-			var recent []uint64
-			for range 40 {
-				s.send(l, "token:billing", "lock.acquire", 3, 1000)
-				recent = append(recent, s.index-2, s.index-1, s.index)
-				s.send(l, "token:web", "lock.acquire", 130, 1000)
+			var sent []uint64
+			for round := range 60 {
+				for range 10 {
+					s.send(l, "token:billing", "lock.acquire", 1, 1000)
+					sent = append(sent, s.index)
+					s.send(l, "token:web", "lock.acquire", 2, 5000)
+				}
 				s.wantBounded()
-			}
-			got := s.indexes(l, "token:billing", "")
-			missing := slices.DeleteFunc(recent, func(i uint64) bool { return slices.Contains(got, i) })
-			if len(got) < testMaxBytes/4/1000*95/100 || len(missing) > 0 {
-				t.Errorf("got %d records without the recent entries %v, want a quarter of the log with all of them", len(got), missing)
+				if round%5 != 4 {
+					continue
+				}
+				got := s.indexes(l, "token:billing", "")
+				for _, index := range sent[max(len(sent)-200, 0):] { // its share is about 250 records
+					if !slices.Contains(got, index) {
+						t.Fatalf("round %d: entry %d is missing, but entry %d remains", round, index, slices.Min(got))
+					}
+				}
 			}
 		})
 	})
