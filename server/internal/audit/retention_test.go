@@ -47,6 +47,7 @@ func (s *traffic) send(l *Log, principal, action string, count, size int) {
 		}
 	}
 	check(s.t, l.Sync())
+	synctest.Wait() // an earlier wake-up can make the writer delete files after Sync has returned
 }
 
 // indexes returns the Raft indexes of a principal's records, oldest first.
