@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -31,7 +32,9 @@ func newFixture(n int) *fixture {
 	for range n {
 		commands = append(commands, &OpenSession{Namespace: DefaultNamespace, TTL: day})
 	}
-	f.apply(commands)
+	for batch := range slices.Chunk(commands, 4096) {
+		f.apply(batch)
+	}
 	return f
 }
 
