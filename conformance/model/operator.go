@@ -95,7 +95,10 @@ func (t *Table) frozen(r *Request) bool {
 			return false
 		}
 		older := without(r.Parents, func(id int64) bool {
-			return slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.ID == id && g.Since > f.Since })
+			return slices.ContainsFunc(t.Grants, func(g *Grant) bool {
+				hasDeadline := g.Notice.Deadline != 0 && (g.Notice.Principal == "" || g.Notice.Principal != g.Session.Principal)
+				return g.ID == id && g.Since > f.Since && !hasDeadline
+			})
 		})
 		return r.Converts != nil || t.inheritedToken(&Request{Parents: older, Claims: r.named()}) == 0
 	})

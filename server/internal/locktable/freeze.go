@@ -50,9 +50,9 @@ func (t *Table) firstFreeze(namespace string, named ...Claim) (Claim, *frozenPre
 }
 
 // isFrozen reports whether a freeze stops a request. Re-entry from a nested scope is exempt, because the
-// holder could not finish otherwise. The parent must predate every such freeze, or a holder could keep moving to a
-// new grant faster than an operator can name the current one. An upgrade is never exempt, because it does not inherit
-// the parent's deadline (HF-28.12).
+// holder could not finish otherwise. The parent must predate every such freeze or pass on the deadline of a
+// release request (HF-28.12). Otherwise a holder could keep moving to a new grant faster than an operator can name
+// the current one. An upgrade is never exempt, because it does not inherit that deadline.
 func (t *Table) isFrozen(c *requestInfo) bool {
 	namespace, named := c.owner.session.namespace, c.named
 	_, f := t.firstFreeze(namespace, named...)
@@ -67,11 +67,17 @@ func (t *Table) isFrozen(c *requestInfo) bool {
 		}
 	}
 	for parent := range t.liveGrants(c.parents) {
-		if parent.grantedAt <= since && parent.covers(named) {
+		if (parent.grantedAt <= since || parent.awaitsRevocation()) && parent.covers(named) {
 			return false
 		}
 	}
 	return true
+}
+
+// awaitsRevocation reports whether the grant has a release request with a deadline that its holder did not set.
+func (g *grant) awaitsRevocation() bool {
+	n := g.notice
+	return n != nil && n.Deadline != 0 && (n.Principal == "" || n.Principal != g.session().principal)
 }
 
 func (t *Table) findFreeze(namespace, prefix string) (at int, found bool) {
