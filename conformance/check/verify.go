@@ -222,7 +222,8 @@ func (v *verifier) checkExecutionCounts() error {
 
 // isInternalCommand reports whether key describes a command that nodes propose on their own.
 func isInternalCommand(key string) bool {
-	return strings.HasPrefix(key, "{Kind:Bootstrap ") || strings.HasPrefix(key, "{Kind:SetSemantics ")
+	return strings.HasPrefix(key, "{Kind:Bootstrap ") || strings.HasPrefix(key, "{Kind:SetSemantics ") ||
+		strings.HasPrefix(key, "{Kind:SetCapacity ")
 }
 
 // timelineEvent is the call or return of an operation with a known log position.
