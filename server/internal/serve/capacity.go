@@ -40,9 +40,10 @@ func (m *capacityMonitor) estimate(limit int64, inUse float64, now locktable.Mem
 	m.previous = now
 	free := int64(min(capacityWatermark-inUse, (1-inUse)/maxBytesPerCount) * float64(limit))
 	// Freed state may have used less than it counted for, so it adds nothing before it has been measured.
+	// Reserved bytes are not allocated yet, so they must fit into the free memory.
 	allocated := min(now.Bytes-now.Reserved, m.measured.Bytes-m.measured.Reserved)
 	return locktable.Capacity{
-		Bytes: uint64(max(allocated+now.Reserved/maxBytesPerCount+free, limit/minCapacityDivisor)), MinShare: uint64(limit / minShareDivisor),
+		Bytes: uint64(max(allocated+free, limit/minCapacityDivisor)), MinShare: uint64(limit / minShareDivisor),
 	}
 }
 

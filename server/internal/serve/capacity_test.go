@@ -18,7 +18,7 @@ func TestCapacityEstimate(t *testing.T) {
 		{"half of the free memory", 0.1, 0, 0, 450},
 		{"growth that has not been measured", 0.1, 300, 0, 450},
 		{"the state used less than it counted for", 0.2, 300, 0, 700},
-		{"reserved bytes will need memory", 0.2, 500, 200, 800},
+		{"reserved bytes will need memory", 0.2, 500, 200, 700},
 		{"freed state that has not been measured", 0.2, 100, 0, 500},
 		{"close to the watermark", 0.7, 100, 0, 200},
 		{"memory is used by something else", 0.9, 100, 0, 125},
