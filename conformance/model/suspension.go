@@ -1,6 +1,6 @@
 package model
 
-// suspension returns the reason to hold a request back, or "" (HF-28.13). A declared request is tested if
+// suspension returns the reason to hold a request back, or "" (HF-4.13). A declared request is tested if
 // it is new or was held back for another reason.
 func (t *Table) suspension(r *Request, isNew bool) string {
 	switch {

@@ -64,7 +64,7 @@ type (
 		Converts                    *Grant
 		Parents                     []int64      // HF-5.4
 		decided, Final              Result       // the outcome before and after it is emitted
-		Suspended                   string       // the reason why it is held back, or empty (HF-28.13)
+		Suspended                   string       // the reason why it is held back, or empty (HF-4.13)
 		defaults                    LockSettings // from the policy on arrival (HF-28.6)
 		Declaration                 Declaration
 		Since                       Millis

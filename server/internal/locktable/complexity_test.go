@@ -61,7 +61,7 @@ func TestOneRequestCausesManyVictims(t *testing.T) {
 func TestOneRequestCausesManyReorders(t *testing.T) {
 	const readers, writers = 200, 1000
 	f := newFixture(1)
-	f.tuning.Steps *= 5 // by default, the request would be aborted after 50 reorders (HF-12.3)
+	f.tuning.Steps *= 5 // by default, the request would be aborted after 50 reorders (HF-8.7)
 	f.mustApply(t, f.acquireIn(S, 1, "active", "table/read"), Granted)
 	f.mustApply(t, f.acquireX(1, "writer", "table/written"), Granted)
 	f.mustApply(t, f.acquireX(1, "waiter", "table/read"), Queued)

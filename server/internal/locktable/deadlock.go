@@ -39,7 +39,7 @@ const (
 )
 
 // resolveDeadlock breaks one deadlock and reports whether it found one (HF-8.2, HF-27.7). If the search
-// runs out of steps, it aborts the suspects instead, as InnoDB does (HF-12.3).
+// runs out of steps, it aborts the suspects instead, as InnoDB does (HF-8.7).
 func (t *Table) resolveDeadlock(ns *namespace) bool {
 	if len(ns.suspects) == 0 && len(ns.permitSuspects) == 0 {
 		return false

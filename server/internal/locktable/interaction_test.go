@@ -78,7 +78,7 @@ func TestThawCausesManyPermitVictims(t *testing.T) {
 	takeAll(Queued)
 	effects := f.applyWithAllocLimit(t, owners*200_000, &Thaw{Namespace: DefaultNamespace})
 	events := slices.Clone(effects.Events)
-	if effects.Backlog { // the review continues (HF-28.13)
+	if effects.Backlog { // the review continues (HF-4.13)
 		events = append(events, f.applyWithAllocLimit(t, owners*200_000).Events...)
 	}
 	if victims := slices.DeleteFunc(events, func(e Event) bool { return e.Outcome != DeadlockVictim }); len(victims) != owners {

@@ -3,7 +3,7 @@ package locktable
 import "fmt"
 
 // checkSuspensions verifies that a suspended waiter blocks nothing, and that every waiter has the reason that
-// applies to it (HF-28.13). An exemption from a freeze or a move can start or end without a review.
+// applies to it (HF-4.13). An exemption from a freeze or a move can start or end without a review.
 func (t *Table) checkSuspensions() error {
 	for _, ns := range t.namespacesByName() {
 		if ns.review != nil && ns.pendingGrants == nil {

@@ -74,7 +74,7 @@ const (
 	VictimReleased // a deadlock victim with ReleaseOwner had the same owner or was nested in the grant
 	Restored       // the epoch was raised
 	Moved          // the namespace is leaving the cluster
-	SearchLimit    // only for a deadlock victim: the search ran out of steps (HF-12.3)
+	SearchLimit    // only for a deadlock victim: the search ran out of steps (HF-8.7)
 )
 
 // Deadlines are points in cluster time; 0 means none.

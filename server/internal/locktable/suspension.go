@@ -1,6 +1,6 @@
 package locktable
 
-// Suspended requests (HF-28.13).
+// Suspended requests (HF-4.13).
 //
 // A freeze, a move, the grace period of a recovery and an unsafe declaration all hold a request back in
 // the same way. The request stays in the wait order, but its queue entries have the mode None. It therefore
@@ -157,7 +157,7 @@ func (t *Table) setSuspension(r *request, reason suspension) {
 	}
 }
 
-// suspensionBlockers returns the blockers of a suspended request and their total number (HF-28.13).
+// suspensionBlockers returns the blockers of a suspended request and their total number (HF-4.13).
 func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
 	t, first := r.ns.t, r.named[0]
 	only := Blocker{Kind: Frozen, Name: first.Name, Mode: first.Mode}
