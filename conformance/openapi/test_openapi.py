@@ -4,7 +4,9 @@ Generated requests cannot guess a session ID, so they mostly cover errors. A scr
 gets a successful response from every operation and checks which request fields are required.
 """
 
+import atexit
 import contextlib
+import random
 import re
 import socket
 import subprocess
@@ -219,9 +221,26 @@ def use_access_control(api):
     api.call("RevokeToken", {"id": created["token"]["id"]})
 
 
+def free_port():
+    """Reserve a port until the tests end, by the convention of the server's `ports` package.
+
+    A port that was found by binding port 0 can be handed out again before a server has bound it.
+    """
+    for port in random.sample(range(10_000, 32_000), 200):
+        reservation = socket.socket(type=socket.SOCK_DGRAM)
+        try:
+            reservation.bind(("127.0.0.1", port))
+            socket.create_server(("127.0.0.1", port)).close()
+        except OSError:
+            reservation.close()
+            continue
+        atexit.register(reservation.close)
+        return port
+    raise RuntimeError("no free port found")
+
+
 def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return f"127.0.0.1:{server.getsockname()[1]}"
+    return f"127.0.0.1:{free_port()}"
 
 
 def preview_promotion(api):

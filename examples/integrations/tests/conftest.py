@@ -1,7 +1,9 @@
 """Fixtures for `make integrations-python` and `make integrations-postgres`."""
 
+import atexit
 import os
 import queue
+import random
 import re
 import signal
 import socket
@@ -44,8 +46,21 @@ def eventually(condition):
 
 
 def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
+    """Reserve a port until the tests end, by the convention of the server's `ports` package.
+
+    A port that was found by binding port 0 can be handed out again before a server has bound it.
+    """
+    for port in random.sample(range(10_000, 32_000), 200):
+        reservation = socket.socket(type=socket.SOCK_DGRAM)
+        try:
+            reservation.bind(("127.0.0.1", port))
+            socket.create_server(("127.0.0.1", port)).close()
+        except OSError:
+            reservation.close()
+            continue
+        atexit.register(reservation.close)
+        return port
+    raise RuntimeError("no free port found")
 
 
 class Process:
