@@ -191,3 +191,15 @@ cases:
       - B@y: acquire left -> DEADLOCK_VICTIM cycle=2 within=3s
       - B: release $b -> ok
       - await $w -> granted
+
+  # C waits for permits while it holds some, which needs a search. There is no deadlock, because A can finish.
+  # The name is deep so that few waiters exhaust the search.
+  - name: search that reaches its limit aborts the request without a cycle
+    clauses: [HF-8.7]
+    steps:
+      - A: acquire p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p:2/3 -> granted
+      - C: acquire p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p:1/3 owner=c -> granted $c
+      - B: flood 1500 p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p:1/3 same -> queued
+      - C: acquire p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p/p:2/3 owner=c -> DEADLOCK_VICTIM cycle=0 mentions="step limit"
+      - C: check $c -> held
+      - B: close -> ok

@@ -66,3 +66,31 @@ cases:
       - A: check $a -> held
       - call AdminService/Thaw {"namespace":"NAMESPACE","prefix":"orders"} -> ok
       - await $w -> granted
+
+  - name: frozen waiter keeps its place and blocks nobody
+    clauses: [HF-4.13]
+    steps:
+      - call AdminService/Freeze {"namespace":"NAMESPACE","prefix":"orders","reason":"migration"} -> ok
+      - A: acquire orders/42 stock -> queued $first
+      - B: try stock -> granted $b
+      - C: acquire stock -> queued $second
+      - call AdminService/Thaw {"namespace":"NAMESPACE","prefix":"orders"} -> ok
+      - B: release $b -> ok
+      - await $first -> granted $a
+      - blocked $second during=200ms
+      - A: release $a -> ok
+      - await $second -> granted
+
+  - name: frozen waiter is not part of a deadlock until the thaw
+    clauses: [HF-4.13, HF-8.2]
+    steps:
+      - A: acquire orders/42 owner=a -> granted
+      - B: acquire stock owner=b -> granted $b
+      - call AdminService/Freeze {"namespace":"NAMESPACE","prefix":"orders","reason":"migration"} -> ok
+      - A: acquire stock owner=a -> queued $w
+      - B: acquire orders/42 owner=b -> queued $frozen
+      - blocked $frozen during=200ms
+      - call AdminService/Thaw {"namespace":"NAMESPACE","prefix":"orders"} -> ok
+      - await $frozen -> DEADLOCK_VICTIM cycle=2
+      - B: release $b -> ok
+      - await $w -> granted
