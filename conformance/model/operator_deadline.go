@@ -45,6 +45,22 @@ func (t *Table) continues(r *Request, g *Grant) bool {
 	})
 }
 
+// inheritFromPassing lets an acquire that is granted ahead of an earlier waiter inherit as if it had that waiter's claims.
+func (t *Table) inheritFromPassing(r *Request) {
+	w := find(t.Queue, func(w *Request) bool {
+		return w.Session.Namespace == r.Session.Namespace && slices.ContainsFunc(w.activeClaims(), func(c Claim) bool {
+			return modeOf(r.named(), c.Name) != None || modeOf(r.Claims, c.Name) != None && !compatible(IX, c.Mode)
+		})
+	})
+	if w == nil || byArrival(w, r) > 0 {
+		return
+	}
+	passed := *w
+	passed.Session, passed.Owner, passed.Parents, passed.inherited = r.Session, r.Owner, r.Parents, r.inherited
+	t.inherit(&passed)
+	r.inherited = passed.inherited
+}
+
 // limitGrant gives a new grant the deadlines that its request inherits, and that of the current policy.
 func (t *Table) limitGrant(g *Grant, r *Request) {
 	g.limit, g.Notice = r.inherited.limit, r.inherited.notice

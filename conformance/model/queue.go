@@ -178,6 +178,7 @@ func (t *Table) grant(r *Request) Result {
 			g.MaxHoldDeadline = t.T + c.MaxHold
 		}
 		t.inherit(r)
+		t.inheritFromPassing(r)
 		t.limitGrant(g, r)
 		if s.Implicit && r.ID == 1 && !slices.ContainsFunc(t.Grants, func(o *Grant) bool { return o.Session == s }) {
 			s.Deadline = t.T + s.TTL

@@ -67,6 +67,7 @@ type grantSpec struct {
 	expanded []Claim
 	locks    []*lock // parallel to expanded; nil where the lock does not exist yet
 	parents  []GrantID
+	arrival  Index
 
 	inherited operatorDeadline
 }

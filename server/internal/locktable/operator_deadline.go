@@ -163,10 +163,52 @@ func (spec *grantSpec) continuesIntention(i int) bool {
 	return named && !c.takesPermits()
 }
 
+// passedWaiter returns the first waiter that the request conflicts with, or could conflict with after an upgrade.
+// It returns nil if there is none, or if that waiter arrived after the request.
+func (spec *grantSpec) passedWaiter() *request {
+	var first *queueEntry
+	for _, l := range spec.locks {
+		if l == nil {
+			continue
+		}
+		mode := IX
+		if _, named := findClaim(spec.named, l.name); named {
+			mode = X
+		}
+		if qe := l.firstConflicting(mode, &l.firstOf); qe != nil && (first == nil || qe.isAheadOf(first)) {
+			first = qe
+		}
+	}
+	if first == nil || spec.arrival.before(first.request.arrival) {
+		return nil
+	}
+	return first.request
+}
+
+// deadlineOfPassing returns what a new grant inherits for passing a waiter: the deadline that it would inherit
+// with that waiter's claims. Otherwise, a holder could keep a waiter for a and b out by alternating between them.
+func (t *Table) deadlineOfPassing(spec *grantSpec) operatorDeadline {
+	if t.deadlineIndex.Len() == 0 || spec.owner.grants.Len == 0 && len(spec.parents) == 0 {
+		return operatorDeadline{}
+	}
+	w := spec.passedWaiter()
+	if w == nil {
+		return operatorDeadline{}
+	}
+	passed := grantSpec{owner: spec.owner, parents: spec.parents, named: w.named}
+	for i := range w.entries {
+		qe := &w.entries[i]
+		t.meter.add(entrySteps)
+		passed.expanded = append(passed.expanded, Claim{Name: qe.lock.name, Mode: qe.wanted, Take: qe.wantedTake})
+		passed.locks = append(passed.locks, qe.lock)
+	}
+	return t.inheritedDeadline(&passed)
+}
+
 // deadlineOf returns the operator's deadline of a new grant. The policy is the current one, so a request that was
 // queued before a change does not escape it.
 func (t *Table) deadlineOf(spec *grantSpec) operatorDeadline {
-	d := spec.inherited
+	d := spec.inherited.orEarlier(t.deadlineOfPassing(spec))
 	if !t.auth.Policy.HasLockPolicies() {
 		return d
 	}
