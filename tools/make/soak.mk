@@ -65,10 +65,10 @@ chaos-leaders: chaos-build
 # Verify that full load for the duration LOAD causes no election. Requires an idle machine.
 .PHONY: leader-stability
 leader-stability:
-	$(LONG_TEST) ./internal/raftnode -tags soak -run TestLeaderStaysUnderFullLoad -args -leader-load $(LOAD)
+	$(LONG_TEST) ./internal/replication/raftnode -tags soak -run TestLeaderStaysUnderFullLoad -args -leader-load $(LOAD)
 
 # Flip BITS bits in a node's data files, one at a time.
 .PHONY: bit-flips
 bit-flips: BITS = 1000
 bit-flips:
-	$(LONG_TEST) ./internal/raftnode -run TestFlippedBitAnywhere -args -flips $(BITS)
+	$(LONG_TEST) ./internal/replication/raftnode -run TestFlippedBitAnywhere -args -flips $(BITS)

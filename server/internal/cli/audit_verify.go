@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 )
 
 func newAuditVerifyCommand(a *app) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
 func newTokenCommand(a *app) *cobra.Command {

@@ -14,9 +14,9 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/backup"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store/s3store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
 )
 
 // backupIdleTimeout is added to --timeout for each part of a backup. The first has to wait for a snapshot.

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/awskms"
-	"github.com/holdfast-dev/holdfast/server/internal/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/sdk-go/dial"
-	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
 )
 
 // benchScenario describes a subcommand of `bench`.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
 )
 
 // printBench prints a report as text or JSON.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
 
 func newCertInspectCommand(a *app) *cobra.Command {

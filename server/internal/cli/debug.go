@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )
 
 func newDebugCommand(a *app) *cobra.Command {

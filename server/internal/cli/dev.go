@@ -18,8 +18,8 @@ import (
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/console"
-	"github.com/holdfast-dev/holdfast/server/internal/demo"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/demo"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/doctor"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 )
 
 // leaderStatusTimeout allows for a leader that waits 500 ms for an unresponsive member.

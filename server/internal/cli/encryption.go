@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 const rotationPollInterval = 250 * time.Millisecond
@@ -71,7 +71,7 @@ func createKeyFile(path, entry string) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(path))
 	}
-	return datadir.SyncDir(filepath.Dir(path))
+	return fsutil.SyncDir(filepath.Dir(path))
 }
 
 // prependKey replaces a key file atomically. It keeps the owner and mode, so that the server can
@@ -100,7 +100,7 @@ func prependKey(path, entry string) error {
 	if err := os.Rename(tmp.Name(), path); err != nil {
 		return err
 	}
-	return datadir.SyncDir(filepath.Dir(path))
+	return fsutil.SyncDir(filepath.Dir(path))
 }
 
 func copyPermissions(from string, to *os.File) error {

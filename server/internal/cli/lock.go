@@ -14,7 +14,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/server/internal/supervise"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/supervise"
 )
 
 // lockHandle is the subset of *holdfast.Handle that `lock` uses. Tests substitute a fake.

@@ -17,7 +17,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/prometheus/procfs"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 // jobFiles are the scripts in each job's directory. Loops end when the directory is removed.

@@ -14,9 +14,9 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store/s3store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/awskms"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing/otlp"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing/otlp"
 )
 
 // withTraceFromEnvironment makes a command's requests part of the trace in TRACEPARENT and TRACESTATE.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/server/internal/supervise"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/supervise"
 )
 
 // workerPolicy is the value of --workers: what happens to workers that outlive the command.

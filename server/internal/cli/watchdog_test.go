@@ -15,7 +15,7 @@ import (
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/server/internal/supervise"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/supervise"
 )
 
 // The watchdog reaps every child of the test process, so these tests must not run in parallel.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 )
 
 // Audit configures the audit log (HF-17).

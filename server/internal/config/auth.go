@@ -1,6 +1,6 @@
 package config
 
-import "github.com/holdfast-dev/holdfast/server/internal/auth/authn"
+import "github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 
 // Auth configures the authentication of clients.
 type Auth struct {

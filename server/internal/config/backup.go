@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
 // Backup configures scheduled backups and the log archive (HF-24.4).

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/holdfast-dev/holdfast/server/internal/encryption"
+import "github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 
 // Encryption configures encryption at rest (HF-18.1).
 type Encryption struct {

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/certstore"
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
 
 // TLS configures TLS on all ports.

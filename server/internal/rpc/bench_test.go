@@ -17,11 +17,11 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/metrics"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 )
 
 // instantLeader is a leader that grants every command immediately, without a log.

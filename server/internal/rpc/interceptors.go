@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // metricsInterceptor records the status code and latency of each RPC, and logs it at debug level.

@@ -10,9 +10,11 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/audit"
-	"github.com/holdfast-dev/holdfast/server/internal/history"
-	"github.com/holdfast-dev/holdfast/server/internal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -20,9 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
-	"github.com/holdfast-dev/holdfast/server/internal/stats"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // Node is the local Raft node.

@@ -9,12 +9,12 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
 // heartbeatInterval is how often a stream sends a heartbeat with an up-to-date cursor (HF-9.3).

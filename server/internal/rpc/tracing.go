@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // tracingInterceptor records the spans of unary RPCs. Streams last for hours and are not traced.

@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

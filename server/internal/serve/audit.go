@@ -6,11 +6,11 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 

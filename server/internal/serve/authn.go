@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
 // openAuthenticator sets s.authenticator if clients must authenticate.
@@ -54,5 +54,5 @@ func (dir keyCache) Load(name string) ([]byte, error) {
 }
 
 func (dir keyCache) Store(name string, content []byte) error {
-	return datadir.WriteFileAtomic(string(dir), name, content)
+	return fsutil.WriteFileAtomic(string(dir), name, content)
 }

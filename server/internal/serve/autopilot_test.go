@@ -10,10 +10,10 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/autopilot"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // startJoining starts a node that joins through seed.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/backup"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
 func (s *Server) backupSource() backup.Source {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/backup"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
 // Nodes that have all lost their data look like a new installation. A cluster that they bootstrapped

@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/autopilot"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // Config configures a node.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/certstore"
+	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 )
 
 // resourceUsage is sampled in the background, so that a hanging disk does not block Describe.

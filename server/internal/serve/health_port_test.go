@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 )
 
 // HF-13.4

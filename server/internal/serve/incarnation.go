@@ -8,8 +8,8 @@ import (
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/peerport"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // The peer handshake compares incarnations, so a node from before a recovery cannot affect the new

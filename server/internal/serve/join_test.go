@@ -11,10 +11,10 @@ import (
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/peerport"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // startNodes bootstraps one node and starts n-1 others that join it.

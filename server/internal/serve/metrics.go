@@ -1,8 +1,8 @@
 package serve
 
 import (
-	"github.com/holdfast-dev/holdfast/server/internal/metrics"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 )
 
 // registerNodeMetrics exports the metrics of Raft, the ports and the data directory.

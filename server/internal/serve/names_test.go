@@ -3,7 +3,7 @@ package serve
 import (
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 func TestResolveNode(t *testing.T) {

@@ -3,14 +3,14 @@ package serve
 import (
 	"errors"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/metrics"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
-	"github.com/holdfast-dev/holdfast/server/internal/waiters"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // observers fans out notifications from the Raft node. The proposer must come before waiters: it

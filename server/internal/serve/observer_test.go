@@ -3,12 +3,12 @@ package serve
 import (
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/metrics"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/waiters"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 )
 
 func newTestObservers(announce func()) *observers {

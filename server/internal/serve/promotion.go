@@ -10,9 +10,9 @@ import (
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // promotionDrain lets the response to the promotion reach its caller before the node stops.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/autopilot"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // bootstrapWait delays a bootstrap so that an existing cluster can contact a member that lost its

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1/directoryv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/directory"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/directory"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 

@@ -12,13 +12,13 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
-	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

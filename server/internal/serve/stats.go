@@ -3,9 +3,9 @@ package serve
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/lockorder"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/stats"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // statsObserver feeds the lock statistics and the lock-level metrics. The zero value does nothing.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // Stop shuts down gracefully: it rejects new requests, fails blocked calls, transfers leadership

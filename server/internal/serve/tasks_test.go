@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // HF-10.7: the cluster uses the highest version that every member supports.

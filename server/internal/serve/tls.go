@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/certstore"
+	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 )
 
 const defaultTLSReloadInterval = time.Second

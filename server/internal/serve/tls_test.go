@@ -13,8 +13,8 @@ import (
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
-	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 )
 
 // HF-13.4, HF-13.5: with separate files, neither port trusts the CA of the other.

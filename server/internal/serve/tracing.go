@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // traceFlushTimeout is how long a stopped node waits for the collector to take its last spans (HF-22.3).

@@ -24,29 +24,30 @@ var layers = [][]string{
 	{"test"},
 	{"cmd/holdfast", "cmd/gendocs"},
 	{"internal/cli"},
-	{"internal/devcluster", "holdfasttest", "internal/loadgen", "internal/demo"},
-	{"internal/doctor"},
+	{"internal/dev/devcluster", "holdfasttest", "internal/dev/loadgen", "internal/dev/demo"},
+	{"internal/cluster/doctor"},
 	{"internal/serve"},
 	{"internal/config", "console"},
-	{"internal/directory"},
+	{"internal/cluster/directory"},
 	{"internal/rpc"},
-	{"internal/backup"},
-	{"internal/tracing"},
-	{"internal/proposer", "internal/waiters", "internal/watch", "internal/metrics"},
-	{"internal/stats", "internal/lockorder"},
-	{"internal/audit", "internal/history"},
-	{"internal/activity"},
-	{"internal/auth"},
-	{"internal/recovery"},
-	{"internal/autopilot"},
-	{"internal/raftnode"},
-	{"internal/peerport"},
-	{"internal/certstore", "internal/pki"},
+	{"internal/cluster/backup"},
+	{"internal/telemetry/tracing"},
+	{"internal/replication/proposer", "internal/journal/waiters", "internal/journal/watch", "internal/telemetry/metrics"},
+	{"internal/journal/stats", "internal/journal/lockorder"},
+	{"internal/journal/audit", "internal/journal/history"},
+	{"internal/journal/activity"},
+	{"internal/security/auth"},
+	{"internal/cluster/recovery"},
+	{"internal/cluster/autopilot"},
+	{"internal/replication/raftnode"},
+	{"internal/replication/peerport"},
+	{"internal/security/certstore", "internal/security/pki"},
 	{"internal/locktable"},
 	{"internal/policy"},
 	{"internal/lockname"},
-	{"internal/encryption"},
-	{"internal/failpoint", "internal/ports", "internal/supervise"},
+	{"internal/security/encryption"},
+	{"internal/fsutil"},
+	{"internal/dev/failpoint", "internal/dev/ports"},
 }
 
 // within reports whether pkg is parent or one of its subpackages.
@@ -173,7 +174,7 @@ func TestLockTableIsPure(t *testing.T) {
 func TestOnlyRaftnodeImportsRaft(t *testing.T) {
 	for pkg, names := range imports(t) {
 		for _, name := range names {
-			if strings.HasPrefix(name, "github.com/hashicorp/raft") && !within(pkg, "internal/raftnode") {
+			if strings.HasPrefix(name, "github.com/hashicorp/raft") && !within(pkg, "internal/replication/raftnode") {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}
@@ -182,7 +183,7 @@ func TestOnlyRaftnodeImportsRaft(t *testing.T) {
 
 // Programs that embed a node, such as users' tests, must not have to compile the AWS SDK.
 func TestOnlyCLIImportsAWS(t *testing.T) {
-	adapters := []string{"internal/encryption/awskms", "internal/backup/store/s3store"}
+	adapters := []string{"internal/security/encryption/awskms", "internal/cluster/backup/store/s3store"}
 	for pkg, names := range imports(t) {
 		for _, name := range names {
 			isSDK := strings.HasPrefix(name, "github.com/aws/") || strings.HasPrefix(name, "gocloud.dev/")
@@ -196,7 +197,7 @@ func TestOnlyCLIImportsAWS(t *testing.T) {
 
 // Nor must they have to compile the OTLP exporters, which depend on gRPC.
 func TestOnlyCLIImportsExporters(t *testing.T) {
-	const otlp = "internal/tracing/otlp"
+	const otlp = "internal/telemetry/tracing/otlp"
 	for pkg, names := range imports(t) {
 		for _, name := range names {
 			if within(name, "go.opentelemetry.io/otel/exporters") && pkg != otlp || name == module+"/"+otlp && pkg != "internal/cli" {
@@ -234,10 +235,10 @@ func TestSDKAndCheckersDoNotImportServer(t *testing.T) {
 
 // The load generator must measure the same code path that applications use.
 func TestLoadGeneratorUsesOnlyPublicAPI(t *testing.T) {
-	for _, name := range imports(t)["internal/loadgen"] {
+	for _, name := range imports(t)["internal/dev/loadgen"] {
 		sdk := name == repoPrefix+"sdk-go" || name == repoPrefix+"sdk-go/credentials"
 		if strings.HasPrefix(name, repoPrefix) && !sdk && !strings.HasPrefix(name, repoPrefix+"proto/gen/go/holdfast/v1") {
-			t.Errorf("internal/loadgen imports %s", name)
+			t.Errorf("internal/dev/loadgen imports %s", name)
 		}
 	}
 }

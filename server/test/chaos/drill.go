@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/loadgen"
-	"github.com/holdfast-dev/holdfast/server/internal/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
 )
 
 // The targets, which do not count the grace period.

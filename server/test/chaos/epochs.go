@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // epoch is the part of a round between two recoveries. Each has its own log and is verified separately.

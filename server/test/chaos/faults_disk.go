@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 )
 
 // diskFull fills a node's file system.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // The faults in this file are repaired as docs/guides tells an operator to, with the CLI.

@@ -14,8 +14,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
 

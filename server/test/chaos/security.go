@@ -16,11 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/audit"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 const (
@@ -44,7 +45,7 @@ func (r *round) addWrappingKey() (id string, err error) {
 func (r *round) setWrappingKeys(lines []string) error {
 	r.wrappingKeys = lines
 	dir, name := filepath.Split(r.key.Location)
-	return datadir.WriteFileAtomic(dir, name, []byte(strings.Join(lines, "\n")))
+	return fsutil.WriteFileAtomic(dir, name, []byte(strings.Join(lines, "\n")))
 }
 
 // setUpSecurity creates the key file. It must be called before the nodes start.

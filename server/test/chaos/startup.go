@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
 )
 
 // newRound returns a round that has no processes yet. The caller must call stop.

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 
 var (

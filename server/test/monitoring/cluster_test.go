@@ -15,7 +15,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 // canary is in the names and paths that the clients choose. It must not appear in any label.

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 )
 
 // stack is Prometheus and Alertmanager with the shipped configuration. Only addresses, paths, and the

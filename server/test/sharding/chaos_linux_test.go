@@ -17,7 +17,7 @@ import (
 	directoryv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 const shortRunMoves = 4

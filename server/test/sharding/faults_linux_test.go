@@ -4,7 +4,7 @@ import (
 	"time"
 
 	directoryv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 // The lengths of steps, roles and faults are coprime, so cycling through the three lists together

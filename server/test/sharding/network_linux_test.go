@@ -21,7 +21,7 @@ import (
 
 	directoryv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1/directoryv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 // network puts proxies before the client ports of open clusters. Other clusters and SDK clients

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 // HF-11.30, HF-11.31: every command is given only the endpoints of the cluster that the namespace leaves.

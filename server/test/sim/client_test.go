@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
 )
 
 // disk is a host's in-memory Raft store. Writes are atomic and take virtual time. A write in flight

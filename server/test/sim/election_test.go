@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // HF-10.3: a quorum must elect a leader after a node is permanently lost during disrupted

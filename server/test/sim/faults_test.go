@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // fault describes one type of injected failure. Its inject function picks a target and returns an

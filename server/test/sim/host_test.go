@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logcodec"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/logstore/wal"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
 )
 
 // host is a simulated machine with a disk, a clock, a network address and at most one process.

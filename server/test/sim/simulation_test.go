@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // simulation is a cluster with its network and clients, running on virtual time.

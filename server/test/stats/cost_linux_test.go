@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 var distinctNames = flag.Int("names", 1_000_000, "number of distinct lock names in BenchmarkMemory")

@@ -16,17 +16,17 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption"
-	"github.com/holdfast-dev/holdfast/server/internal/history"
-	"github.com/holdfast-dev/holdfast/server/internal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
-	"github.com/holdfast-dev/holdfast/server/internal/stats"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 // consumers are the packages to which a node passes each applied entry. A panic in one of them stops every

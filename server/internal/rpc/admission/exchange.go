@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
 )
 
 const (

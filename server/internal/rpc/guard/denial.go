@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/auth"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
 // Denial describes a request that was refused or ended outside the lock table. It has no secrets.

@@ -5,7 +5,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
 )
 
 // Forward returns the caller's identity in the form that accompanies a call to the leader. It is nil

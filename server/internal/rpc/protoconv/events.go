@@ -2,9 +2,9 @@ package protoconv
 
 import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/watch"
 )
 
 // SessionState returns the STATE message of a session's event stream, or nil if the session is not

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/history"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
-	"github.com/holdfast-dev/holdfast/server/internal/stats"
 )
 
 // Limits on request fields (HF-12). Limits that depend on state are in locktable.Limits.

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
-	"github.com/holdfast-dev/holdfast/server/internal/waiters"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // Config holds the dependencies of a Router. All are required and must be safe for concurrent use.

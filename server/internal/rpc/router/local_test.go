@@ -10,8 +10,8 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/proposer/logtest"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 )

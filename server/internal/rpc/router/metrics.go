@@ -3,7 +3,7 @@ package router
 import (
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 

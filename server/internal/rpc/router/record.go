@@ -6,9 +6,9 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
-	"github.com/holdfast-dev/holdfast/server/internal/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 // Recorded runs an administrative action that is not a lock table command, and commits an audit

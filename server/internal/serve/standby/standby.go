@@ -30,8 +30,9 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -121,7 +122,7 @@ func (e *Election) Vote(ctx context.Context, req *peerv1.VoteRequest) (*peerv1.V
 			return nil, err
 		}
 	}
-	if err := datadir.WriteFileAtomic(e.dir, datadir.PromotionVoteFile, []byte(req.GetCandidateId()+"\n")); err != nil {
+	if err := fsutil.WriteFileAtomic(e.dir, datadir.PromotionVoteFile, []byte(req.GetCandidateId()+"\n")); err != nil {
 		return nil, Refuse("check its data directory", "%s cannot save its vote: %v", e.id, err)
 	}
 	return &peerv1.VoteResponse{}, nil

@@ -23,8 +23,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
-	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 
 // save returns the path of a new backup, which is alone in its directory.

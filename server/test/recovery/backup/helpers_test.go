@@ -17,8 +17,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/creack/pty"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
 const policy = `

@@ -14,10 +14,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store"
-	"github.com/holdfast-dev/holdfast/server/internal/backup/store/s3store"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 )
 
 const identities = `{"identities": [

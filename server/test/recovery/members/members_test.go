@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
 
 // HF-26.4, HF-26.5, HF-26.7: all nodes have the same arguments, and volumes outlive their nodes.

@@ -13,7 +13,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 
 // HF-25.1, HF-25.2, HF-25.3, HF-25.4, HF-25.6

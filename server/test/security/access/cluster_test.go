@@ -10,10 +10,10 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

@@ -19,10 +19,10 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
-	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

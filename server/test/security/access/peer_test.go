@@ -18,8 +18,8 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
-	"github.com/holdfast-dev/holdfast/server/internal/pki/pkitest"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/encryption/encryptiontest"
-	"github.com/holdfast-dev/holdfast/server/internal/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 
 // HF-18.1, HF-18.5, HF-18.6, HF-18.7: three nodes with different keys follow the guide, and one of

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 )
 
 // installMoto returns the Python interpreter of an environment that has requirements.txt installed.

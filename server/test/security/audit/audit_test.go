@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 func auditDir(n *devcluster.Node) string { return filepath.Join(n.Dir, "audit") }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/pki"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
 
 // HF-14.6, HF-14.7

@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
 // A node sets GOMEMLIMIT to 80% of its container's memory.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
 
 // HF-16.11: without any quota, a tenant that creates state until it is refused leaves room for another one, on a

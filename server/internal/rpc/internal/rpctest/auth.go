@@ -4,11 +4,11 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/holdfast-dev/holdfast/server/internal/auth"
-	"github.com/holdfast-dev/holdfast/server/internal/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
 // The only API token of an Auth. It may lock the prefix "billing" in the default namespace.

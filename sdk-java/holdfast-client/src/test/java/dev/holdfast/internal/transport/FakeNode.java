@@ -28,7 +28,7 @@ import java.util.function.Function;
 public final class FakeNode implements AutoCloseable {
   /** A scripted value that leaves the call without a response. */
   public static final Object NO_RESPONSE = new Object();
-  /** Binding the UDP port of the same number reserves a TCP port against other tests; see server/internal/ports. */
+  /** Binding the UDP port of the same number reserves a TCP port against other tests; see server/internal/dev/ports. */
   private static final List<DatagramSocket> PORT_RESERVATIONS = new CopyOnWriteArrayList<>();
 
   public final List<Object> requests = new CopyOnWriteArrayList<>();

@@ -1,0 +1,69 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
+)
+
+// discard describes an entry that follows newSource, in which session 1 has a TTL of a minute.
+func discard(commands ...locktable.Command) *Discarded {
+	return describeDiscarded(newSource(1).Table, []raftnode.LogRecord{{Index: 8, Entry: &logcodec.Entry{Commands: commands}}})
+}
+
+// HF-23.8
+func TestGraceCoversDiscardedGrants(t *testing.T) {
+	known, unknown := locktable.Caller{Session: 1}, locktable.Caller{Session: 2}
+	for name, c := range map[string]struct {
+		commands []locktable.Command
+		want     time.Duration // 0 if the operator must choose
+	}{
+		"no grant":           {[]locktable.Command{&locktable.Release{Caller: known}, &locktable.OpenSession{TTL: 3_600_000}}, DefaultGrace},
+		"existing session":   {[]locktable.Command{&locktable.Acquire{Caller: known, WaitLimit: 5000}}, 2 * time.Minute},
+		"conversion":         {[]locktable.Command{&locktable.Convert{Caller: known}}, 2 * time.Minute},
+		"discarded session":  {[]locktable.Command{&locktable.OpenSession{TTL: 120_000}, &locktable.Acquire{Caller: unknown}}, 3 * time.Minute},
+		"implicit session":   {[]locktable.Command{&locktable.Acquire{TTL: 180_000, WaitLimit: 5000}}, 4 * time.Minute},
+		"holder that waits":  {[]locktable.Command{&locktable.Acquire{TTL: 60_000}, &locktable.Convert{Caller: unknown, WaitLimit: 60_000}}, 3 * time.Minute},
+		"TTL of a whole day": {[]locktable.Command{&locktable.Acquire{TTL: 86_400_000}}, 0},
+	} {
+		got, err := discard(c.commands...).DefaultGrace()
+		if (err != nil) != (c.want == 0) || err == nil && got != c.want {
+			t.Errorf("%s: got %v and error %v, want %v", name, got, err, c.want)
+		}
+	}
+}
+
+// HF-23.8
+func TestDiscardedChangesAreReported(t *testing.T) {
+	if err := discard(&locktable.Acquire{}, &locktable.RevokeGrant{}, &locktable.SetLimits{}).CheckChanges(); err != nil {
+		t.Errorf("got %v for commands that leave nothing behind", err)
+	}
+	for _, c := range []locktable.Command{
+		&locktable.SetPolicy{}, &locktable.RevokeToken{}, &locktable.Freeze{}, &locktable.SetPlacement{}, &locktable.UpdateDirectory{}, &locktable.SyncTokens{},
+	} {
+		if err := discard(&locktable.Acquire{}, c).CheckChanges(); !strings.HasSuffix(fmt.Sprint(err), "changes: 1 "+c.Kind()) {
+			t.Errorf("got %v, want an error that names %s", err, c.Kind())
+		}
+	}
+	corrupt := describeDiscarded(locktable.New(), []raftnode.LogRecord{{Index: 8, Err: errors.New("checksum mismatch")}})
+	if err := corrupt.CheckChanges(); !strings.Contains(fmt.Sprint(err), "unreadable") {
+		t.Errorf("got %v, want an error about the unreadable entry", err)
+	}
+}
+
+// HF-23.8: otherwise the same --before-index would be valid again, and discard entries of the new epoch.
+func TestDiscardedIndexesAreNotReused(t *testing.T) {
+	t.Parallel()
+	src, opts := newSource(1), Options{Dir: t.TempDir()}
+	src.Discarded = &Discarded{First: 9, Last: 12} // entry 8 had no commands
+	mustRun(t, src, opts)
+	if _, _, err := ReadDir(t.Context(), opts.Dir, opts.Key, 9); !strings.Contains(fmt.Sprint(err), "covers the entries up to 13") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}

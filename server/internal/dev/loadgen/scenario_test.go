@@ -1,0 +1,335 @@
+package loadgen_test
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
+)
+
+// testConfig returns the configuration for a short run against urls.
+func testConfig(s loadgen.Scenario, urls ...string) loadgen.Config {
+	c := loadgen.Default(s)
+	c.Clients, c.Outstanding, c.Duration, c.WarmUp = 4, 4, 500*time.Millisecond, 50*time.Millisecond
+	c.Endpoints = urls
+	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
+		return holdfast.New(context.Background(), append(opts, holdfast.Endpoints(urls...))...)
+	}
+	return c
+}
+
+// runUntil reruns a scenario with longer durations until enough returns true. On a busy machine, a
+// short run may complete no operations.
+func runUntil(t *testing.T, c loadgen.Config, enough func(*loadgen.Report) bool) *loadgen.Report {
+	t.Helper()
+	for {
+		r := mustRun(t, c)
+		if enough(r) || t.Failed() || c.Duration > time.Minute {
+			return r
+		}
+		c.Duration *= 4
+	}
+}
+
+// mustRun runs a scenario and fails the test on any error or violation.
+func mustRun(t *testing.T, c loadgen.Config) *loadgen.Report {
+	t.Helper()
+	r, err := loadgen.Run(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Checks.Violations != 0 || len(r.Errors) != 0 || r.Unfinished != 0 || r.Checks.LeftHeld != 0 || r.Checks.Lost != 0 {
+		t.Errorf("checks %+v, errors %v (%s), %d unfinished", r.Checks, r.Errors, r.FirstError, r.Unfinished)
+	}
+	if r.Checks.Grants != r.Checks.Releases && c.AtEnd != loadgen.EndAbandon {
+		t.Errorf("%d grants, %d releases", r.Checks.Grants, r.Checks.Releases)
+	}
+	return r
+}
+
+func TestScenarios(t *testing.T) {
+	t.Parallel()
+	steady := func(set func(*loadgen.Config)) func(*testing.T, loadgen.Config) {
+		return func(t *testing.T, c loadgen.Config) {
+			set(&c)
+			r := runUntil(t, c, func(r *loadgen.Report) bool { return r.Operations > 0 && r.Acquire.Count > 0 })
+			if r.Operations == 0 || r.Acquire.Count == 0 || r.Acquire.P50 == 0 || len(r.Series) == 0 ||
+				r.Generator.CPUSeconds <= 0 {
+				t.Errorf("report %+v", r)
+			}
+			if c.Rate > 0 && (r.Loop != "open" || r.StartDelay.Count != r.Acquire.Count) {
+				t.Errorf("%s loop, %d started, %d acquired", r.Loop, r.StartDelay.Count, r.Acquire.Count)
+			}
+		}
+	}
+	for _, s := range []struct {
+		name     string
+		scenario loadgen.Scenario
+		run      func(*testing.T, loadgen.Config)
+	}{
+		{"closed", loadgen.Uncontended, steady(func(*loadgen.Config) {})},
+		{"open", loadgen.Uncontended, steady(func(c *loadgen.Config) { c.Rate = 200 })},
+		{"shared connections", loadgen.Uncontended, steady(func(c *loadgen.Config) { c.Connections = 2 })},
+		{"depth of one", loadgen.Uncontended, steady(func(c *loadgen.Config) { c.Depth = 1 })},
+		{"one", loadgen.One, steady(func(c *loadgen.Config) { c.Clients, c.Outstanding = 1, 1 })},
+		{"sessions", loadgen.Sessions, steady(func(c *loadgen.Config) { c.Clients, c.Outstanding = 40, 1 })},
+		{"JSON", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolJSON })},
+		{"Connect", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolConnect })},
+		{"Connect over HTTP/2", loadgen.Unary, steady(func(c *loadgen.Config) { c.HTTP = 2 })},
+		{"gRPC", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolGRPC })},
+		{"hot", loadgen.Hot, testHot}, {"many hot", loadgen.ManyHot, testManyHot}, {"idle", loadgen.Sessions, testIdle},
+		{"hold", loadgen.Hold, testHold}, {"deadlock", loadgen.Deadlock, testDeadlock}, {"depth", loadgen.Depth, testDepth},
+		{"failover", loadgen.Failover, testFailover}, {"turnover", loadgen.Turnover, testTurnover},
+		{"hold, interrupted", loadgen.Hold, testInterruptedFill}, {"turnover, interrupted", loadgen.Turnover, testInterruptedFill},
+		{"transactions", loadgen.Transactions, testTransactions},
+	} {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			s.run(t, testConfig(s.scenario, holdfasttest.Start(t).URL()))
+		})
+	}
+}
+
+func testHot(t *testing.T, c loadgen.Config) {
+	r := runUntil(t, c, func(r *loadgen.Report) bool { return r.Hot.Handoffs > 0 })
+	if r.Hot.Handoffs == 0 || r.Checks.FIFONames != 1 || r.Checks.FIFOGrants != r.Checks.Grants {
+		t.Errorf("hot %+v, checks %+v: the order of every grant must have been checked", r.Hot, r.Checks)
+	}
+}
+
+func testManyHot(t *testing.T, c loadgen.Config) {
+	c.Locks, c.Watch = 4, 2
+	r := runUntil(t, c, func(r *loadgen.Report) bool {
+		return r.Hot.Handoffs > 0 && r.Checks.FIFOGrants > 0 && r.Checks.FIFOGrants < r.Checks.Grants
+	})
+	if r.Hot.Handoffs == 0 || r.Checks.FIFONames != 2 || r.Checks.FIFOGrants == 0 || r.Checks.FIFOGrants >= r.Checks.Grants {
+		t.Errorf("hot %+v, checks %+v", r.Hot, r.Checks)
+	}
+}
+
+func testIdle(t *testing.T, c loadgen.Config) {
+	c.Idle, c.Clients = true, 20
+	if r := mustRun(t, c); !r.Sessions.Idle || r.Sessions.Lost != 0 || r.Operations != 0 || r.Seconds != 0.5 {
+		t.Errorf("report %+v, sessions %+v", r, r.Sessions)
+	}
+}
+
+func testHold(t *testing.T, c loadgen.Config) {
+	c.Locks = 203
+	observer, err := c.Connect()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer observer.Close(t.Context())
+	held := 0
+	c.Ready = func(ready loadgen.Ready) {
+		if ready.Event != "held" || ready.Locks != 203 {
+			t.Errorf("ready %+v", ready)
+		}
+		for lock, err := range observer.ListLocks(t.Context(), "") {
+			if err != nil {
+				t.Error(err)
+			}
+			if lock.HoldersTotal == 1 && !lock.Holders[0].Implied {
+				held++
+			}
+		}
+	}
+	r := mustRun(t, c)
+	if held != 203 || r.Checks.Grants != 203 || r.Hold.FillSeconds <= 0 || r.Hold.HeldSeconds < 0.5 || r.Hold.EndSeconds <= 0 {
+		t.Errorf("%d were held, %d granted, hold %+v", held, r.Checks.Grants, r.Hold)
+	}
+}
+
+// watchAll returns a function that yields the subsequent events of all locks.
+func watchAll(t *testing.T, c loadgen.Config) (next func() holdfast.LockEvent) {
+	observer, err := c.Connect()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	pull, stop := iter.Pull2(observer.WatchLocks(ctx, ""))
+	t.Cleanup(func() { cancel(); stop(); _ = observer.Close(context.Background()) })
+	next = func() holdfast.LockEvent {
+		e, err, ok := pull()
+		if err != nil || !ok {
+			t.Fatal("event stream ended: ", err)
+		}
+		return e
+	}
+	next() // wait until the watch is established
+	return next
+}
+
+// An interrupt during the fill phase must produce a partial report.
+func testInterruptedFill(t *testing.T, c loadgen.Config) {
+	c.Locks = 400_000
+	next := watchAll(t, c)
+	ctx, interrupt := context.WithCancel(t.Context())
+	var run sync.WaitGroup
+	defer run.Wait()
+	defer interrupt()
+	run.Go(func() {
+		if r, err := loadgen.Run(ctx, c); err != nil || !r.Interrupted || r.FirstErr() != nil || r.Checks.Lost != 0 || r.Checks.Grants >= int64(c.Locks) {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
+	for e := next(); e.Kind != holdfast.EventGranted; {
+		e = next()
+	}
+}
+
+// After each acquire, the single worker must release an older lock.
+func testTurnover(t *testing.T, c loadgen.Config) {
+	c.Clients, c.Outstanding, c.Locks = 1, 1, 5
+	next := watchAll(t, c)
+	r := runUntil(t, c, func(r *loadgen.Report) bool { return r.Checks.Grants > 0 })
+	var held []int64
+	for exchanges := int64(0); exchanges < r.Checks.Grants; {
+		switch e := next(); e.Kind {
+		case holdfast.EventGranted:
+			held = append(held, e.GrantID)
+		case holdfast.EventReleased:
+			at := slices.Index(held, e.GrantID)
+			if at < 0 || at >= c.Locks {
+				t.Fatalf("held grants are %v and %d was released, want one of the older grants", held, e.GrantID)
+			}
+			if len(held) == c.Locks+1 {
+				exchanges++
+			}
+			held = slices.Delete(held, at, at+1)
+		}
+	}
+}
+
+func testDeadlock(t *testing.T, c loadgen.Config) {
+	c.Owners, c.Shortest, c.Longest, c.Duration = 20, 2, 6, 1500*time.Millisecond
+	d := runUntil(t, c, func(r *loadgen.Report) bool { return r.Deadlock.Cycles > 0 }).Deadlock
+	if d.Cycles == 0 || d.Cycles != d.Victims || d.Resolve.Count != d.Cycles || len(d.ByLength) != 5 {
+		t.Errorf("deadlock %+v", d)
+	}
+}
+
+func testTransactions(t *testing.T, c loadgen.Config) {
+	c.Locks, c.TableRatio = 8, 0.1
+	both := func(r *loadgen.Report) bool { return r.Transactions.Done > 0 && r.Transactions.Victims > 0 }
+	if r := runUntil(t, c, both); !both(r) || r.Transactions.PerSecond == 0 {
+		t.Errorf("transactions %+v", r.Transactions)
+	}
+}
+
+func testDepth(t *testing.T, c loadgen.Config) {
+	c.Duration = 2400 * time.Millisecond
+	r := runUntil(t, c, func(r *loadgen.Report) bool {
+		return !slices.ContainsFunc(r.Levels, func(l loadgen.Level) bool { return l.Acquire.Count == 0 || l.PerSecond == 0 })
+	})
+	if len(r.Levels) != 8 {
+		t.Fatalf("levels %+v", r.Levels)
+	}
+	for i, l := range r.Levels {
+		if l.Depth != i+1 || l.Acquire.Count == 0 || l.PerSecond == 0 {
+			t.Errorf("level %+v", l)
+		}
+	}
+}
+
+func testFailover(t *testing.T, c loadgen.Config) {
+	completed := func(r *loadgen.Report) (sum uint32) {
+		for _, n := range r.Failover.Completed {
+			sum += n
+		}
+		return sum
+	}
+	r := runUntil(t, c, func(r *loadgen.Report) bool { return completed(r) > 0 })
+	if buckets := len(r.Failover.Completed); buckets != int(r.Seconds*100)+1 || completed(r) == 0 {
+		t.Errorf("%d buckets of 10 ms with %d operations in %g s", buckets, completed(r), r.Seconds)
+	}
+}
+
+// A server restart must appear as a gap for all clients, without violations.
+func TestFailoverRecordsGapOnRestart(t *testing.T) {
+	t.Parallel()
+	srv := holdfasttest.Start(t)
+	c := testConfig(loadgen.Failover, srv.URL())
+	c.Duration = time.Minute
+	ctx, stop := context.WithCancel(t.Context())
+	c.Progress = func(s loadgen.Second) {
+		switch {
+		case s.Second == 1:
+			srv.Kill()
+			srv.Restart()
+		case s.Acquires > 0:
+			stop()
+		}
+	}
+	r, err := loadgen.Run(ctx, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Checks.Violations != 0 || !r.Interrupted || len(r.Failover.Gaps) == 0 {
+		t.Fatalf("checks %+v, gaps %+v", r.Checks, r.Failover.Gaps)
+	}
+	longest := 0
+	for _, g := range r.Failover.Gaps {
+		longest = max(longest, g.Resumed)
+	}
+	if longest != c.Clients {
+		t.Errorf("gaps %+v: want one that all clients saw", r.Failover.Gaps)
+	}
+}
+
+func TestRunFailsIfServerIsUnreachable(t *testing.T) {
+	t.Parallel()
+	for _, s := range []loadgen.Scenario{loadgen.Uncontended, loadgen.Unary, loadgen.Hold, loadgen.Deadlock} {
+		c := testConfig(s, "http://127.0.0.1:1")
+		c.Timeout = 50 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // shorter than the SDK's 30s default
+		if r, err := loadgen.Run(ctx, c); err == nil || ctx.Err() != nil {
+			t.Errorf("%s: report %+v and %v, want an error in time", s, r, err)
+		}
+		cancel()
+	}
+}
+
+func TestConfigValidation(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		scenario loadgen.Scenario
+		set      func(*loadgen.Config)
+		want     string
+	}{
+		{loadgen.Uncontended, func(c *loadgen.Config) { c.Clients = 0 }, "--clients must be at least 1"},
+		{loadgen.Uncontended, func(c *loadgen.Config) { c.Duration = 0 }, "--duration must be positive"},
+		{loadgen.Uncontended, func(c *loadgen.Config) { c.WarmUp = -1 }, "--warm-up must not be negative"},
+		{loadgen.Uncontended, func(c *loadgen.Config) { c.Rate = -1 }, "--rate must not be negative"},
+		{loadgen.Uncontended, func(c *loadgen.Config) { c.Depth = 9 }, "--depth must be between 1 and 8"},
+		{loadgen.Uncontended, func(c *loadgen.Config) { c.Prefix = "" }, "--prefix must not be empty"},
+		{loadgen.Hot, func(c *loadgen.Config) { c.Locks = 0 }, "--locks must be at least 1"},
+		{loadgen.Hot, func(c *loadgen.Config) { c.Watch = -1 }, "--connections and --watch must not be negative"},
+		{loadgen.Sessions, func(c *loadgen.Config) { c.Rate, c.Idle = 1, true }, "--rate is not supported in this scenario"},
+		{loadgen.Hold, func(c *loadgen.Config) { c.AtEnd = "x" }, `--at-end "x": must be release or abandon`},
+		{loadgen.Turnover, func(c *loadgen.Config) { c.Locks = 15 }, "--locks must be at least --clients (16)"},
+		{loadgen.Unary, func(c *loadgen.Config) { c.Protocol = "x" }, `--protocol "x": must be json, connect or grpc`},
+		{loadgen.Unary, func(c *loadgen.Config) { c.HTTP = 3 }, "--http must be 1 or 2"},
+		{loadgen.Unary, func(c *loadgen.Config) { c.Protocol, c.HTTP = "grpc", 1 }, "gRPC requires --http 2"},
+		{loadgen.Deadlock, func(c *loadgen.Config) { c.Longest = 1 },
+			"flags must satisfy 2 <= --shortest <= --longest <= --owners"},
+	} {
+		config := loadgen.Default(c.scenario)
+		if err := config.Validate(); err != nil {
+			t.Errorf("%s: default configuration is invalid: %v", c.scenario, err)
+		}
+		c.set(&config)
+		_, err := loadgen.Run(t.Context(), config)
+		if got := fmt.Sprint(err); got != c.want {
+			t.Errorf("%s: %q, want %q", c.scenario, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package history
+
+import (
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
+
+// converted is the result of a hold that a conversion replaced with another.
+const converted = "converted"
+
+// maxRevokers bounds Log.revokers during a backlog that never drains.
+const maxRevokers = 4096
+
+// Append records an entry that the leader appended at the given time. It must see every entry of
+// commands in log order, and ignores the records that it already has. It performs no I/O (HF-20.5).
+func (l *Log) Append(appended time.Time, commands []locktable.Command, effects *locktable.Effects) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.at = mark{Pos: startOfEntry(effects.Index), Wall: appended.UnixMicro(), Cluster: effects.Time}
+	if b := l.open; b.isEmpty() && b.Cause != 0 && l.at.Pos > b.To.Pos { // see Restored
+		b.From.Wall = min(b.From.Wall, l.at.wallAt(b.From.Cluster))
+	}
+	for i := range effects.Events {
+		e := &effects.Events[i]
+		var revoker string
+		if e.Ended == locktable.RevokedByOperator {
+			revoker = l.revoker(effects.Events[i:], commands)
+		}
+		l.derive(e, revoker)
+	}
+	if !effects.Backlog {
+		clear(l.revokers)
+	}
+	if l.at.Pos = endOfEntry(effects.Index); l.at.Pos > l.open.To.Pos {
+		l.open.extend(l.at)
+	}
+}
+
+// Restored reports that a snapshot has replaced the state. Unless the history already has the entries up
+// to index, they become a gap. A snapshot has no wall time, so the gap lasts until now, or until the next
+// entry if that was appended earlier.
+func (l *Log) Restored(index uint64, now locktable.Millis) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if endOfEntry(index) <= l.open.To.Pos {
+		return
+	}
+	cause := Snapshot
+	if l.damagedTail && l.open.isEmpty() {
+		cause = Corruption
+	}
+	l.seal()
+	l.open.header = newHeader(mark{Pos: endOfEntry(index), Wall: time.Now().UnixMicro(), Cluster: now}, cause)
+	l.metrics.countGap(cause)
+}
+
+// wallAt estimates the wall time of an earlier cluster time. The estimate is too late if cluster time
+// stood still in between.
+func (m mark) wallAt(cluster locktable.Millis) int64 { return m.Wall - (m.Cluster-cluster)*1000 }
+
+// revoker returns the principal whose revocation caused the first of the events.
+func (l *Log) revoker(events []locktable.Event, commands []locktable.Command) string {
+	e := &events[0]
+	if e.Converts != 0 && len(events) > 1 && events[1].Kind == locktable.EventGrantEnded && events[1].Grant.ID == e.Converts {
+		e = &events[1] // a conversion is cancelled just before its grant ends (HF-2.3a)
+	}
+	if n := e.Grant.Notice; n != nil && n.Deadline != 0 && n.Deadline <= l.at.Cluster {
+		return n.Principal
+	}
+	var command locktable.Command
+	if int(e.At.Offset) < len(commands) {
+		command = commands[e.At.Offset]
+	}
+	if principal, ok := l.revokers[e.Session]; ok {
+		return principal
+	}
+	if c, ok := command.(*locktable.RevokeGrant); ok && c.Grant == max(e.Grant.ID, e.Converts) {
+		return c.Principal
+	}
+	if c, ok := command.(*locktable.RevokeSession); ok && e.Kind == locktable.EventSessionEnded {
+		if len(l.revokers) == maxRevokers {
+			clear(l.revokers)
+		}
+		l.revokers[c.Session] = strings.Clone(c.Principal)
+	}
+	return ""
+}
+
+// derive adds the records of an event. The grant of a queued upgrade has three: the end of the wait, the
+// end of the old hold and the start of the new one.
+func (l *Log) derive(e *locktable.Event, revoker string) {
+	r := record{namespace: e.Namespace, revokedBy: revoker, reason: activity.EventReason(e)}
+	r.Principal, r.Session, r.SessionMetadata, r.Owner, r.Metadata = e.Principal, e.Session, e.SessionMetadata, e.Owner, e.Metadata
+	r.Grant = max(e.Grant.ID, e.Converts)
+	if e.Kind == locktable.EventQueued || e.Kind == locktable.EventOutcome {
+		r.Since, r.Arrival, r.Claims = l.at.Cluster-e.Waited, e.Arrival, e.Claims
+		if e.Kind == locktable.EventOutcome {
+			r.result = activity.OutcomeName(e.Outcome)
+		}
+		l.add(&r)
+	}
+	r.Since, r.Arrival, r.result = l.at.Cluster, locktable.Index{}, ""
+	switch {
+	case e.Before != nil:
+		r.Tenure, r.result = *e.Before, converted
+		l.add(&r)
+		r.result = ""
+	case e.Kind == locktable.EventGrantEnded:
+		r.Since, r.result = l.at.Cluster-e.Held, activity.EndName(e.Ended)
+	case e.Kind != locktable.EventGranted && e.Outcome != locktable.Granted, e.Grant.Depth > 1:
+		return // there is no new grant
+	}
+	r.Token, r.Claims = e.Grant.Token, e.Grant.Claims
+	l.add(&r)
+}
+
+func (l *Log) add(r *record) {
+	b := l.open
+	if l.at.Pos++; l.at.Pos <= b.To.Pos {
+		return // the entry is being replayed
+	}
+	r.at = l.at
+	b.records = l.encoder.append(b.records, r)
+	if r.result == "" || r.Since <= b.From.Cluster { // otherwise this block also has the start record
+		b.filter.addRecord(r, b.isOld(r.Since))
+	}
+	b.extend(l.at)
+	b.MinSince = min(b.MinSince, r.Since)
+	if b.count++; len(b.records) >= l.config.blockBytes {
+		l.seal()
+	}
+}

@@ -1,0 +1,105 @@
+package datadir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+)
+
+// Incarnation identifies one Raft log of a cluster. Every recovery starts a new one, and nodes communicate
+// only within theirs (HF-23.6). The zero value means no cluster.
+type Incarnation struct {
+	ClusterID string
+	// Epoch is 0 until the first recovery.
+	Epoch uint32
+	// RecoveryID is random, and empty in epoch 0. It separates simultaneous recoveries that chose one epoch.
+	RecoveryID string
+}
+
+// NewIncarnation returns the incarnation that a recovery starts. Its RecoveryID is the recovery's random
+// token offset, so that the later of two incarnations in one epoch also starts with the higher token.
+func NewIncarnation(clusterID string, epoch, tokenOffset uint32) Incarnation {
+	return Incarnation{ClusterID: clusterID, Epoch: epoch, RecoveryID: fmt.Sprintf("%08x", tokenOffset)}
+}
+
+// String returns the form that peers exchange: the cluster ID in epoch 0, and otherwise, for example,
+// "c-1a2b/31687200/9f3c01de".
+func (in Incarnation) String() string {
+	if in.Epoch == 0 {
+		return in.ClusterID
+	}
+	return fmt.Sprintf("%s/%d/%s", in.ClusterID, in.Epoch, in.RecoveryID)
+}
+
+// ParseIncarnation is the inverse of String. It treats any other text as a cluster ID.
+func ParseIncarnation(s string) Incarnation {
+	if parts := strings.Split(s, "/"); len(parts) == 3 {
+		if epoch, err := strconv.ParseUint(parts[1], 10, 32); err == nil && epoch > 0 {
+			return Incarnation{ClusterID: parts[0], Epoch: uint32(epoch), RecoveryID: parts[2]}
+		}
+	}
+	return Incarnation{ClusterID: s}
+}
+
+// Supersedes reports whether in is a later incarnation of the same cluster. RecoveryID breaks ties.
+func (in Incarnation) Supersedes(other Incarnation) bool {
+	return in.ClusterID == other.ClusterID &&
+		cmp.Or(cmp.Compare(in.Epoch, other.Epoch), cmp.Compare(in.RecoveryID, other.RecoveryID)) > 0
+}
+
+// Incarnation returns the node's incarnation, which never changes once the node has a cluster.
+func (d *Dir) Incarnation() Incarnation {
+	return Incarnation{ClusterID: d.id.ClusterID, Epoch: d.id.Epoch, RecoveryID: d.id.RecoveryID}
+}
+
+// Join is JoinIncarnation for an incarnation in the form that peers exchange.
+func (d *Dir) Join(incarnation string) error { return d.JoinIncarnation(ParseIncarnation(incarnation)) }
+
+// JoinIncarnation durably records the cluster to join. Call it before asking a member to add the node.
+func (d *Dir) JoinIncarnation(in Incarnation) error { return d.enter(in, phaseJoining) }
+
+// BootstrapIncarnation durably records that this node is the only voter of a recovered cluster.
+func (d *Dir) BootstrapIncarnation(in Incarnation) error { return d.enter(in, phaseBootstrapping) }
+
+func (d *Dir) enter(in Incarnation, p phase) error {
+	if d.Incarnation() == in {
+		return nil
+	}
+	if d.id.ClusterID != "" {
+		return &StartError{Failure: WrongCluster, Dir: d.path,
+			Problem: fmt.Sprintf("belongs to cluster %s, not to %s", d.Incarnation(), in)}
+	}
+	d.id.ClusterID, d.id.Epoch, d.id.RecoveryID, d.id.Phase = in.ClusterID, in.Epoch, in.RecoveryID, p
+	return d.save()
+}
+
+// MarkSuperseded records that the cluster was recovered without this node, so that it cannot restart and
+// serve old state (HF-23.6). It returns the *StartError with which the node must stop, even if the marker
+// cannot be written. It is safe for concurrent use, and writes nothing after Close.
+func (d *Dir) MarkSuperseded(evidence string) error {
+	d.closeMu.Lock()
+	defer d.closeMu.Unlock()
+	var err error
+	if !d.closed && !d.has(SupersededMarker) {
+		err = fsutil.WriteFileAtomic(d.path, SupersededMarker, []byte(evidence+"\n"))
+	}
+	return d.supersededError(errors.Join(errors.New(evidence), err))
+}
+
+func (d *Dir) checkNotSuperseded() error {
+	evidence, err := os.ReadFile(d.file(SupersededMarker))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return d.supersededError(cmp.Or(err, errors.New(strings.TrimSpace(string(evidence)))))
+}
+
+func (d *Dir) supersededError(evidence error) error {
+	return &StartError{Failure: Superseded, Dir: d.path, Problem: "is obsolete, because its cluster was recovered without it", Err: evidence}
+}
