@@ -100,7 +100,7 @@ func (r *chaosRun) run(t *testing.T, moves, next int) {
 		if fruitless > maxFruitlessAttempts {
 			t.Fatalf("none of the last %d moves was completed with a fault", maxFruitlessAttempts)
 		}
-		for *nodesFlag == 1 && faults[next%len(faults)].name == "pause-followers" {
+		for *nodesFlag == 1 && needsFollowers(next) {
 			next++
 		}
 		a := r.plan(next)
@@ -122,7 +122,8 @@ func (r *chaosRun) run(t *testing.T, moves, next int) {
 // plan chooses a move for the i-th combination. The recipient of the step is a member cluster, because
 // the directory's calls to itself do not pass through a proxy.
 func (r *chaosRun) plan(i int) attempt {
-	a := attempt{step: steps[i%len(steps)], role: roles[i%len(roles)], fault: faults[i%len(faults)]}
+	var a attempt
+	a.step, a.role, a.fault = combination(i)
 	directory, members := r.clusters[0], r.clusters[1:]
 	for _, j := range r.rng.Perm(len(chaosNamespaces)) {
 		if a.namespace = chaosNamespaces[j]; (r.homes[a.namespace] == directory) == a.step.atTarget {

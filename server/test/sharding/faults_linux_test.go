@@ -5,10 +5,21 @@ import (
 
 	directoryv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
 
-// The lengths of steps, roles and faults are coprime, so cycling through the three lists together
-// covers every combination.
+// combination returns the i-th combination. All three parts change from one to the next, and each combination
+// occurs once per cycle, because the numbers of steps and roles are coprime.
+func combination(i int) (step, string, fault) {
+	pairs := len(steps) * len(roles)
+	return steps[i%len(steps)], roles[i%len(roles)], faults[(i%pairs+i/pairs)%len(faults)]
+}
+
+// needsFollowers reports whether the fault of the i-th combination has no effect on a single node.
+func needsFollowers(i int) bool {
+	_, _, f := combination(i)
+	return f.name == "pause-followers" || f.name == "isolate-leader"
+}
 
 // step is a call that the directory makes during a move.
 type step struct {
@@ -70,6 +81,11 @@ var faults = []fault{
 				n.Resume()
 			}
 		}
+	}},
+	{"isolate-leader", func(r *chaosRun, c *devcluster.Cluster) func() {
+		leader := r.leader(c) // is replaced, but still reaches clients and other clusters
+		r.net.eachLink(leader, (*regions.Link).Cut)
+		return func() { r.awaitSuccessor(c, leader); r.net.eachLink(leader, (*regions.Link).Heal) }
 	}},
 	{"kill-all", func(r *chaosRun, c *devcluster.Cluster) func() {
 		kill(c)

@@ -3,6 +3,7 @@ package sharding
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"io"
 	"log"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,13 +24,16 @@ import (
 	directoryv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1/directoryv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
+	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
 
-// network puts proxies before the client ports of open clusters. Other clusters and SDK clients
+// network puts proxies before the client and peer ports of secured clusters. Other clusters and SDK clients
 // use the proxies. Raw clients do not, so they are always on their cluster's side of a partition.
 type network struct {
 	bed       *testbed
 	endpoints map[*devcluster.Cluster][]string
+	peerLinks map[[2]*devcluster.Node]*regions.Link // by dialer and listener
 	transport *http.Transport
 	counts    counters
 
@@ -61,33 +66,72 @@ type trap struct {
 
 // startProxied starts clusters that communicate through a network.
 func startProxied(t *testing.T, clusters, nodes int) (*testbed, *network) {
-	n := &network{
-		endpoints: map[*devcluster.Cluster][]string{},
-		transport: &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true},
-	}
+	n := &network{endpoints: map[*devcluster.Cluster][]string{}, peerLinks: map[[2]*devcluster.Node]*regions.Link{}}
+	var peerProxies []*regions.Proxy
 	n.bed = newTestbed(t, devcluster.GroupConfig{
 		Clusters: clusters,
-		Config:   devcluster.Config{Nodes: nodes},
+		Config: devcluster.Config{Nodes: nodes, Secure: true, NodeArgs: func(int) []string {
+			proxy := newProxy(t)
+			peerProxies = append(peerProxies, proxy)
+			return []string{"--peer-advertise", proxy.Addr()}
+		}},
 		Endpoint: func(c *devcluster.Cluster, node *devcluster.Node) string {
-			url := serveHTTP(t, n.clientProxy(c, node))
+			if n.transport == nil { // the clusters share their credentials
+				n.transport = &http.Transport{TLSClientConfig: c.Credentials.TLSConfig(), MaxIdleConnsPerHost: 32, DisableCompression: true}
+			}
+			url := serveHTTPS(t, node.TLSDir, n.clientProxy(c, node))
 			n.endpoints[c] = append(n.endpoints[c], url)
 			return url
 		},
 	})
+	for i, to := range n.bed.clusters.Nodes() {
+		n.linkPeers(peerProxies[i], n.bed.clusters[i/nodes].Nodes, to)
+	}
 	return n.bed.start(), n
 }
 
-func serveHTTP(t *testing.T, handler http.Handler) (url string) {
+// linkPeers gives the connections from each peer to a node their own link.
+func (n *network) linkPeers(proxy *regions.Proxy, peers []*devcluster.Node, to *devcluster.Node) {
+	links := map[*devcluster.Node]*regions.Link{}
+	for _, from := range peers {
+		links[from] = &regions.Link{}
+		n.peerLinks[[2]*devcluster.Node{from, to}] = links[from]
+	}
+	proxy.Forward(to.PeerAddr, func(accepted net.Conn) *regions.Link {
+		for _, from := range peers {
+			if ok, _ := regions.DialedBy(accepted, from.PID()); ok {
+				return links[from]
+			}
+		}
+		return links[to] // the dialer has already given up
+	})
+}
+
+// eachLink calls do for the links between a node and its peers.
+func (n *network) eachLink(node *devcluster.Node, do func(*regions.Link)) {
+	for ends, link := range n.peerLinks {
+		if slices.Contains(ends[:], node) {
+			do(link)
+		}
+	}
+}
+
+// serveHTTPS serves with the certificate of a node, so that the handler can read the calls to that node.
+func serveHTTPS(t *testing.T, tlsDir string, handler http.Handler) (url string) {
+	certificate, err := tls.LoadX509KeyPair(filepath.Join(tlsDir, pki.CertFile), filepath.Join(tlsDir, pki.KeyFile))
+	if err != nil {
+		t.Fatal(err)
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: handler, Protocols: &http.Protocols{}, ErrorLog: log.New(io.Discard, "", 0)}
-	server.Protocols.SetHTTP1(true)
-	server.Protocols.SetUnencryptedHTTP2(true)
-	go func() { _ = server.Serve(listener) }() // fails when the server is closed
+	server := &http.Server{
+		Handler: handler, ErrorLog: log.New(io.Discard, "", 0), TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}},
+	}
+	go func() { _ = server.ServeTLS(listener, "", "") }() // fails when the server is closed
 	t.Cleanup(func() { _ = server.Close() })
-	return "http://" + listener.Addr().String()
+	return "https://" + listener.Addr().String()
 }
 
 func (n *network) clientProxy(c *devcluster.Cluster, node *devcluster.Node) http.HandlerFunc {

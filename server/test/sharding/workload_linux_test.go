@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -58,6 +59,7 @@ func (c *counters) String() (text string) {
 type workload struct {
 	began   time.Time
 	http    *http.Client
+	auth    connect.ClientOption
 	counts  counters
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -73,21 +75,33 @@ func rawName(c *devcluster.Cluster) string { return "raw client of " + c.Name }
 func sdkName(c *devcluster.Cluster) string { return "SDK client of " + c.Name }
 
 func startWorkload(b *testbed, net *network, namespaces ...string) *workload {
+	credentials := b.clusters[0].Credentials
 	w := &workload{
 		began: time.Now(), lastGrant: map[[2]string]time.Duration{},
-		http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 8}, Timeout: maxTTL},
+		http: &http.Client{Transport: &http.Transport{TLSClientConfig: credentials.TLSConfig(), MaxIdleConnsPerHost: 8}, Timeout: maxTTL},
+		auth: connect.WithInterceptors(bearer(credentials.AdminToken)),
 	}
 	w.ctx, w.cancel = context.WithCancel(b.Context())
 	for _, namespace := range namespaces {
 		for _, c := range b.clusters {
 			// Following the leader would bypass the proxies.
-			client := b.sdk(namespace, net.endpoints[c], holdfast.WithTTL(maxTTL), holdfast.WithLeaderFollowing(false))
+			client := b.sdk(namespace, net.endpoints[c], holdfast.WithTTL(maxTTL), holdfast.WithLeaderFollowing(false),
+				holdfast.WithAuthToken(credentials.AdminToken))
 			w.repeat(func(lock string) { w.useSDK(client, hold{client: sdkName(c), namespace: namespace, lock: lock}) })
 			w.repeat(func(lock string) { w.useRaw(c, namespace, lock) })
 		}
 	}
 	b.Cleanup(w.stop)
 	return w
+}
+
+func bearer(token string) connect.UnaryInterceptorFunc {
+	return func(next connect.UnaryFunc) connect.UnaryFunc {
+		return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+			request.Header().Set("Authorization", "Bearer "+token)
+			return next(ctx, request)
+		}
+	}
 }
 
 func (w *workload) repeat(use func(lock string)) {
@@ -173,7 +187,7 @@ func trustedFor(ttl time.Duration) time.Duration { return ttl * 99 / 100 }
 func (w *workload) acquireRaw(c *devcluster.Cluster, namespace, lock string, ttl time.Duration) *rawGrant {
 	g := &rawGrant{
 		hold:  hold{client: rawName(c), namespace: namespace, lock: lock, requested: w.now()},
-		locks: holdfastv1connect.NewLockServiceClient(w.http, anyURL(c)),
+		locks: holdfastv1connect.NewLockServiceClient(w.http, anyURL(c), w.auth),
 	}
 	res, err := g.locks.Acquire(w.ctx, &v1.AcquireRequest{
 		Namespace: namespace, Name: lock, Ttl: durationpb.New(ttl), Wait: durationpb.New(2 * maxPause),
