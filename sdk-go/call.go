@@ -128,7 +128,8 @@ func retryDelay(failures int, err error) time.Duration {
 }
 
 // contextError returns the error of a call whose context is done. It wraps the context's error and
-// last, the call's most recent failure, which may be nil.
+// last, the call's most recent failure, which may be nil. An outage is the reason for a timeout, but not for a
+// cancellation.
 func contextError(ctx context.Context, label string, last error) error {
 	return interruptedError(ctx.Err(), context.Cause(ctx), label, last)
 }
@@ -142,7 +143,7 @@ func interruptedError(ctxErr, cause error, label string, last error) error {
 		e.cause = fmt.Errorf("%w: %w", ctxErr, cause)
 	}
 	if last != nil {
-		if reason := reasonOf(last); reason.unavailable() {
+		if reason := reasonOf(last); reason.unavailable() && errors.Is(e.cause, context.DeadlineExceeded) {
 			e.Reason = reason
 		}
 		e.cause = fmt.Errorf("%w: %w", e.cause, last)

@@ -206,7 +206,7 @@ func (h *Handle) Release(ctx context.Context) error {
 		return nil
 	}
 	if cause := s.awaitRelease(ctx, o, timeout); cause != nil {
-		return interruptedError(cause, cause, "release "+o.label, s.c.lastError())
+		return interruptedError(context.DeadlineExceeded, cause, "release "+o.label, s.c.lastError())
 	}
 	_, err := s.c.ops.recycle(o)
 	switch reasonOf(err) {

@@ -57,6 +57,17 @@ cases:
       - server lock orders/42 within=15s -> no holder; no waiter
       - C: try orders/42 -> granted
 
+  - name: cancel during a retry is not reported as an outage
+    clauses: [HF-4.9, HF-11.7]
+    steps:
+      - A: warm-up
+      - fault A acquire drop-response times=1000
+      - A: acquire orders/42 -> pending $w
+      - wire A acquire within=5s -> calls min=2
+      - A: cancel $w
+      - await $w -> CANCELLED
+      - server lock orders/42 -> no holder
+
   - name: cancel survives a dropped response
     clauses: [HF-4.9, HF-11.7]
     steps:
