@@ -13,17 +13,28 @@ cases:
       - A: release $a -> ok
       - await $w -> granted
 
+  # A renewal is due 4.5 to 5.5 s after a command was sent, so it is correct after a step that slow. The first
+  # acquire, which also connects and opens the session, is therefore left out.
   - name: commands replace session renewals
     clauses: [HF-11.1, HF-2.2]
     steps:
       - A: open ttl=15s
-      - A: acquire orders/1 -> granted $a
-      - wait 2500ms
+      - A: acquire orders/0 -> granted $a
+      - A: acquire orders/1 -> granted
+      - start-timer
+      - wait 1s
       - A: acquire orders/2 -> granted
-      - wait 2500ms
+      - wait 1s
       - A: acquire orders/3 -> granted
       - wait 1s
-      - wire A keep-alive -> calls n=0
+      - A: acquire orders/4 -> granted
+      - wait 1s
+      - A: acquire orders/5 -> granted
+      - wait 1s
+      - A: acquire orders/6 -> granted
+      - wait 1s
+      - A: acquire orders/7 -> granted
+      - wire A keep-alive since=timer -> calls n=0
       - A: check $a -> held
 
   - name: lease expires on time
