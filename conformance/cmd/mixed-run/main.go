@@ -70,8 +70,7 @@ func run(sdks []string, kills int) error {
 		drivers = append(drivers, d)
 		for _, flavor := range d.Info.GetFlavors() {
 			c := client{d, sdk + "/" + flavor}
-			timeout := new(uint32(phaseTimeout.Milliseconds())) // a busy machine must not fail calls or expire sessions
-			open := &pb.Open{Client: c.name, Flavor: flavor, Endpoints: urls, Namespace: namespace, TtlMs: timeout, CallTimeoutMs: timeout}
+			open := &pb.Open{Client: c.name, Flavor: flavor, Endpoints: urls, Namespace: namespace}
 			if _, err := c.call(ctx, &pb.Command{Action: &pb.Command_Open{Open: open}}); err != nil {
 				return err
 			}
