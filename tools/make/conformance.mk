@@ -13,13 +13,16 @@ conformance-build: build
 .PHONY: conformance-drivers
 conformance-drivers: conformance-build python-setup java-driver ts-driver
 
-# Run the core, TLS, security and redirect cases with each SDK on one node, and then the mixed-language run.
+# Run the core cases with each SDK, and then the mixed-language run.
 .PHONY: conformance-test
 conformance-test: conformance-drivers
-	$(CONFORMANCE) --level core --pairs=false --out .cache/conformance
-	$(CONFORMANCE) --only '^tls/' --pairs=false --out .cache/conformance/tls
-	$(CONFORMANCE) --only '^(credentials|access|throttling|redirects)/' --pairs=false --jobs 12 --out .cache/conformance/security
+	$(CONFORMANCE) --level core --nodes min --pairs=false --out .cache/conformance/core
 	$(MIXED_RUN)
+
+# Run all other cases with each SDK.
+.PHONY: conformance-e2e
+conformance-e2e: conformance-drivers
+	$(CONFORMANCE) --min-level standard --nodes min --pairs=false --out .cache/conformance/other
 
 # Run all SDKs against one semaphore and one table of dining philosophers while killing leaders.
 MIXED_RUN := go run ./conformance/cmd/mixed-run -sdk $(CONFORMANCE_SDKS)

@@ -78,7 +78,7 @@ func runCommand(ctx context.Context, name string, args []string) (ok bool, err e
 
 // options are the flags of run and list.
 type options struct {
-	sdk, cmd, server, binary, root, level, only, skip, nodes, dir, known, out string
+	sdk, cmd, server, binary, root, level, minLevel, only, skip, nodes, dir, known, out string
 	scale                                                                     float64
 	jobs, repeat                                                              int
 	pairs                                                                     bool
@@ -93,9 +93,10 @@ func parseFlags(name string, args []string) (*options, error) {
 	f.StringVar(&o.binary, "binary", "", "path of the server binary (default: bin/holdfast under --root)")
 	f.StringVar(&o.root, "root", ".", "repository root, used to locate the server binary and the drivers")
 	f.StringVar(&o.level, "level", "full", "conformance level: core, standard or full")
+	f.StringVar(&o.minLevel, "min-level", "core", "skip the cases of the levels below this one")
 	f.StringVar(&o.only, "only", "", "select only cases whose ID (area/name) matches `regexp`")
 	f.StringVar(&o.skip, "skip", "", "skip cases whose ID (area/name) matches `regexp`")
-	f.StringVar(&o.nodes, "nodes", "1", "cluster sizes to test: 1, 3, or 1,3 for both")
+	f.StringVar(&o.nodes, "nodes", "1", "cluster sizes to test: 1, 3, 1,3 for both, or min for the smallest that each case supports")
 	f.StringVar(&o.dir, "cases", "", "load cases from `directory` instead of using the built-in cases")
 	f.StringVar(&o.known, "known-failing", "", "load known-failure lists from `directory` instead of using the built-in lists")
 	f.StringVar(&o.out, "out", "", "write junit.xml, results.json and index.html to `directory`")
@@ -130,16 +131,21 @@ func (o *options) cases() ([]*scenario.Case, error) {
 	if err != nil {
 		return nil, err
 	}
+	minLevel := slices.Index(scenario.Levels, o.minLevel)
+	if minLevel < 0 {
+		return nil, fmt.Errorf("invalid --min-level %q: must be one of %s", o.minLevel, strings.Join(scenario.Levels, ", "))
+	}
 	maxLevel := slices.Index(scenario.Levels, o.level)
 	if maxLevel < 0 {
 		return nil, fmt.Errorf("invalid --level %q: must be one of %s", o.level, strings.Join(scenario.Levels, ", "))
 	}
 	selected := slices.DeleteFunc(all, func(c *scenario.Case) bool {
-		return slices.Index(scenario.Levels, c.Level) > maxLevel || !only.MatchString(c.ID()) ||
+		level := slices.Index(scenario.Levels, c.Level)
+		return level < minLevel || level > maxLevel || !only.MatchString(c.ID()) ||
 			o.skip != "" && skip.MatchString(c.ID())
 	})
 	if len(selected) == 0 {
-		return nil, fmt.Errorf("no cases match --level, --only and --skip")
+		return nil, fmt.Errorf("no cases match --level, --min-level, --only and --skip")
 	}
 	return selected, nil
 }
@@ -166,8 +172,10 @@ func (o *options) run(ctx context.Context, cases []*scenario.Case) (bool, error)
 			cfg.Nodes = append(cfg.Nodes, 1)
 		case "3":
 			cfg.Nodes = append(cfg.Nodes, 3)
+		case "min":
+			cfg.Nodes, cfg.FirstSizeOnly = []int{1, 3}, true
 		default:
-			return false, fmt.Errorf("invalid --nodes %q: must be 1, 3, or 1,3", o.nodes)
+			return false, fmt.Errorf("invalid --nodes %q: must be 1, 3, 1,3 or min", o.nodes)
 		}
 	}
 	if err := o.configureDrivers(&cfg); err != nil {

@@ -25,6 +25,9 @@ func TestFlagsSelectCases(t *testing.T) {
 	if all <= standard || standard <= core || core < 50 {
 		t.Errorf("got %d full, %d standard and %d core cases, want full > standard > core >= 50", all, standard, core)
 	}
+	if rest := count("--min-level", "standard"); rest != all-core {
+		t.Errorf("got %d cases above the core level, want %d", rest, all-core)
+	}
 	only := count("--only", "^wait/")
 	if without := count("--skip", "^wait/"); only == 0 || only+without != all {
 		t.Errorf("--only selected %d cases and --skip %d, want a total of %d", only, without, all)

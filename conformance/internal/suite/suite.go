@@ -25,6 +25,7 @@ type Config struct {
 	Cases         []*scenario.Case
 	SDKs          map[string][]string // driver command line by SDK name
 	Nodes         []int               // cluster sizes: 1, 3 or both
+	FirstSizeOnly bool                // run a case only on the first of Nodes that it supports
 	Binary        string              // path of the server binary
 	Server        string              // base URL of an external server; overrides Binary
 	Scale         float64
@@ -219,6 +220,9 @@ func (r *runner) plan() plan {
 						group = &groups.disruptive
 					}
 					*group = append(*group, newCaseRun(c, nodes, assignment))
+				}
+				if r.cfg.FirstSizeOnly {
+					break
 				}
 				pairs = false // testing SDK pairs on one cluster size is enough
 			}
