@@ -14,7 +14,8 @@ server-test:
 # Results are not cached, because Go does not know that they depend on the server binary.
 # The 28 floods of TestMemoryStaysBounded take several minutes, so they run apart from the rest of their package.
 .PHONY: server-e2e
-server-e2e: seaweedfs
+server-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
+server-e2e: build seaweedfs
 	$(GO_TEST) -count=1 -skip TestMemoryStaysBounded $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./open ./server/test/security/tenants
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./secure ./server/test/security/tenants

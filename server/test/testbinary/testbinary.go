@@ -11,8 +11,14 @@ import (
 )
 
 // Main builds the executable, stores its location in path, runs the tests and removes it. Call it
-// from TestMain. It panics if the build, which uses the given build tags, fails.
+// from TestMain. It panics if the build, which uses the given build tags, fails. Without tags, it uses
+// the executable in HOLDFAST_BIN instead if that is set.
 func Main(m *testing.M, path *string, tags ...string) {
+	*path = os.Getenv("HOLDFAST_BIN")
+	if *path != "" && len(tags) == 0 {
+		m.Run()
+		return
+	}
 	dir, err := os.MkdirTemp("", "holdfast-binary")
 	if err != nil {
 		panic(err)
