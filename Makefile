@@ -64,15 +64,29 @@ test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java
 lint: ## Run all linters, and check documents, generated files and API compatibility.
 	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test generate-check)
 
+E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e \
+             integrations-python integrations-postgres
+
 .PHONY: e2e
-e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, and the drill. Requires the programs in .ci/run.
-	@+$(call run-steps,2,chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e integrations-python integrations-postgres)
+e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.
+	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e)
 
 ## Longer runs
 
 ONLY     ?= .
 COMMANDS ?= 10000000
 MINUTES  ?= 60
+
+RELEASE_STEPS := ci race conformance mutants model fuzz chaos chaos-moves drill deploy-test
+
+.PHONY: release-check
+release-check: ## Run CI and the longer tests in sequence (hours). A second run at the same commit skips what has passed.
+	@test -z "$$(git status --porcelain)" || { echo "commit your changes first: the results are recorded by commit" >&2; exit 1; }
+	@tools/make/step.sh resume .cache/release-check/$$(git rev-parse --short HEAD) $(RELEASE_STEPS)
+
+.PHONY: ci
+ci:
+	.ci/run
 
 .PHONY: deploy-test
 deploy-test: ## Test the packages, image, Helm chart, AWS module, proxies and documentation site. Requires Linux and root.

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # step.sh run NAME COMMAND...  runs COMMAND, records its result, and then prints its output.
 # step.sh summary NAME...      prints the recorded results and fails unless all of them passed.
+# step.sh resume DIR NAME...   makes each target that has not yet passed according to DIR, and prints the summary.
 set -euo pipefail
 logs=.cache/logs
 
 run() {
 	local name=$1 result=PASS
 	shift
-	mkdir -p $logs
+	mkdir -p "$logs"
+	SECONDS=0
 	echo "=== RUN  $name (output: $logs/$name.log)"
 	"$@" > "$logs/$name.log" 2>&1 || result=FAIL
 	echo "$result $SECONDS" > "$logs/$name.result"
@@ -29,6 +31,16 @@ summary() {
 	done
 	echo "$passed of $# steps passed"
 	[[ $passed == "$#" ]]
+}
+
+resume() {
+	local name
+	logs=$1
+	shift
+	for name in "$@"; do
+		grep -qs '^PASS' "$logs/$name.result" || run "$name" "${MAKE:-make}" "$name"
+	done
+	summary "$@"
 }
 
 "$@"

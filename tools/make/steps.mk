@@ -25,3 +25,4 @@ step-console-e2e: build
 # The conformance cases have real-time deadlines and use all CPUs, so they run after the other suites.
 .SECONDEXPANSION:
 step-conformance-test: conformance-drivers | $$(addprefix step-,$$(addsuffix -test,$$(filter-out conformance,$$(SUITE))))
+step-conformance-e2e: conformance-drivers | $$(addprefix step-,$$(E2E_STEPS))

@@ -1,0 +1,2 @@
+// Package steps tests tools/make/step.sh.
+package steps
