@@ -1,8 +1,9 @@
-"""Imports, including type-only ones, must follow the layers in DESIGN.md."""
+"""Imports, including type-only ones, must follow the layers in DESIGN.md and form no cycle."""
 
 from __future__ import annotations
 
 import ast
+from graphlib import TopologicalSorter
 from importlib.util import resolve_name
 from pathlib import Path
 
@@ -45,6 +46,21 @@ def test_no_module_imports_a_higher_layer() -> None:
         layer = path.relative_to(PACKAGE).with_suffix("").parts[0]
         for name in imports(path):
             assert name[0] in LAYERS[LAYERS.index(layer) :], f"{path} imports {'.'.join(name)}"
+
+
+def source_of(name: list[str]) -> Path:
+    """Return the file that defines a name from `imports`."""
+    path = PACKAGE.joinpath(*name)
+    for source in (path / "__init__.py", path.with_suffix(".py")):
+        if name and source.is_file():
+            return source
+    return source_of(name[:-1] or ["__init__"])
+
+
+def test_there_is_no_import_cycle() -> None:
+    graph = {path: {source_of(name) for name in imports(path)} for path in PACKAGE.rglob("*.py")}
+    assert PACKAGE / "_session" / "batch.py" in graph[PACKAGE / "_session" / "session.py"]
+    TopologicalSorter(graph).prepare()  # Raises CycleError, which lists the files of a cycle.
 
 
 def test_session_state_does_not_import_session_logic() -> None:

@@ -16,9 +16,8 @@ from ._api.client import Client
 from ._api.declaration import Declaration
 from ._api.detached import Detached
 from ._api.election import AsyncElection, Election
-from ._api.lock import Handle, Lock, LockContext, Signal
+from ._api.lock import Handle, Lock, LockContext, RLock, Signal
 from ._api.options import Cancel
-from ._api.rlock import RLock
 from ._api.scope import Owner
 from ._api.stats import (
     DurationStats,

@@ -27,8 +27,9 @@ from .declaration import current_declaration
 from .exit import stop_if_exiting
 from .handle import await_result, response_timeout
 from .options import Options
+from .ownership import parents, resolve_owner
 from .run import current_run
-from .scope import Owner, parents, resolve_owner
+from .scope import Owner
 
 
 async def acquire(

@@ -25,7 +25,8 @@ from .._session.state import HandleState, Op
 from .._types import Mode
 from .core import Core
 from .options import Options
-from .scope import current_caller, enclosing, parents
+from .ownership import parents
+from .scope import current_caller, enclosing
 
 MIN_RELEASE_TIMEOUT = 5.0  # seconds
 

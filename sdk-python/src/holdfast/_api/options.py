@@ -8,19 +8,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from numbers import Real
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from .._errors import InvalidArgumentError
 from .._runtime.clock import Clock, system_clock
 from .._runtime.engine import Latch
 from .._session.requests import RequestOptions
+from .._session.state import HandleState
 from .._transport.credentials import TLSFiles
 from .._transport.token_sources import FilePath, TokenCallback
 from .._transport.transport import STREAM_IDLE_TIMEOUT
-
-if TYPE_CHECKING:
-    from .base import HandleBase
-    from .scope import Owner
+from .scope import Owner
 
 DEFAULT_TTL = 30.0
 DEFAULT_CALL_TIMEOUT = 10.0
@@ -100,6 +98,17 @@ class Config:
     stream_idle_timeout: float = STREAM_IDLE_TIMEOUT
 
 
+class ParentHandle(Protocol):
+    """The members of `HandleBase` that an acquire reads from its `parent`."""
+
+    _state: HandleState
+
+    @property
+    def _core(self) -> object: ...
+    @property
+    def owner(self) -> Owner: ...
+
+
 @dataclass(frozen=True)
 class Options(RequestOptions):
     """The options of an acquire; see `AcquireOptions`."""
@@ -107,7 +116,7 @@ class Options(RequestOptions):
     reentrant: bool = True
     cancel: Cancel | None = None
     owner: Owner | None = None
-    parent: HandleBase | None = None
+    parent: ParentHandle | None = None
 
     @staticmethod
     def from_kwargs(kwargs: Mapping[str, Any]) -> Options:

@@ -1,4 +1,4 @@
-"""Chooses the owner and the parents of an acquire (HF-11.5).
+"""Owners, and the `with` blocks that enclose a caller (HF-11.5).
 
     async with client.lock("job"):               # owner 1: this task
         await asyncio.gather(step(), step())     # owners 2 and 3, each with the parent "job"
@@ -14,19 +14,10 @@ import functools
 import gc
 import weakref
 from contextvars import Context, ContextVar
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from .._errors import InvalidArgumentError
-from .._names import overlap
 from .._runtime.threads import current_thread
-from .._types import Claim
-
-if TYPE_CHECKING:
-    from .._session.state import HandleState, Hold, OwnerState
-    from .core import Core
-    from .options import Options
-
-MAX_PARENTS = 256
+from .._session.state import HandleState
 
 
 class Identity:
@@ -123,45 +114,3 @@ def enclosing(caller: Caller) -> tuple[HandleState, ...]:
     context = caller.context()
     blocks = [b for b in _open_blocks() if b.caller is caller or b.caller.context() is not context]
     return tuple([state for b in blocks for state in (*b.parents, b.state) if state.active])
-
-
-def resolve_owner(core: Core, opts: Options) -> Owner:
-    """Return the owner that the options select for an acquire by the caller."""
-    owner = Owner()
-    if not opts.reentrant:
-        return owner
-    if opts.owner is not None:
-        if not isinstance(opts.owner, Owner):
-            raise InvalidArgumentError("owner: must be a holdfast.Owner", field="owner")
-        if opts.parent is not None:
-            raise InvalidArgumentError("parent: cannot be combined with owner", field="parent")
-        return opts.owner
-    if opts.parent is not None:
-        if not hasattr(opts.parent, "_state") or opts.parent._core is not core:
-            raise InvalidArgumentError("parent: must be a handle of this client", field="parent")
-        owner._enclosing = tuple(
-            state for state in (*opts.parent.owner._enclosing, opts.parent._state) if state.active
-        )
-        return owner
-    caller = current_caller()
-    owner._identity, owner._enclosing = caller, enclosing(caller)
-    return owner
-
-
-def parents(
-    scopes: tuple[HandleState, ...], owner_state: OwnerState, claims: tuple[Claim, ...]
-) -> list[Hold]:
-    """Return the grants that a request lists as its parents (HF-5.4)."""
-    with owner_state.session.lock:
-        handles = [
-            state for state in scopes if state.hold.session is owner_state.session and state.active
-        ]
-        for state in handles:
-            state.note_thread()
-        holds = dict.fromkeys([state.hold for state in reversed(handles)])
-        found = [hold for hold in holds if hold.owner is not owner_state and hold.check() is None]
-    if len(found) <= MAX_PARENTS:
-        return found
-    # Overlapping grants are never omitted: the request would hang instead of being rejected.
-    overlapping = [hold for hold in found if overlap(hold.claims, claims)]
-    return list(dict.fromkeys(overlapping + found))[: max(MAX_PARENTS, len(overlapping))]

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .._errors import (
     HoldfastError,
@@ -34,11 +34,9 @@ from .._protoconv import error_from_proto
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
 from .._transport.transport import CallPolicy, Timing
-from .downgrade import is_upgrade
+from .control import SessionControl
+from .downgrade import DowngradeTracker, is_upgrade
 from .state import Op, OpKind
-
-if TYPE_CHECKING:
-    from .session import Session
 
 MAX_IN_FLIGHT = 2  # batches per session
 MIN_SECOND_BATCH_OPS = 32  # operations needed to send a second batch immediately
@@ -52,10 +50,40 @@ BYPASS_BREAKER = {OpKind.RELEASE, OpKind.RENEW, OpKind.CANCEL}
 CLEANUP_OPS = {OpKind.RELEASE, OpKind.CANCEL}
 
 
+class _Listener(Protocol):
+    """The methods of `EventListener` that the batcher uses."""
+
+    def move_if_waiting(self) -> None: ...
+    def will_deliver_outcome(self, op: Op) -> bool: ...
+
+
+class _Outcomes(Protocol):
+    """The method of `OutcomeHandler` that the batcher uses."""
+
+    def on_result(self, op: Op, result: Any) -> None: ...
+
+
+class _Orphans(Protocol):
+    """The method of `OrphanReaper` that the batcher uses."""
+
+    def start(self) -> None: ...
+
+
+class _Session(SessionControl, Protocol):
+    @property
+    def downgrades(self) -> DowngradeTracker: ...
+    @property
+    def listener(self) -> _Listener: ...
+    @property
+    def outcomes(self) -> _Outcomes: ...
+    @property
+    def orphans(self) -> _Orphans: ...
+
+
 class Batcher:
     """Tracks a session's operations from submission to their final result."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: _Session) -> None:
         self._session = session
         self._retry_queue: list[Op] = []  # retries and cancels, which are sent first
         self._new_queue: list[Op] = []  # operations that have no request ID yet

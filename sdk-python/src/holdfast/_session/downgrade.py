@@ -13,14 +13,11 @@ abandoned upgrade is rolled back.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from .._protoconv import mode_from_proto
 from .._runtime.engine import Latch
 from .state import Op
-
-if TYPE_CHECKING:
-    from .session import Session
 
 
 def is_downgrade(op: Op) -> bool:
@@ -39,11 +36,19 @@ class Downgrade:
     last_request_id: int = 0  # once `op` is final: the highest request ID that may precede it
 
 
+class _RequestIDs(Protocol):
+    """The members of `Batcher` that the tracker uses."""
+
+    last_id: int
+
+    def acked(self) -> int: ...
+
+
 class DowngradeTracker:
     """Tracks the latest downgrade of each grant. Guarded by the session lock."""
 
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, batcher: _RequestIDs) -> None:
+        self._batcher = batcher
         self._by_grant: dict[int, Downgrade] = {}
 
     def start(self, op: Op) -> None:
@@ -56,10 +61,10 @@ class DowngradeTracker:
         assert op.hold is not None
         ended = self._by_grant.get(op.hold.id)
         if ended is not None and ended.op is op:
-            ended.last_request_id = self._session.batcher.last_id
+            ended.last_request_id = self._batcher.last_id
         while self._by_grant:
             grant_id, oldest = next(iter(self._by_grant.items()))
-            if not oldest.op.final or oldest.last_request_id > self._session.batcher.acked():
+            if not oldest.op.final or oldest.last_request_id > self._batcher.acked():
                 break
             del self._by_grant[grant_id]
 

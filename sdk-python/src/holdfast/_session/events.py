@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .._errors import CompactedError, HoldfastError, LostError
 from .._gen.holdfast.v1 import lock_pb, session_pb, types_pb
@@ -25,21 +25,27 @@ from .._protoconv import enum_name, lost_reason_from_proto
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
 from .._transport.transport import CallPolicy
+from .batch import Batcher
+from .control import SessionControl
+from .outcome import OutcomeHandler
 from .requests import renew_op
-from .state import Hold
-
-if TYPE_CHECKING:
-    from .session import Session
-    from .state import Op
+from .state import Hold, Op
 
 # STALE_REQUEST responses after which a request stops waiting for an event that may never come.
 MAX_STALE_RESPONSES = 10
 
 
+class _Session(SessionControl, Protocol):
+    @property
+    def batcher(self) -> Batcher: ...
+    @property
+    def outcomes(self) -> OutcomeHandler: ...
+
+
 class EventListener:
     """Reads the events of one session."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: _Session) -> None:
         self._session = session
         self.started = False  # whether any stream has delivered an event
         self.start_index = 0  # events after this log index are delivered without gaps

@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import random
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .._errors import HoldfastError
 from .._gen.holdfast.v1 import session_pb
 from .._transport.endpoint import Stubs
 from .._transport.retry import backoff
 from .._transport.transport import ATTEMPT_TIMEOUT, CallPolicy
-
-if TYPE_CHECKING:
-    from .session import Session
+from .batch import Batcher
+from .control import SessionControl
+from .events import EventListener
 
 MAX_SLEEP = 1.0  # seconds
+
+
+class _Session(SessionControl, Protocol):
+    @property
+    def batcher(self) -> Batcher: ...
+    @property
+    def listener(self) -> EventListener: ...
 
 
 class KeepAlive:
@@ -24,7 +31,7 @@ class KeepAlive:
     After a failure it retries within a tenth of the TTL.
     """
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: _Session) -> None:
         self._session = session
         self.last_error: HoldfastError | None = None  # of the latest renewal
 

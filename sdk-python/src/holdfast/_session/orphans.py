@@ -9,21 +9,28 @@ grants.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from .._errors import HoldfastError
+from .batch import Batcher
+from .control import SessionControl
+from .events import EventListener
 from .state import Op, OpKind, OwnerState, release_op
 
-if TYPE_CHECKING:
-    from .session import Session
-
 SCAN_INTERVAL = 1.0  # seconds
+
+
+class _Session(SessionControl, Protocol):
+    @property
+    def batcher(self) -> Batcher: ...
+    @property
+    def listener(self) -> EventListener: ...
 
 
 class OrphanReaper:
     """Releases the orphaned grants of one session."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: _Session) -> None:
         self._session = session
         self._running = False
 

@@ -2,25 +2,42 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1.session_pb import SessionEventKind
 from .._gen.holdfast.v1.types_pb import Grant, Outcome
 from .._protoconv import blockers_from_proto, cycle_from_proto, enum_name, lost_reason_from_proto
 from .._types import REDACTED_NAME, CycleStep, Mode
-from .downgrade import is_upgrade
+from .batch import Batcher
+from .control import SessionControl
+from .downgrade import DowngradeTracker, is_upgrade
 from .requests import RequestOptions, convert_op
 from .state import Hold, Op, OpKind, release_op
 
-if TYPE_CHECKING:
-    from .session import Session
+
+class _Listener(Protocol):
+    """The members of `EventListener` that the outcome handler uses."""
+
+    started: bool
+    start_index: int
+
+    def verify(self, hold: Hold) -> None: ...
+
+
+class _Session(SessionControl, Protocol):
+    @property
+    def batcher(self) -> Batcher: ...
+    @property
+    def downgrades(self) -> DowngradeTracker: ...
+    @property
+    def listener(self) -> _Listener: ...
 
 
 class OutcomeHandler:
     """Processes the results of one session. All methods require the session lock."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: _Session) -> None:
         self._session = session
 
     def on_result(self, op: Op, result: Any) -> None:

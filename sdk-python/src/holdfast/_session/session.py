@@ -112,7 +112,7 @@ class Session:
 
         self._tasks: set[asyncio.Task[Any]] = set()
         self.batcher = Batcher(self)
-        self.downgrades = DowngradeTracker(self)
+        self.downgrades = DowngradeTracker(self.batcher)
         self.outcomes = OutcomeHandler(self)
         self.listener = EventListener(self)
         self.orphans = OrphanReaper(self)

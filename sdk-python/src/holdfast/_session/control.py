@@ -1,0 +1,36 @@
+"""The part of a session that all of its components use.
+
+`Session` imports its components, so they cannot import it. Each one extends `SessionControl` with
+the other components that it calls.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Coroutine
+from typing import Any, Protocol
+
+from .._errors import HoldfastError
+from .._gen.holdfast.v1 import session_pb, types_pb
+from .._transport.transport import Timing, Transport
+from .state import Hold, SessionContext
+
+
+class SessionControl(SessionContext, Protocol):
+    """The members are documented in `Session`."""
+
+    transport: Transport
+    namespace: str
+    ttl: int
+    rtt: int
+    renewed_at: int
+    early_events: dict[int, session_pb.EventsResponse]
+    awaiting_loss_event: weakref.WeakValueDictionary[int, Hold]
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None: ...
+    def update_anchor(
+        self, timing: Timing, stamp: types_pb.Stamp | None, deadlines: types_pb.Deadlines | None
+    ) -> None: ...
+    def check_epoch(self, ref: types_pb.ClusterRef | None) -> None: ...
+    def handle_error(self, e: HoldfastError) -> None: ...
+    def ended_by_server(self, ended: str, detail: str) -> None: ...
