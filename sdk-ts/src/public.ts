@@ -5,25 +5,21 @@ export type { Declaration } from "./api/declaration.js";
 export type { Election } from "./api/election.js";
 export { HoldfastError, LostError } from "./errors.js";
 export type { LostReason, Reason } from "./errors.js";
-export { LostEvent } from "./api/handle.js";
-export type { Handle, HandleEvents } from "./api/handle.js";
-export type { Lock } from "./api/lock.js";
+export { LostEvent } from "./api/handle_events.js";
+export type { HandleEvents } from "./api/handle_events.js";
+export type { AcquireOptions, ConvertOptions, Handle, Lock, Owner, RenewOptions } from "./api/interfaces.js";
 export type { Logger } from "./logger.js";
 export { escapeSegment } from "./names.js";
 export type {
-  AcquireOptions,
   CampaignOptions,
   ClientOptions,
-  ConvertOptions,
   DetachedOptions,
   ListOptions,
   ReadOptions,
-  RenewOptions,
   SemaphoreOptions,
   StatsOptions,
   WatchOptions,
 } from "./api/options.js";
-export type { Owner } from "./api/owner.js";
 export type {
   DurationStats,
   HolderStats,

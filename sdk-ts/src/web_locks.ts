@@ -5,7 +5,7 @@
  * @module
  */
 import type { Client } from "./api/client.js";
-import type { Handle } from "./api/handle.js";
+import type { Handle } from "./api/interfaces.js";
 import { HoldfastError } from "./errors.js";
 import { escapeSegment } from "./names.js";
 import { onAbort, sleep } from "./platform/abort.js";

@@ -34,17 +34,17 @@ function layerOf(file: string): number {
   return layer;
 }
 
-/** Returns every file that `roots` load at run time, and fails if it finds a cycle. */
-function loadedBy(roots: string[]): Set<string> {
-  const loaded = new Set<string>();
+/** Returns every file that `roots` import directly or indirectly, and fails if it finds a cycle. */
+function reachableFrom(roots: string[], kind: "all" | "runtime"): Set<string> {
+  const reached = new Set<string>();
   const visit = (file: string, stack: string[]): void => {
     assert.ok(!stack.includes(file), `import cycle: ${[...stack, file].join(" -> ")}`);
-    if (loaded.has(file)) return;
-    for (const target of localImportsOf(file, "runtime")) visit(target, [...stack, file]);
-    loaded.add(file);
+    if (reached.has(file)) return;
+    for (const target of localImportsOf(file, kind)) visit(target, [...stack, file]);
+    reached.add(file);
   };
   for (const root of roots) visit(root, []);
-  return loaded;
+  return reached;
 }
 
 test("no module imports a value or type from a higher layer", () => {
@@ -55,8 +55,8 @@ test("no module imports a value or type from a higher layer", () => {
   }
 });
 
-test("there is no run-time import cycle", () => {
-  assert.equal(loadedBy(files).size, files.length);
+test("there is no import cycle, even of types", () => {
+  assert.equal(reachableFrom(files, "all").size, files.length);
 });
 
 test("session state does not import the session's components", () => {
@@ -67,7 +67,7 @@ test("session state does not import the session's components", () => {
 });
 
 test("the web entry point loads no Node module", () => {
-  const loaded = loadedBy(["web.ts", "web_locks.ts"]);
+  const loaded = reachableFrom(["web.ts", "web_locks.ts"], "runtime");
   assert.ok(loaded.has("transport/transport.ts"));
   for (const file of loaded) {
     for (const name of importsOf(file, "runtime"))

@@ -10,9 +10,9 @@ import type { Core } from "./core.js";
 import { Declaration } from "./declaration.js";
 import * as detached from "./detached.js";
 import { Election } from "./election.js";
-import { Lock } from "./lock.js";
+import type { AcquireOptions, Lock, Owner } from "./interfaces.js";
+import { isLock, LockImpl } from "./lock.js";
 import {
-  type AcquireOptions,
   type CampaignOptions,
   checkMode,
   type DetachedOptions,
@@ -23,7 +23,7 @@ import {
   type StatsOptions,
   type WatchOptions,
 } from "./options.js";
-import { Owner } from "./owner.js";
+import { OwnerImpl } from "./owner.js";
 import * as reads from "./reads.js";
 import { run } from "./run.js";
 import * as schemas from "./schemas.js";
@@ -48,7 +48,7 @@ export class Client implements AsyncDisposable {
 
   /** Returns an exclusive `Lock` for `name` without contacting the server. `defaults` apply to each of its acquires. */
   lock(name: string, defaults: AcquireOptions = {}): Lock {
-    return new Lock(this.core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
+    return new LockImpl(this.core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
   }
 
   /**
@@ -60,7 +60,7 @@ export class Client implements AsyncDisposable {
   semaphore(name: string, options: SemaphoreOptions = {}): Lock {
     const { permits, take = 1, ...defaults } = checkOptions(options, schemas.SEMAPHORE);
     const claim: Claim = { name, mode: "intention-exclusive", take, ...(permits !== undefined && { permits }) };
-    return new Lock(this.core, [claim], defaults);
+    return new LockImpl(this.core, [claim], defaults);
   }
 
   /**
@@ -71,7 +71,7 @@ export class Client implements AsyncDisposable {
    * permits that the job may need. An acquire of anything else throws `DECLARATION_VIOLATED`.
    */
   declare(locks: readonly (string | Claim | Lock)[]): Declaration {
-    return new Declaration(this.core, this.lockAll(locks).claims);
+    return new Declaration(this.core.declared, this.lockAll(locks).claims);
   }
 
   /**
@@ -83,18 +83,18 @@ export class Client implements AsyncDisposable {
     checkValue("locks", locks, ARRAY);
     const claims = locks.flatMap((lock): readonly Claim[] => {
       if (typeof lock === "string") return [{ name: lock, mode: "exclusive" }];
-      if (lock instanceof Lock) return lock.claims;
+      if (isLock(lock)) return lock.claims;
       checkValue("locks", lock, { ...OBJECT, expected: "a name, a claim or a Lock" });
       checkOptions(lock, schemas.CLAIM);
       return [{ ...lock, mode: checkMode(lock.mode) }];
     });
-    const lockDefaults = locks.map((lock) => (lock instanceof Lock ? lock.defaults : {}));
-    return new Lock(this.core, claims, mergeOptions(...lockDefaults, checkOptions(defaults, schemas.ACQUIRE)));
+    const lockDefaults = locks.map((lock) => (isLock(lock) ? lock.defaults : {}));
+    return new LockImpl(this.core, claims, mergeOptions(...lockDefaults, checkOptions(defaults, schemas.ACQUIRE)));
   }
 
   /** Returns a new explicit owner without parents. Acquires that name it share its locks (HF-11.5). */
   owner(): Owner {
-    return new Owner(this.core);
+    return new OwnerImpl(this.core);
   }
 
   /**
@@ -123,7 +123,7 @@ export class Client implements AsyncDisposable {
    * renewed. If the grant races with a cancellation, it remains held until it expires.
    */
   async acquireDetached(lock: Lock | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
-    const { claims, defaults } = lock instanceof Lock ? lock : this.lock(lock);
+    const { claims, defaults } = isLock(lock) ? lock : this.lock(lock);
     for (const source of [defaults, options]) checkOptions<DetachedOptions>(source, schemas.DETACHED);
     return await detached.acquire(this.core, claims, mergeOptions<DetachedOptions>(defaults, options));
   }

@@ -11,9 +11,9 @@ import { Deadline, raceAbort, sleep } from "../platform/abort.js";
 import { type AsyncContext, newNonce, type Platform } from "../platform/platform.js";
 import { ProcessRef } from "../platform/timers.js";
 import { durationToProto } from "../protoconv.js";
-import { isDowngrade } from "../session/downgrade.js";
+import { isDowngrade, isUpgrade } from "../session/downgrade.js";
 import { SessionOpener } from "../session/opener.js";
-import { attachBlockers, isUpgrade } from "../session/outcome.js";
+import { attachBlockers } from "../session/outcome.js";
 import { acquireOp, convertOp, renewOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
 import type { Hold, Op, SessionView } from "../session/state.js";
@@ -27,21 +27,13 @@ import { Router } from "../transport/router.js";
 import { Transport } from "../transport/transport.js";
 import { RedirectPolicy } from "../transport/trust.js";
 import { type Claim, formatClaims, type Mode } from "../types.js";
-import { type DeclarationScope, implicitDeclaration } from "./declaration.js";
-import { Handle } from "./handle.js";
-import {
-  type AcquireOptions,
-  type Config,
-  type ConvertOptions,
-  type RenewOptions,
-  requestTimeout,
-  resolveWait,
-  shortTtlWarning,
-  type WaitParams,
-} from "./options.js";
-import type { Owner } from "./owner.js";
-import { conversionParents, parentGrants, resolveOwner } from "./ownership.js";
-import type { AcquireForm, Scope } from "./scope.js";
+import type { DeclarationScope } from "./declaration.js";
+import { HandleImpl } from "./handle.js";
+import type { AcquireForm } from "./identity.js";
+import type { AcquireOptions, ConvertOptions, Handle, Owner, RenewOptions } from "./interfaces.js";
+import { type Config, requestTimeout, resolveWait, shortTtlWarning, type WaitParams } from "./options.js";
+import { conversionParents, implicitDeclaration, parentGrants, resolveOwner } from "./ownership.js";
+import type { Scope } from "./scope.js";
 import { acrossMoves, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
@@ -263,7 +255,7 @@ export class Core {
   async acquire(claims: readonly Claim[], options: AcquireOptions, form: AcquireForm = "plain"): Promise<Handle> {
     if (claims.length === 0) throw invalidArgument("claims", "a lock needs at least one name");
     const { owner, enclosing } = resolveOwner(this, claims, options, form);
-    const declaration = options.declaration ?? implicitDeclaration(this, owner);
+    const declaration = options.declaration ?? implicitDeclaration(this.declared, owner);
     const wait = resolveWait({ ...options, declaration });
     for (const outer of enclosing) outer.check();
     const { attempt, identity } = owner;
@@ -284,7 +276,7 @@ export class Core {
       throw e;
     }
     span?.end({ token: hold.token });
-    const handle = new Handle(this, hold, owner, { claims, form }, enclosing);
+    const handle: Handle = new HandleImpl(this, hold, owner, { claims, form }, enclosing);
     handle.span = span?.hold?.(hold.id);
     handle.declaration = declaration;
     hold.used ||= attempt?.signal.aborted !== true;

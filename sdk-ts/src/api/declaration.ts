@@ -1,9 +1,7 @@
 /** Declared claims, with which the server avoids deadlocks between jobs (HF-11.28). */
-import { newNonce } from "../platform/platform.js";
+import { type AsyncContext, newNonce } from "../platform/platform.js";
 import type { Claim } from "../types.js";
 import { checkValue, FUNCTION } from "../validate.js";
-import type { Core } from "./core.js";
-import type { Owner } from "./owner.js";
 
 /** One call of `Declaration.run`. Timers and promises that it left behind still carry it after it has ended. */
 export interface DeclarationScope {
@@ -23,7 +21,7 @@ export class Declaration {
 
   /** @internal */
   constructor(
-    private readonly core: Core,
+    private readonly context: AsyncContext<DeclarationScope>,
     /** The declared names, with their modes and permits. */
     readonly claims: readonly Claim[],
   ) {}
@@ -34,17 +32,11 @@ export class Declaration {
    */
   async run<T>(fn: () => T | Promise<T>): Promise<T> {
     checkValue("fn", fn, FUNCTION);
-    const scope: DeclarationScope = { declaration: this.core.declared.get()?.declaration ?? this };
+    const scope: DeclarationScope = { declaration: this.context.get()?.declaration ?? this };
     try {
-      return await this.core.declared.run(scope, fn);
+      return await this.context.run(scope, fn);
     } finally {
       scope.declaration = undefined;
     }
   }
-}
-
-/** Returns the declaration of an acquire that names none: that of its parents, or else of the enclosing `run`. */
-export function implicitDeclaration(core: Core, owner: Owner): Declaration | undefined {
-  const parent = owner.parents.find((handle) => handle.declaration !== undefined && !handle.released);
-  return parent?.declaration ?? core.declared.get()?.declaration;
 }

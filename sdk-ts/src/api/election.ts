@@ -2,7 +2,7 @@
 import type { Leader } from "../types.js";
 import { checkOptions, checkValue, STRING } from "../validate.js";
 import type { Core } from "./core.js";
-import type { Handle } from "./handle.js";
+import type { Handle } from "./interfaces.js";
 import { type CampaignOptions, mergeOptions, type ReadOptions } from "./options.js";
 import * as reads from "./reads.js";
 import * as schemas from "./schemas.js";

@@ -3,10 +3,8 @@ import { HoldfastError, invalidArgument } from "../errors.js";
 import type { Logger } from "../logger.js";
 import type { AcquireParams } from "../session/requests.js";
 import type { Telemetry } from "../telemetry.js";
-import { type AuthTokenProvider, type DeadlockAction, type Mode, MODES } from "../types.js";
-import type { Declaration } from "./declaration.js";
-import type { Handle } from "./handle.js";
-import type { Owner } from "./owner.js";
+import { type AuthTokenProvider, type Mode, MODES } from "../types.js";
+import type { AcquireOptions } from "./interfaces.js";
 
 const DEFAULT_TTL_MS = 30_000;
 /** A session with a shorter TTL may expire during a leader failover. */
@@ -64,55 +62,12 @@ export interface ClientOptions {
   telemetry?: Telemetry | undefined;
 }
 
-/** Options for acquiring a lock. Durations are in milliseconds. */
-export interface AcquireOptions extends ConvertOptions {
-  /** Makes the grant expire after this time unless `handle.renew()` is called. Default: no lease. */
-  leaseMs?: number | undefined;
-  /** Makes the grant expire after this time regardless of renewals. Default: no limit. */
-  maxHoldMs?: number | undefined;
-  /**
-   * Keeps the lock taken until this long after it was granted, even if it is released or its holder dies sooner;
-   * up to 30 days. Re-entry ignores it (HF-11.26). Default: 0.
-   */
-  minHoldMs?: number | undefined;
-  /** Dispatches `releaserequested` when another owner waits for the lock. Re-entry ignores it (HF-11.27). Default: false. */
-  notifyContention?: boolean | undefined;
-  /** Makes the acquire part of a declared job (HF-11.28). Default: that of its parents or the enclosing `Declaration.run`. */
-  declaration?: Declaration | undefined;
-  /** How long the names stay unavailable if the grant ends without a clean release, up to 60 s. Default: 0. */
-  lockDelayMs?: number | undefined;
-  /**
-   * If false, the acquire waits like an unrelated caller, even for the locks of its own scope. It overrides
-   * `owner` and `parent` (HF-11.5). Default: true.
-   */
-  reentrant?: boolean | undefined;
-  /** Text attached to the grant and returned by `getLock`, up to 4 KiB. Default: empty. */
-  metadata?: string | undefined;
-  /** Acquires with the same owner share its locks and do not exclude each other (HF-11.5). Default: none. */
-  owner?: Owner | undefined;
-  /**
-   * Acquires in a new child scope of this handle: the request does not wait for the handle or its parents, but
-   * does wait for its other children (HF-11.5). It cannot be combined with `owner`. Default: the enclosing
-   * `using` or `within` in Node, none in browsers.
-   */
-  parent?: Handle | undefined;
-}
-
 /** Options for `semaphore`. The inherited ones are defaults for its acquires. */
 export interface SemaphoreOptions extends AcquireOptions {
   /** The total number of permits, from 1 to 1,000,000. Default: the number that the lock policy sets for the name. */
   permits?: number | undefined;
   /** The number of permits that each acquire takes, all at once. Default: 1. */
   take?: number | undefined;
-}
-
-/** Options for `Handle.renew` (HF-11.26). */
-export interface RenewOptions {
-  /** Changes the duration of an existing lease, but never moves its deadline earlier. Default: unchanged. */
-  leaseMs?: number | undefined;
-  /** If positive, replaces the minimum hold with one that counts from now. Default: unchanged. */
-  minHoldMs?: number | undefined;
-  signal?: AbortSignal | undefined;
 }
 
 /** The options of a campaign, which is never reentrant. */
@@ -127,23 +82,6 @@ export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "parent"
    * a random nonce per request.
    */
   nonce?: string | undefined;
-}
-
-/** Options for a mode conversion. They also apply to acquires. */
-export interface ConvertOptions {
-  /** The maximum time to wait in the queue, up to 24 h. 0 means no waiting. Default: no limit. */
-  waitMs?: number | undefined;
-  /** The queue priority, from -100 to 100. Higher values are served first. Default: 0. */
-  priority?: number | undefined;
-  /** The action to take if this request is chosen as a deadlock victim. Default: `abort-wait`. */
-  onDeadlock?: DeadlockAction | undefined;
-  /**
-   * The handle of the inner scope that converts an outer lock. The conversion does not wait for it (HF-5.4).
-   * Default: the enclosing `using` or `within` in Node, none in browsers.
-   */
-  parent?: Handle | undefined;
-  /** Cancels the wait. The call rejects with `CANCELLED`, whose `cause` is the signal's reason. */
-  signal?: AbortSignal | undefined;
 }
 
 /** Options for read-only calls. */

@@ -1,13 +1,14 @@
-/** Chooses the owner and the parent grants of each request from its options and scope (HF-11.5). */
+/** Chooses the owner, parent grants and declaration of each request from its options and scope (HF-11.5). */
 import { invalidArgument } from "../errors.js";
 import { NameSet } from "../names.js";
+import type { AsyncContext } from "../platform/platform.js";
 import type { Hold } from "../session/state.js";
 import type { Claim } from "../types.js";
-import type { Core } from "./core.js";
-import type { Handle } from "./handle.js";
-import type { AcquireOptions } from "./options.js";
-import { type Identity, Owner } from "./owner.js";
-import { type AcquireForm, activeScope, enclosingHandles, type Scope, scopeOf } from "./scope.js";
+import type { Declaration, DeclarationScope } from "./declaration.js";
+import type { AcquireForm, Identity } from "./identity.js";
+import type { AcquireOptions, Handle, Owner } from "./interfaces.js";
+import { OwnerImpl } from "./owner.js";
+import { activeScope, enclosingHandles, type LockCore, type Scope, scopeOf } from "./scope.js";
 
 /** The server's limit on parent grants per request (HF-5.4). */
 const MAX_PARENTS = 256;
@@ -22,7 +23,7 @@ function innermostHandle(innermost: Scope | undefined): Handle | undefined {
 
 /** Chooses the owner of an acquire. The loss of an `enclosing` handle fails the acquire and aborts its handle's signal. */
 export function resolveOwner(
-  core: Core,
+  core: LockCore,
   claims: readonly Claim[],
   options: AcquireOptions,
   form: AcquireForm,
@@ -33,7 +34,7 @@ export function resolveOwner(
   if (options.reentrant === false) {
     // `run` still releases a plain handle. Otherwise its next attempt would wait for that handle forever.
     const attempt = form === "plain" ? (options.owner?.attempt ?? active?.attempt) : undefined;
-    return { owner: new Owner(core, {}, [], attempt), enclosing: [] };
+    return { owner: new OwnerImpl(core, {}, [], attempt), enclosing: [] };
   }
   if (options.owner !== undefined) {
     if (options.parent !== undefined) throw invalidArgument("parent", "cannot be combined with owner");
@@ -42,7 +43,8 @@ export function resolveOwner(
     const own = handles.filter((handle) => handle.owner.identity === identity);
     // The owner of a `run` is also nested in the enclosing blocks of that run, which may have owners of their own.
     const blocks = handles.filter(({ owner }) => owner.identity !== identity && owner.attempt?.identity === identity);
-    const owner = blocks.length === 0 ? options.owner : new Owner(core, identity, [...blocks, ...parents], attempt);
+    const owner =
+      blocks.length === 0 ? options.owner : new OwnerImpl(core, identity, [...blocks, ...parents], attempt);
     return { owner, enclosing: [...own, ...blocks, ...parents.filter((handle) => handle.held)] };
   }
   // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
@@ -53,7 +55,13 @@ export function resolveOwner(
   const identity = innermost?.hold.covers(claims)
     ? innermost.owner.identity
     : scope?.attempt?.identityFor(claims, form);
-  return { owner: new Owner(core, identity, enclosing, scope?.attempt), enclosing };
+  return { owner: new OwnerImpl(core, identity, enclosing, scope?.attempt), enclosing };
+}
+
+/** Returns the declaration of an acquire that names none: that of its parents, or else of the enclosing `run`. */
+export function implicitDeclaration(declared: AsyncContext<DeclarationScope>, owner: Owner): Declaration | undefined {
+  const parent = owner.parents.find((handle) => handle.declaration !== undefined && !handle.released);
+  return parent?.declaration ?? declared.get()?.declaration;
 }
 
 /** Returns the grants that an acquire sends as its parents. */
@@ -72,12 +80,12 @@ export function parentGrants(
 }
 
 /** Returns the grants that a conversion sends as its parents: those of the scopes from which it is requested (HF-5.4). */
-export function conversionParents(core: Core, handle: Handle, parent: Handle | undefined): Hold[] {
+export function conversionParents(core: LockCore, handle: Handle, parent: Handle | undefined): Hold[] {
   checkParent(core, parent);
   const scope = parent === undefined ? core.scope.get() : scopeOf(parent, undefined);
   return parentGrants({ identity: handle.owner.identity, parents: enclosingHandles(scope) }, handle.claims);
 }
 
-function checkParent(core: Core, parent: Handle | undefined): void {
+function checkParent(core: LockCore, parent: Handle | undefined): void {
   if (parent?.owner.belongsTo(core) === false) throw invalidArgument("parent", "belongs to another client");
 }

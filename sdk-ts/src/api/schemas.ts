@@ -1,14 +1,12 @@
 /** The options that each call accepts. Ranges are checked by the server. */
 import type { Claim } from "../types.js";
 import { BOOLEAN, hasMethod, INTEGER, omit, oneOf, type Rule, type Schema, STRING, withMethods } from "../validate.js";
+import type { AcquireOptions, ConvertOptions, RenewOptions } from "./interfaces.js";
 import type {
-  AcquireOptions,
   ClientOptions,
-  ConvertOptions,
   DetachedOptions,
   ListOptions,
   ReadOptions,
-  RenewOptions,
   SemaphoreOptions,
   StatsOptions,
   WatchOptions,

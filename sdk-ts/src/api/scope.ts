@@ -1,30 +1,33 @@
 /** Tracks the scopes that `using`, `within` and `run` open (HF-11.5, ADR 37). */
+import type { AsyncContext } from "../platform/platform.js";
+import type { ProcessRef } from "../platform/timers.js";
 import type { Claim } from "../types.js";
 import { hasMethod } from "../validate.js";
-import type { Core } from "./core.js";
-import type { Handle } from "./handle.js";
-import type { AcquireOptions } from "./options.js";
-import type { RunAttempt } from "./run.js";
+import type { RunAttempt } from "./attempt.js";
+import type { AcquireForm } from "./identity.js";
+import type { AcquireOptions, Handle } from "./interfaces.js";
 
 /** One call of a function passed to `using`, `within` or `run`. In Node it follows the async context. */
 export interface Scope {
   /** Undefined for `run`. */
   readonly handle: Handle | undefined;
   /** The innermost enclosing `run`. */
-  readonly attempt: RunAttempt | undefined;
+  readonly attempt: RunAttempt<Handle> | undefined;
   readonly outer: Scope | undefined;
   /** Whether the function has finished. Timers and promises that it left behind still carry the scope. */
   ended: boolean;
 }
 
-/**
- * How a lock is acquired. `block` means block-scoped: `using` releases the lock when its callback
- * ends. `plain` returns a handle that the caller must release.
- */
-export type AcquireForm = "plain" | "block";
+/** The part of `Core` that locks, owners and scopes use. `Core` documents the members. */
+export interface LockCore {
+  readonly scope: AsyncContext<Scope>;
+  readonly processRef: ProcessRef;
+  acquire(claims: readonly Claim[], options: AcquireOptions, form?: AcquireForm): Promise<Handle>;
+  releaseQuietly(handle: Handle): Promise<void>;
+}
 
 /** Returns the innermost scope that has not ended. */
-export function activeScope(core: Core): Scope | undefined {
+export function activeScope(core: LockCore): Scope | undefined {
   let scope = core.scope.get();
   while (scope?.ended) scope = scope.outer;
   return scope;
@@ -48,7 +51,7 @@ export function scopeOf(handle: Handle, outer: Scope | undefined): Scope {
 }
 
 /** Runs a function in a scope, which ends when the function returns or the promise that it returns settles. */
-export function enter<T>(core: Core, scope: Scope, fn: () => T | PromiseLike<T>): T | Promise<T> {
+export function enter<T>(core: LockCore, scope: Scope, fn: () => T | PromiseLike<T>): T | Promise<T> {
   return core.scope.run(scope, () => {
     let pending = false;
     try {
@@ -64,13 +67,13 @@ export function enter<T>(core: Core, scope: Scope, fn: () => T | PromiseLike<T>)
 }
 
 /** Runs a function in the scope of a handle. */
-export function within<T>(core: Core, handle: Handle, fn: () => T | PromiseLike<T>): T | Promise<T> {
+export function within<T>(core: LockCore, handle: Handle, fn: () => T | PromiseLike<T>): T | Promise<T> {
   return enter(core, scopeOf(handle, activeScope(core)), fn);
 }
 
 /** Holds a lock while a function runs in its scope. */
 export async function withLock<T>(
-  core: Core,
+  core: LockCore,
   claims: readonly Claim[],
   options: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,

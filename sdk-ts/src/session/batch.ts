@@ -24,10 +24,9 @@ import { errorFromProto } from "../protoconv.js";
 import { BATCH } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
 import type { Timing } from "../transport/transport.js";
-import { isDowngrade } from "./downgrade.js";
-import { isUpgrade } from "./outcome.js";
+import type { SessionControl } from "./control.js";
+import { type DowngradeTracker, isDowngrade, isUpgrade } from "./downgrade.js";
 import { maxEncodedSize } from "./requests.js";
-import type { Session } from "./session.js";
 import { Op } from "./state.js";
 
 const MAX_BATCHES_IN_FLIGHT = 2;
@@ -39,6 +38,16 @@ const REQUEST_ID_WINDOW = 512;
 const MAX_BATCH_OPS = 1024;
 /** Leaves headroom below the server's request limit of 256 KiB. */
 const MAX_BATCH_BYTES = 200 << 10;
+
+/** The result of an operation that the server did not reject. */
+export type Result = Exclude<OperationResult["result"], { case: undefined } | { case: "error" }>;
+
+interface BatcherSession extends SessionControl {
+  readonly downgrades: DowngradeTracker;
+  readonly events: { moveIfWaiting(): void; willDeliver(op: Op): boolean };
+  readonly outcomes: { handleResult(op: Op, result: Result): void };
+  readonly orphans: { collect(): Promise<void> };
+}
 
 /** Queues, numbers, sends and retries the operations of one session. */
 export class Batcher {
@@ -65,7 +74,7 @@ export class Batcher {
   readonly #timers = new Set<Timer>();
   #overdueTimerSet = false;
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly session: BatcherSession) {}
 
   /** Queues an operation for sending. Throws if the session has ended. */
   submit(op: Op): void {

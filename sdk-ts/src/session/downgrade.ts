@@ -19,6 +19,12 @@ export function isDowngrade(op: Op): boolean {
   return drop || !covers(modeFromProto(mode), op.previousMode);
 }
 
+/** Reports whether `op` is a conversion to a mode that the previous mode does not cover. */
+export function isUpgrade(op: Op): boolean {
+  if (op.request.case !== "convert" || op.request.value.drop) return false;
+  return !covers(op.previousMode, modeFromProto(op.request.value.mode));
+}
+
 export class Downgrade {
   /** The highest request ID that may have raced with the downgrade. Infinity while it is pending. */
   lastAffectedId = Number.POSITIVE_INFINITY;

@@ -20,12 +20,19 @@ import { sleep } from "../platform/abort.js";
 import { endReasonName, lostReasonFromProto } from "../protoconv.js";
 import { READ } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
+import type { Batcher } from "./batch.js";
+import type { SessionControl } from "./control.js";
+import type { OutcomeHandler } from "./outcome.js";
 import { renewOp } from "./requests.js";
-import type { Session } from "./session.js";
 import type { Hold, Op } from "./state.js";
 
 /** After this many `STALE_REQUEST` responses, a request stops waiting for the stream to recover. */
 const MAX_STALE_RESPONSES = 10;
+
+interface EventSession extends SessionControl {
+  readonly batcher: Batcher;
+  readonly outcomes: OutcomeHandler;
+}
 
 /** Reads and dispatches the events of one session. */
 export class EventStream {
@@ -37,7 +44,7 @@ export class EventStream {
   /** A stack of leased holds to verify. `#verifyLeases` is running whenever it is not empty. */
   readonly #unverifiedLeases: Hold[] = [];
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly session: EventSession) {}
 
   /** Reads events until the session ends, reconnecting with backoff. */
   async run(): Promise<void> {

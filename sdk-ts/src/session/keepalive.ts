@@ -5,7 +5,14 @@ import { RenewSessionRequestSchema } from "../gen/holdfast/v1/session_pb.js";
 import { linkAbort, sleep } from "../platform/abort.js";
 import { type CallPolicy, CONTROL } from "../transport/policy.js";
 import { backoff } from "../transport/retry.js";
-import type { Session } from "./session.js";
+import type { Batcher } from "./batch.js";
+import type { SessionControl } from "./control.js";
+import type { EventStream } from "./events.js";
+
+interface KeepaliveSession extends SessionControl {
+  readonly batcher: Batcher;
+  readonly events: EventStream;
+}
 
 /** Renews a session a third of its TTL after the last command, and retries failures with backoff. */
 export class Keepalive {
@@ -14,7 +21,7 @@ export class Keepalive {
   /** Interrupts the current sleep. */
   #wakeup: AbortController | undefined;
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly session: KeepaliveSession) {}
 
   /** Runs the renewal loop until the session ends. */
   async run(): Promise<void> {

@@ -7,16 +7,23 @@
  * any unknown grant of that owner.
  */
 import { sleep } from "../platform/abort.js";
-import type { Session } from "./session.js";
+import type { Batcher } from "./batch.js";
+import type { SessionControl } from "./control.js";
+import type { EventStream } from "./events.js";
 import { type Op, type OwnerState, releaseOp } from "./state.js";
 
 const SCAN_INTERVAL_MS = 1000;
+
+interface OrphanSession extends SessionControl {
+  readonly batcher: Batcher;
+  readonly events: EventStream;
+}
 
 /** Collects the orphaned grants of one session. */
 export class OrphanCollector {
   #running = false;
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly session: OrphanSession) {}
 
   /** Polls the locks of stale acquires until none can have an orphan. Only one loop runs at a time. */
   async collect(): Promise<void> {

@@ -1,19 +1,13 @@
 /** Applies responses and events to the operations and holds that they refer to. */
 import { HoldfastError, OUTCOME_REASONS, type Reason } from "../errors.js";
-import type { OperationResult } from "../gen/holdfast/v1/lock_pb.js";
 import { SessionEventKind } from "../gen/holdfast/v1/session_pb.js";
 import { type Blocker, type Cycle, EndReason, type Grant, Outcome, type Stamp } from "../gen/holdfast/v1/types_pb.js";
-import {
-  blockersFromProto,
-  cycleFromProto,
-  endReasonName,
-  lostReasonFromProto,
-  modeFromProto,
-  outcomeName,
-} from "../protoconv.js";
-import { covers, type CycleStep, type Mode, REDACTED_NAME } from "../types.js";
+import { blockersFromProto, cycleFromProto, endReasonName, lostReasonFromProto, outcomeName } from "../protoconv.js";
+import { type CycleStep, type Mode, REDACTED_NAME } from "../types.js";
+import type { Batcher, Result } from "./batch.js";
+import type { SessionControl } from "./control.js";
+import { type DowngradeTracker, isUpgrade } from "./downgrade.js";
 import { convertOp } from "./requests.js";
-import type { Session } from "./session.js";
 import { Hold, type Op, releaseOp } from "./state.js";
 
 /** The fields common to acquire, convert and cancel responses and to outcome events. */
@@ -29,13 +23,17 @@ export interface OutcomeReport {
   detail?: string;
 }
 
-type Result = Exclude<OperationResult["result"], { case: undefined } | { case: "error" }>;
-
 const KNOWN_OUTCOMES: ReadonlySet<string> = new Set(OUTCOME_REASONS);
+
+interface OutcomeSession extends SessionControl {
+  readonly batcher: Batcher;
+  readonly downgrades: DowngradeTracker;
+  readonly events: { readonly started: boolean; readonly startIndex: bigint; verifyHold(hold: Hold): void };
+}
 
 /** Handles the operation outcomes of one session. */
 export class OutcomeHandler {
-  constructor(private readonly session: Session) {}
+  constructor(private readonly session: OutcomeSession) {}
 
   /** Applies one successful result of a batch. */
   handleResult(op: Op, result: Result): void {
@@ -189,12 +187,6 @@ export class OutcomeHandler {
     this.session.batcher.enqueue(downgrade);
     return downgrade;
   }
-}
-
-/** Reports whether `op` is a conversion to a mode that the previous mode does not cover. */
-export function isUpgrade(op: Op): boolean {
-  if (op.request.case !== "convert" || op.request.value.drop) return false;
-  return !covers(op.previousMode, modeFromProto(op.request.value.mode));
 }
 
 function recordBlockers(op: Op, report: OutcomeReport): void {

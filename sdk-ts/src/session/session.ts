@@ -21,13 +21,14 @@ import { durationFromProto, lostReasonFromName } from "../protoconv.js";
 import { CONTROL } from "../transport/policy.js";
 import type { Timing } from "../transport/transport.js";
 import { Batcher } from "./batch.js";
+import type { SessionControl } from "./control.js";
 import { DowngradeTracker } from "./downgrade.js";
 import { EventStream } from "./events.js";
 import { ExpiryHeap } from "./hold_index.js";
 import { Keepalive } from "./keepalive.js";
 import { OrphanCollector } from "./orphans.js";
 import { OutcomeHandler } from "./outcome.js";
-import { type Hold, OwnerState, type SessionContext, type SessionView } from "./state.js";
+import { type Hold, OwnerState, type SessionContext } from "./state.js";
 
 const MIN_MARGIN_MS = 50;
 /** Minimum local milliseconds per millisecond of cluster time. Clock rates may differ by 1% (HF-2.9). */
@@ -38,7 +39,7 @@ const MAX_CHECK_INTERVAL_MS = 1000;
 const ABANDON_TIMEOUT_MS = 5000;
 
 /** An open session and its components. A session that has ended is never reused. */
-export class Session implements SessionView {
+export class Session implements SessionControl {
   readonly id: bigint;
   readonly ttlMs: number;
   readonly holds = new Map<bigint, Hold>();
