@@ -1,6 +1,8 @@
 import { defineConfig } from "@playwright/test";
 
 export default defineConfig({
+  // Also applies to the SDK's generated code, which would otherwise use the SDK's configuration.
+  tsconfig: "tsconfig.json",
   outputDir: "../../.cache/console",
   reporter: "list",
   forbidOnly: true,

@@ -2,7 +2,8 @@ import { defineConfig } from "vite";
 
 export default defineConfig({
   base: "/ui/",
-  resolve: { tsconfigPaths: true },
+  // The paths in tsconfig.json do not apply to the SDK's generated code, which is outside this directory.
+  resolve: { tsconfigPaths: true, dedupe: ["@bufbuild/protobuf"] },
   build: {
     outDir: "dist/app",
     // The content security policy does not allow fonts in data: URLs.

@@ -4,6 +4,9 @@ CONSOLE       := server/console
 CONSOLE_READY := $(CONSOLE)/node_modules/ready
 CONSOLE_BUILT := $(CONSOLE)/dist/app/index.html
 
+# The schema files that only the console uses. It imports the others from the TypeScript SDK's generated code.
+CONSOLE_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,audit auth browse history namespace)
+
 # Vite needs Node 20.19 or 22.12, the versions from which `require` loads ES modules.
 # `make build WITH_CONSOLE=false` skips the console and the download of its dependencies.
 WITH_CONSOLE ?= $(shell command -v npm > /dev/null && node -p process.features.require_module 2> /dev/null)
@@ -17,7 +20,7 @@ console-build:
 endif
 
 # Directories are prerequisites too, so that deleting a file triggers a rebuild.
-$(CONSOLE_BUILT): $(CONSOLE_READY) $(addprefix $(CONSOLE)/,index.html tsconfig.json vite.config.ts) $(shell find $(CONSOLE)/src)
+$(CONSOLE_BUILT): $(CONSOLE_READY) $(addprefix $(CONSOLE)/,index.html tsconfig.json vite.config.ts) $(shell find $(CONSOLE)/src sdk-ts/src/gen)
 	cd $(CONSOLE) && npm run --silent build -- --logLevel warn
 
 $(CONSOLE_READY): $(CONSOLE)/package.json $(CONSOLE)/package-lock.json

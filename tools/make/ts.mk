@@ -31,7 +31,7 @@ ts-lint: ts-driver
 .PHONY: ts-generate
 ts-generate: $(TS_READY) $(BUF)
 	$(BUF) generate proto $(SDK_PROTOS) --template sdk-ts/buf.gen.yaml
-	$(BUF) generate proto --path proto/holdfast/v1 --exclude-path proto/holdfast/v1/backup.proto,proto/holdfast/v1/encryption.proto --template server/console/buf.gen.yaml
+	$(BUF) generate proto $(CONSOLE_PROTOS) --template server/console/buf.gen.yaml
 	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
 
 .PHONY: ts-driver

@@ -8,12 +8,12 @@ import type { Duration } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration } from "@bufbuild/protobuf/wkt";
 import type { Quota } from "./auth_pb";
 import { file_holdfast_v1_auth } from "./auth_pb";
-import type { Holder, Waiter, WaitStep } from "./lock_pb";
-import { file_holdfast_v1_lock } from "./lock_pb";
-import type { SessionInfo } from "./session_pb";
-import { file_holdfast_v1_session } from "./session_pb";
-import type { ClusterRef, EndReason, Mode, Outcome, Stamp } from "./types_pb";
-import { file_holdfast_v1_types } from "./types_pb";
+import type { Holder, Waiter, WaitStep } from "@sdk-gen/holdfast/v1/lock_pb";
+import { file_holdfast_v1_lock } from "@sdk-gen/holdfast/v1/lock_pb";
+import type { SessionInfo } from "@sdk-gen/holdfast/v1/session_pb";
+import { file_holdfast_v1_session } from "@sdk-gen/holdfast/v1/session_pb";
+import type { ClusterRef, EndReason, Mode, Outcome, Stamp } from "@sdk-gen/holdfast/v1/types_pb";
+import { file_holdfast_v1_types } from "@sdk-gen/holdfast/v1/types_pb";
 import type { Message } from "@bufbuild/protobuf";
 
 /**

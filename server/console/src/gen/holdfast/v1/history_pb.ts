@@ -6,8 +6,8 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
-import type { Claim } from "./types_pb";
-import { file_holdfast_v1_types } from "./types_pb";
+import type { Claim } from "@sdk-gen/holdfast/v1/types_pb";
+import { file_holdfast_v1_types } from "@sdk-gen/holdfast/v1/types_pb";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
