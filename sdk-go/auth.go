@@ -115,7 +115,7 @@ func (c *config) loadTLSFiles() (*credentials.TLSFiles, error) {
 }
 
 // openTransport loads the credentials and creates the transport. ctx ends when the client is closed.
-func (c *config) openTransport(ctx context.Context, onEpoch func(*v1.ClusterRef)) (*transport.Transport, error) {
+func (c *config) openTransport(ctx context.Context, onEpoch func(*v1.ClusterRef), generic *transport.Generic) (*transport.Transport, error) {
 	token, err := c.loadToken(ctx)
 	if err != nil {
 		return nil, err
@@ -133,6 +133,6 @@ func (c *config) openTransport(ctx context.Context, onEpoch func(*v1.ClusterRef)
 	}
 	t, err := transport.New(transport.Config{Endpoints: c.endpoints, FollowLeader: c.followLeader,
 		Token: token, InsecureAuth: c.auth.insecure, TLS: c.tls, TLSFiles: files, TrustedHosts: hosts,
-		NewRoundTripper: c.newTransport, Clock: c.clock, Logger: c.logger, OnEpoch: onEpoch})
+		NewRoundTripper: c.newTransport, Clock: c.clock, Logger: c.logger, OnEpoch: onEpoch, Generic: generic})
 	return t, publicError(err)
 }

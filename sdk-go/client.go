@@ -84,7 +84,7 @@ func New(_ context.Context, opts ...Option) (*Client, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Client{cfg: cfg, log: cfg.logger, ctx: ctx, cancel: cancel, done: make(chan struct{})}
-	t, err := cfg.openTransport(ctx, c.onEpoch)
+	t, err := cfg.openTransport(ctx, c.onEpoch, nil)
 	if err != nil {
 		cancel()
 		return nil, err

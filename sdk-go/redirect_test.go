@@ -13,7 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // HF-11.32
@@ -32,7 +32,7 @@ func TestRedirectVectors(t *testing.T) {
 		}
 	}
 	for _, c := range all.Cases {
-		policy := credentials.RedirectPolicy{Endpoints: []string{c.Endpoint}, TrustedHosts: c.Trusted,
+		policy := transport.RedirectPolicy{Endpoints: []string{c.Endpoint}, TrustedHosts: c.Trusted,
 			Token: c.Token, InsecureAuth: c.Insecure, TLS: &tls.Config{}}
 		if c.CA {
 			policy.TLS.RootCAs = x509.NewCertPool()

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/sdk-go/failover"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/failover"
 )
 
 const (

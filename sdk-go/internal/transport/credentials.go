@@ -70,7 +70,7 @@ func (t *Transport) credential(ctx context.Context, opts CallOptions, rejected *
 	if c.tls = t.tlsConfig(); t.cfg.Token == nil {
 		return c, nil
 	}
-	if credentials.MayBlock(t.cfg.Token) {
+	if credentials.MayBlock(t.cfg.Token) && t.cfg.Generic == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, min(cmp.Or(opts.MaxTimeout, maxTokenWait), maxTokenWait))
 		defer cancel()

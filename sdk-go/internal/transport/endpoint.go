@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/sdk-go/failover"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/failover"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/sdk-go/failover"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/failover"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/sdk-go/dial"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/dial"
 )
 
 // MaxBatchesInFlight is the number of concurrent batches per session. Each needs its own HTTP/1.1
@@ -44,6 +44,10 @@ func (t *Transport) newRoundTripper(baseURL string, kind PoolKind) http.RoundTri
 		TLSHandshakeTimeout: dialTimeout,
 		DisableCompression:  true,
 		Protocols:           new(http.Protocols),
+	}
+	if t.cfg.Generic != nil {
+		t.cfg.Generic.configure(rt)
+		return rt
 	}
 	if kind == BatchPool {
 		rt.Protocols.SetHTTP1(true)
@@ -88,9 +92,9 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // newDialer returns a dial function and a function that closes all its connections. net/http can close
 // only idle connections, and that of a cancelled RPC stays busy for a moment after the RPC returns.
-func newDialer() (_ dialFunc, closeAll func()) {
+func newDialer(timeout time.Duration) (_ dialFunc, closeAll func()) {
 	lifetime, closeAll := context.WithCancel(context.Background())
-	dialTCP := dial.Within(dialTimeout)
+	dialTCP := dial.Within(timeout)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dialTCP(ctx, network, address)
 		if err != nil {

@@ -31,16 +31,28 @@ const (
 func (t *Transport) startProbeLocked(ep *Endpoint) {
 	if now := t.cfg.Clock.Now(); now >= ep.nextProbe {
 		ep.nextProbe = now + minProbeInterval
+		if t.cfg.Generic != nil {
+			ep.nextProbe = now + pingProbeInterval
+		}
 		t.spawn(func(ctx context.Context) { t.probe(ctx, ep) })
 	}
 }
 
-// probe routes calls away from ep if it is unreachable. On success, Attempt marks ep as reachable.
-func (t *Transport) probe(ctx context.Context, ep *Endpoint) {
+// sendProbe tests ep once. On success, Attempt marks ep as reachable.
+func (t *Transport) sendProbe(ctx context.Context, ep *Endpoint) error {
+	if t.cfg.Generic != nil {
+		return ping(ctx, ep)
+	}
 	opts := CallOptions{Pool: ControlPool, Diagnostic: true, Timeout: AttemptTimeout, MaxTimeout: MaxReadTimeout}
 	_, _, err := Attempt(ctx, t, ep, opts, func(ctx context.Context, svc *Services) (*v1.GetLockResponse, error) {
 		return svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: probeLockName, Stale: true})
 	})
+	return err
+}
+
+// probe routes calls away from ep if it is unreachable.
+func (t *Transport) probe(ctx context.Context, ep *Endpoint) {
+	err := t.sendProbe(ctx, ep)
 	if err == nil || ctx.Err() != nil || !apierror.From(err).Unreachable() {
 		return
 	}

@@ -47,6 +47,7 @@ type Router struct {
 	generation uint64                // of the redirect that selected current
 	homes      map[string]*Transport // by cluster ID and endpoints; nil after Close
 	lookingUp  bool
+	lastHome   *Transport // the one that alternate left; nil before that
 }
 
 // NewRouter returns a Router that starts at seed and takes ownership of it.
@@ -156,6 +157,30 @@ func (r *Router) lookUp(ctx context.Context, failing *Transport) {
 	r.lookingUp = false
 }
 
+// follow selects the home that from has named, unless another call has already left from.
+func (r *Router) follow(from *Transport, home *v1.NamespaceHome) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if from != r.current || r.homes == nil {
+		return nil
+	}
+	return r.followLocked(from, home)
+}
+
+// alternate switches between the last home and the configured cluster, either of which may be down.
+// Invoke uses it in place of lookUp, because it does not know the namespace of its RPC.
+func (r *Router) alternate(failing *Transport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case failing != r.current:
+	case failing != r.seed:
+		r.current, r.lastHome = r.seed, failing
+	case r.lastHome != nil:
+		r.current = r.lastHome
+	}
+}
+
 // Close closes the transports of all clusters.
 func (r *Router) Close() {
 	r.mu.Lock()
@@ -167,8 +192,8 @@ func (r *Router) Close() {
 	}
 }
 
-func (t *Transport) redirectPolicy() credentials.RedirectPolicy {
-	policy := credentials.RedirectPolicy{TrustedHosts: t.cfg.TrustedHosts, TLS: t.tlsConfig(),
+func (t *Transport) redirectPolicy() RedirectPolicy {
+	policy := RedirectPolicy{TrustedHosts: t.cfg.TrustedHosts, TLS: t.tlsConfig(),
 		Token: t.cfg.Token != nil, InsecureAuth: t.cfg.InsecureAuth, CustomHTTP: t.cfg.NewRoundTripper != nil}
 	for _, ep := range t.endpoints {
 		policy.Endpoints = append(policy.Endpoints, ep.URL)

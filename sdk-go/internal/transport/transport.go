@@ -10,6 +10,8 @@
 // Stream is the counterpart of Once for server streams. Errors are of type *apierror.Error, except
 // for the *InterruptedError of Retry.
 //
+// Invoke replaces Retry and Once for an RPC that the SDK does not know, and which may be unsafe to repeat.
+//
 // Lock order: Transport.mu comes before Endpoint.mu, a breaker's mutex and Transport.spawnMu.
 package transport
 
@@ -24,9 +26,9 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
-	"github.com/holdfast-dev/holdfast/sdk-go/failover"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/failover"
 )
 
 // Config configures a Transport. Endpoints, Clock and Logger are required.
@@ -46,6 +48,9 @@ type Config struct {
 
 	// NewRoundTripper, if not nil, creates the connection pools in place of the defaults in http.go.
 	NewRoundTripper func() http.RoundTripper
+
+	// Generic, if not nil, configures the transport for Invoke.
+	Generic *Generic
 
 	// permit, if not nil, restricts the leader addresses of a cluster that a redirect has named.
 	permit func(baseURL string) error
@@ -89,7 +94,11 @@ func New(cfg Config) (*Transport, error) {
 			Message: "endpoints: at least one is required", Hint: `pass holdfast.Endpoints("http://127.0.0.1:7480")`}
 	}
 	t := &Transport{cfg: cfg, byURL: make(map[string]*Endpoint), limiters: newLimiters()}
-	t.dial, t.closeConns = newDialer()
+	timeout := dialTimeout
+	if cfg.Generic != nil {
+		timeout = genericDialTimeout
+	}
+	t.dial, t.closeConns = newDialer(timeout)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, address := range cfg.Endpoints {
 		baseURL, err := t.permittedURL(address)
@@ -137,13 +146,7 @@ func (t *Transport) endpointLocked(baseURL string) *Endpoint {
 func (t *Transport) pick(bypassBreaker bool) (*Endpoint, func(Verdict), error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	candidates := make([]*Endpoint, 0, len(t.endpoints)+1)
-	if t.leader != nil && !t.leader.RecentlyFailed(t.cfg.Clock.Now()) {
-		candidates = append(candidates, t.leader)
-	}
-	for i := range t.endpoints {
-		candidates = append(candidates, t.endpoints[(t.next+i)%len(t.endpoints)])
-	}
+	candidates := t.candidatesLocked(make([]*Endpoint, 0, len(t.endpoints)+1))
 	for _, ep := range candidates {
 		if bypassBreaker {
 			if ep.breaker.state() == "closed" {
@@ -160,6 +163,21 @@ func (t *Transport) pick(bypassBreaker bool) (*Endpoint, func(Verdict), error) {
 	}
 	return nil, nil, &apierror.Error{Reason: apierror.CircuitOpen, Cause: t.lastErr,
 		Message: "the circuit breakers of all endpoints are open"}
+}
+
+// candidatesLocked appends the endpoints in order of preference to an empty list.
+func (t *Transport) candidatesLocked(list []*Endpoint) []*Endpoint {
+	var leader *Endpoint
+	if t.leader != nil && !t.leader.RecentlyFailed(t.cfg.Clock.Now()) {
+		leader = t.leader
+		list = append(list, leader)
+	}
+	for i := range t.endpoints {
+		if ep := t.endpoints[(t.next+i)%len(t.endpoints)]; ep != leader {
+			list = append(list, ep)
+		}
+	}
+	return list
 }
 
 // LastError returns the most informative error since the last successful RPC, or nil. Callers that
@@ -214,6 +232,9 @@ func (t *Transport) resolveLeader(leader string, from *Endpoint) *Endpoint {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.cfg.Generic != nil && (t.cfg.Token != nil || t.cfg.permit != nil) && t.byURL[baseURL] == nil {
+		return nil // HF-14.9; any node forwards requests, so ignoring a hint is harmless
+	}
 	if ep := t.endpointLocked(baseURL); !ep.RecentlyFailed(t.cfg.Clock.Now()) {
 		return ep
 	}
@@ -237,6 +258,9 @@ func (t *Transport) followRedirect(leader string, from *Endpoint) bool {
 // the leader's own address may be unreachable, for example behind a load balancer. An unverified
 // address is therefore probed first (HF-11.7).
 func (t *Transport) observeLeader(leader string, from *Endpoint) {
+	if t.cfg.Generic != nil { // the response to some RPCs depends on the node, so calls stay where they are
+		return
+	}
 	ep := t.resolveLeader(leader, from)
 	if ep == nil {
 		return

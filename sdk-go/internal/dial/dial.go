@@ -1,5 +1,4 @@
-// Package dial connects to a host name that may resolve to several cluster nodes. It is exported so
-// that the CLI can share it with the SDK, and is not a stable API.
+// Package dial connects to a host name that may resolve to several cluster nodes.
 package dial
 
 import (

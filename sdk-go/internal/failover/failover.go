@@ -1,6 +1,5 @@
 // Package failover detects that a node has missed a leader election, so that a client can abandon
-// its calls there without waiting for their timeouts (HF-11.7, ADR 39). It is exported for the CLI,
-// and is not a stable API.
+// its calls there without waiting for their timeouts (HF-11.7, ADR 39).
 //
 // While a call is outstanding at a node, its Monitor long-polls another endpoint, the witness, for a
 // leader in a later Raft term than the node has reported. If there is one and the node does not
@@ -128,7 +127,8 @@ func (m *Monitor) run(ctx context.Context) {
 			failures = 0
 		default:
 			next = (next + 1) % len(witnesses)
-			if failures++; failures%len(witnesses) == 0 {
+			failures++
+			if failures%len(witnesses) == 0 {
 				sleep(ctx, witnessBackoff)
 			}
 		}

@@ -1,0 +1,197 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+)
+
+// roundInterval is the delay once every endpoint has failed. A failover takes about one second, or a
+// few rounds.
+const roundInterval = 200 * time.Millisecond
+
+// InvokeOptions controls Invoke. holdfast.CallOptions describes the fields.
+type InvokeOptions struct {
+	Idempotent bool
+	Only       *Node
+	KeepTrying func(error) bool
+}
+
+// Invoke calls rpc at each endpoint in turn, until it succeeds, fails in a way that rules out a retry,
+// or ctx is done. It returns an error of rpc unchanged. The transports of r must be Generic.
+func Invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(context.Context, Node) (T, error)) (T, error) {
+	var zero T
+	var last error // the most informative failure so far
+	for redirects := 0; ; {
+		t, endpoints := opts.round(r)
+		delay, responded := roundInterval, false
+		for _, ep := range endpoints {
+			// If the node hung after receiving the call, the outcome would be unknown.
+			if !opts.Idempotent && len(endpoints) > 1 && errors.Is(ping(ctx, ep), context.DeadlineExceeded) {
+				last = cmp.Or(last, unresponsiveError(ep))
+				continue
+			}
+			resp, err := invokeAt(ctx, t, ep, opts, rpc)
+			if msg, ok := any(resp).(clusterResponse); ok && msg.GetCluster() != nil {
+				t.observeEpoch(msg.GetCluster())
+				last = nil // a stream was served, so earlier failures are out of date
+			}
+			if err == nil {
+				return resp, nil
+			}
+			e := apierror.From(err)
+			if ctx.Err() != nil {
+				t.rotate(ep, e)
+				return zero, interruption(ctx, cmp.Or(last, err))
+			}
+			if !isRepeatable(err, opts.Idempotent) || opts.Only != nil && e.Reason == apierror.WrongCluster {
+				return zero, err
+			}
+			if isMoreInformative(e, last) {
+				last = err
+			}
+			if opts.Only == nil {
+				t.rotate(ep, e)
+				t.followRedirect(e.Leader, ep)
+			}
+			if e.Home != nil && e.Reason == apierror.WrongCluster {
+				if err := r.follow(t, e.Home); err != nil {
+					return zero, err
+				}
+				redirects++
+				if redirects <= maxRedirects {
+					delay = 0
+				}
+				responded = true
+				break
+			}
+			if e.RetryAfter > 0 {
+				delay, responded = e.RetryAfter, true
+				break
+			}
+		}
+		if !responded && opts.Only == nil {
+			r.alternate(t)
+		}
+		if opts.KeepTrying != nil && !opts.KeepTrying(last) {
+			return zero, last
+		}
+		if !clock.Sleep(ctx, delay) {
+			return zero, interruption(ctx, last)
+		}
+	}
+}
+
+// round returns the endpoints to try next, in order.
+func (o InvokeOptions) round(r *Router) (*Transport, []*Endpoint) {
+	if o.Only != nil {
+		return o.Only.transport, []*Endpoint{o.Only.endpoint}
+	}
+	t := r.Current()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t, t.candidatesLocked(nil)
+}
+
+// invokeAt makes one attempt. Unlike Attempt, it prefers the error of rpc to its classification.
+func invokeAt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts InvokeOptions,
+	rpc func(context.Context, Node) (T, error)) (resp T, err error) {
+	// A call that cannot be repeated must outlast an election, which it may even cause.
+	callOpts := CallOptions{LongRunning: true, Diagnostic: !opts.Idempotent}
+	var rpcErr error
+	send := func(attemptCtx context.Context) error {
+		resp, rpcErr = rpc(attemptCtx, Node{transport: t, endpoint: ep, routed: opts.Only == nil})
+		if rpcErr != nil && attemptCtx.Err() != nil && ctx.Err() == nil { // aborted by a probe or an election
+			rpcErr = unresponsiveError(ep)
+		}
+		return rpcErr
+	}
+	if opts.Only != nil {
+		err = t.authenticated(ctx, callOpts, send)
+	} else {
+		_, _, err = Attempt(ctx, t, ep, callOpts, func(ctx context.Context, _ *Services) (T, error) {
+			err := send(ctx)
+			return resp, err
+		})
+	}
+	if err == nil || apierror.From(err).NotSent {
+		return resp, err
+	}
+	return resp, cmp.Or(rpcErr, err)
+}
+
+func unresponsiveError(ep *Endpoint) error {
+	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s is not responding", ep.URL))
+}
+
+// interruption picks the error to return once ctx is done. After a timeout, the last failure explains
+// more than "deadline exceeded".
+func interruption(ctx context.Context, last error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return context.Canceled
+	}
+	return last
+}
+
+// isMoreInformative reports whether e should replace last as the error to return. An error from the
+// server takes precedence over one from the network. OUTCOME_UNKNOWN is never replaced, because the
+// caller must learn that the call may have taken effect.
+func isMoreInformative(e *apierror.Error, last error) bool {
+	if last == nil {
+		return true
+	}
+	// A failure at the home explains more than the redirect there.
+	previous := apierror.From(last)
+	if previous.Reason == apierror.OutcomeUnknown || e.Reason == apierror.WrongCluster {
+		return false
+	}
+	return e.Cause == nil || previous.Cause != nil || previous.Reason == apierror.WrongCluster
+}
+
+// isRepeatable reports whether a failed call may be sent again.
+func isRepeatable(err error, idempotent bool) bool {
+	switch e := apierror.From(err); {
+	case isTransientRejection(e):
+		return true
+	case !idempotent || e.NotSent:
+		return false
+	case e.Cause == nil:
+		_, fromServer := errors.AsType[*connect.Error](err)
+		return e.Reason == apierror.OutcomeUnknown || e.Reason == apierror.Forked && !fromServer // see verifyCluster
+	}
+	return connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// isTransientRejection reports whether an attempt certainly had no effect, and a later one may succeed.
+func isTransientRejection(e *apierror.Error) bool {
+	if e.Cause != nil {
+		op, ok := errors.AsType[*net.OpError](e.Cause)
+		return !e.NotSent && (ok && op.Op == "dial" || errors.Is(e.Cause, syscall.ECONNREFUSED))
+	}
+	switch e.Reason {
+	case apierror.NotLeader, apierror.NoQuorum, apierror.WrongCluster, apierror.NamespaceUnavailable,
+		apierror.RateLimited, apierror.ShuttingDown:
+		return true
+	}
+	return false
+}
+
+// MayHaveExecuted reports whether an attempt that ended with err may have reached the lock table.
+func MayHaveExecuted(err error) bool {
+	if err == nil {
+		return true
+	}
+	e := apierror.From(err)
+	return !e.NotSent && e.Reason != apierror.Unauthenticated && !isTransientRejection(e)
+}
