@@ -140,18 +140,13 @@ func optionalDuration(d time.Duration) *durationpb.Duration {
 
 // acquire sends the request and prints the result.
 func (a *app) acquire(ctx context.Context, request *holdfastv1.AcquireRequest) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.close()
 	if err := a.checkOneCluster(ctx, clusterCheckGrace); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil { // interrupted during the check: there is nothing to withdraw
 		return err
 	}
-	res, err := a.acquireWithRetry(ctx, c, request)
+	res, err := a.acquireWithRetry(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -177,18 +172,18 @@ func (a *app) acquire(ctx context.Context, request *holdfastv1.AcquireRequest) e
 // acquireWithRetry sends an acquire until it has a final outcome. Transport retries reuse the
 // nonce, so the server deduplicates them. If the server cancelled the wait because the connection
 // broke (HF-4.12) or the namespace moved (HF-11.31), a new request is sent for the remaining wait time.
-func (a *app) acquireWithRetry(ctx context.Context, c *rpcClient, request *holdfastv1.AcquireRequest,
+func (a *app) acquireWithRetry(ctx context.Context, request *holdfastv1.AcquireRequest,
 ) (*holdfastv1.AcquireResponse, error) {
 	wait := request.GetWait().AsDuration()
 	deadline := time.Now().Add(wait)
 	for {
 		request.Nonce = newNonce()
-		res, err := callWithRetry(ctx, c, a.timeout+wait, true,
+		res, err := callWithRetry(ctx, a, a.timeout+wait,
 			func(ctx context.Context, n *nodeClient) (*holdfastv1.AcquireResponse, error) {
-				return n.locks.Acquire(ctx, request)
+				return n.locks().Acquire(ctx, request)
 			})
 		if ctx.Err() != nil {
-			c.withdraw(request)
+			a.withdraw(request)
 		}
 		remaining := time.Until(deadline)
 		if cmp.Or(res.GetEnded(), errorDetail(err).GetEnded()) == holdfastv1.EndReason_END_REASON_MOVED {
@@ -204,10 +199,10 @@ func (a *app) acquireWithRetry(ctx context.Context, c *rpcClient, request *holdf
 // withdraw releases the lock if an interrupted acquire was granted. The server cancels the wait
 // when a call is aborted, but it keeps a grant made before the abort. Resending the request with
 // the same nonce reveals that grant.
-func (c *rpcClient) withdraw(request *holdfastv1.AcquireRequest) {
-	res, err := callWithRetry(context.Background(), c, withdrawTimeout, true,
+func (a *app) withdraw(request *holdfastv1.AcquireRequest) {
+	res, err := callWithRetry(context.Background(), a, withdrawTimeout,
 		func(ctx context.Context, n *nodeClient) (*holdfastv1.AcquireResponse, error) {
-			return n.locks.Acquire(ctx, request)
+			return n.locks().Acquire(ctx, request)
 		})
 	if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
 		return
@@ -216,9 +211,9 @@ func (c *rpcClient) withdraw(request *holdfastv1.AcquireRequest) {
 		GrantId: res.GetGrant().GetId(), SessionId: res.GetSessionId(), RequestId: newRequestID(), WaiveMinHold: true,
 		Namespace: request.GetNamespace(),
 	}
-	_, _ = callWithRetry(context.Background(), c, withdrawTimeout, true, // on failure, the grant expires with its TTL
+	_, _ = callWithRetry(context.Background(), a, withdrawTimeout, // on failure, the grant expires with its TTL
 		func(ctx context.Context, n *nodeClient) (*holdfastv1.ReleaseResponse, error) {
-			return n.locks.Release(ctx, release)
+			return n.locks().Release(ctx, release)
 		})
 }
 

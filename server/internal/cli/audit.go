@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
 const (
@@ -74,18 +74,21 @@ each record is printed in full on its own line.`,
 }
 
 func (a *app) listAuditRecords(ctx context.Context, req *holdfastv1.ListAuditRecordsRequest, limit uint32) error {
+	ctx, stop := cancelOnInterrupt(ctx)
+	defer stop()
+	opts := holdfast.CallOptions{Idempotent: true}
 	var rows [][]string
 	for more := true; more; more = limit > 0 && req.PageToken != "" {
 		req.PageSize = min(limit, auditPageSize)
 		var responder *nodeClient
-		page, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListAuditRecordsResponse, error) {
+		page, err := callWithin(ctx, a, a.timeout, opts, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListAuditRecordsResponse, error) {
 			responder = n
-			return n.audit.ListAuditRecords(ctx, req)
+			return n.audit().ListAuditRecords(ctx, req)
 		})
 		if err != nil {
 			return err
 		}
-		a.rpc.nodes = []*nodeClient{responder} // only it accepts the page token
+		opts.Only = &responder.Node // only it accepts the page token
 		req.PageToken, limit = page.GetNextPageToken(), limit-min(limit, uint32(len(page.GetRecords())))
 		for _, r := range page.GetRecords() {
 			if a.format != outputJSON {
@@ -154,21 +157,23 @@ or rewritten up to this point. If a node fails, the other nodes' checkpoints are
 		Example: `  holdfast audit checkpoint >> checkpoints.jsonl`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.client()
+			nodes, err := a.nodes()
 			if err != nil {
 				return err
 			}
 			var failure error
-			for _, node := range slices.Clone(c.nodes) {
-				c.nodes = []*nodeClient{node}
-				res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, _ *nodeClient) (*holdfastv1.GetAuditCheckpointsResponse, error) {
-					return node.audit.GetAuditCheckpoints(ctx, &holdfastv1.GetAuditCheckpointsRequest{})
+			ctx, stop := cancelOnInterrupt(cmd.Context())
+			defer stop()
+			for _, node := range nodes {
+				opts := holdfast.CallOptions{Idempotent: true, Only: &node.Node}
+				res, err := callWithin(ctx, a, a.timeout, opts, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetAuditCheckpointsResponse, error) {
+					return n.audit().GetAuditCheckpoints(ctx, &holdfastv1.GetAuditCheckpointsRequest{})
 				})
 				if errors.Is(err, context.Canceled) {
 					return err
 				}
 				if err != nil {
-					fmt.Fprintf(a.stderr, "no checkpoints from %s\n", node.url)
+					fmt.Fprintf(a.stderr, "no checkpoints from %s\n", node.URL())
 					failure = err
 				}
 				for _, checkpoint := range res.GetCheckpoints() {

@@ -40,7 +40,7 @@ func newWhoAmICommand(a *app) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.WhoAmIResponse, error) {
-				return n.auth.WhoAmI(ctx, &holdfastv1.WhoAmIRequest{})
+				return n.auth().WhoAmI(ctx, &holdfastv1.WhoAmIRequest{})
 			})
 			if err != nil {
 				return err
@@ -129,7 +129,7 @@ func isPrincipal(s string) bool { return strings.Contains(s, ":") && !strings.Ha
 
 func (a *app) checkAccess(ctx context.Context, request *holdfastv1.CheckAccessRequest) error {
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.CheckAccessResponse, error) {
-		return n.auth.CheckAccess(ctx, request)
+		return n.auth().CheckAccess(ctx, request)
 	})
 	switch {
 	case err != nil:

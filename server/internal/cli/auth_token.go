@@ -50,7 +50,7 @@ Clients keep their sessions and locks.`,
 			}
 			request := &holdfastv1.CreateTokenRequest{Name: args[0], Ttl: optionalDuration(ttl)}
 			res, err := invoke(cmd.Context(), a, false, func(ctx context.Context, n *nodeClient) (*holdfastv1.CreateTokenResponse, error) {
-				return n.auth.CreateToken(ctx, request)
+				return n.auth().CreateToken(ctx, request)
 			})
 			if err != nil {
 				return err
@@ -81,7 +81,7 @@ the same name. To end them now, also run 'holdfast revoke principal'.`,
 				request.Id = id
 			}
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeTokenResponse, error) {
-				return n.auth.RevokeToken(ctx, request)
+				return n.auth().RevokeToken(ctx, request)
 			})
 			if err != nil {
 				return err
@@ -95,7 +95,7 @@ func (a *app) listTokens(ctx context.Context) error {
 	request, all := &holdfastv1.ListTokensRequest{PageSize: pageSize}, &holdfastv1.ListTokensResponse{}
 	for {
 		page, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListTokensResponse, error) {
-			return n.auth.ListTokens(ctx, request)
+			return n.auth().ListTokens(ctx, request)
 		})
 		if err != nil {
 			return err

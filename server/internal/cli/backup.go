@@ -87,8 +87,8 @@ func (a *app) saveBackup(ctx context.Context, repo *backup.Repository) (backup.I
 	r := &backupStream{bar: a.newProgressBar("saving"), timeout: a.timeout + backupIdleTimeout, cancel: cancel}
 	defer r.bar.clear()
 	_, err := invoke(ctx, a, true, func(attempt context.Context, n *nodeClient) (_ struct{}, err error) {
-		if _, err = n.awaitLeader(attempt, 0); err == nil {
-			err = r.open(ctx, holdfastv1connect.NewBackupServiceClient(n.client, n.url))
+		if _, err = n.cluster().AwaitLeader(attempt, &holdfastv1.AwaitLeaderRequest{}); err == nil {
+			err = r.open(ctx, n.backups())
 		}
 		return struct{}{}, err
 	})
@@ -110,9 +110,9 @@ func (a *app) explainSaveError(ctx context.Context, err error) error {
 	if asExitError(err).hint != unreachableHint {
 		return err
 	}
-	status, statusErr := callWithRetry(ctx, a.rpc, statusTimeout, true,
+	status, statusErr := callWithRetry(ctx, a, statusTimeout,
 		func(ctx context.Context, n *nodeClient) (*holdfastv1.GetStatusResponse, error) {
-			return n.cluster.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+			return n.cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 		})
 	if statusErr == nil && !status.GetHealthy() || errorDetail(statusErr).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_NO_QUORUM {
 		return exitErrorf(exitUnavailable, "run holdfast cluster doctor; to preserve a node's state now, stop it and copy its data directory",

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"runtime"
 	"time"
@@ -11,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/sdk-go/dial"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
 )
 
@@ -246,7 +248,7 @@ func (a *app) bench(ctx context.Context, c loadgen.Config) error {
 		return err
 	}
 	c.Endpoints, c.TLS, c.Namespace, c.Timeout = conn.endpoints, conn.tls.Config(), a.namespace, a.timeout
-	c.Proxy, c.Token, c.Metadata = dial.Proxy, conn.token, processMetadata("bench")
+	c.Proxy, c.Token, c.Metadata = httpsProxy, conn.token, processMetadata("bench")
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
 		return a.connectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(c.Metadata))...)
 	}
@@ -328,3 +330,28 @@ func isTerminal(w any) bool {
 }
 
 func formatMicros(us int64) string { return roundDuration(time.Duration(us) * time.Microsecond) }
+
+// homeEndpoints returns the endpoints of the cluster that serves the namespace.
+func (a *app) homeEndpoints(ctx context.Context) ([]string, error) {
+	request := &holdfastv1.GetLockRequest{Name: "holdfast/home", Namespace: a.namespace, Stale: true}
+	_, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
+		return n.locks().GetLock(ctx, request)
+	})
+	if err != nil && errorDetail(err).GetReason() != holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
+		return nil, err
+	}
+	nodes, err := a.nodes()
+	var endpoints []string
+	for _, n := range nodes {
+		endpoints = append(endpoints, n.URL())
+	}
+	return endpoints, err
+}
+
+// httpsProxy chooses proxies as the SDK does: plaintext endpoints are never proxied.
+func httpsProxy(request *http.Request) (*url.URL, error) {
+	if request.URL.Scheme != "https" {
+		return nil, nil
+	}
+	return http.ProxyFromEnvironment(request)
+}

@@ -40,7 +40,7 @@ func (a *app) clearTombstones(ctx context.Context, name string, lockDelays bool)
 			continue
 		}
 		_, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ClearTombstoneResponse, error) {
-			return n.admin.ClearTombstone(ctx, &holdfastv1.ClearTombstoneRequest{GrantId: ts.GetGrantId(), Name: name, Namespace: a.namespace})
+			return n.admin().ClearTombstone(ctx, &holdfastv1.ClearTombstoneRequest{GrantId: ts.GetGrantId(), Name: name, Namespace: a.namespace})
 		})
 		if err != nil && errorDetail(err).GetField() != "grant_id" { // that error means that it is already gone
 			return err

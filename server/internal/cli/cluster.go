@@ -24,7 +24,7 @@ func newClusterCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			res, err := invoke(cmd.Context(), a, false, // not idempotent: a retry would not find the member
 				func(ctx context.Context, n *nodeClient) (*holdfastv1.RemoveMemberResponse, error) {
-					return n.cluster.RemoveMember(ctx, &holdfastv1.RemoveMemberRequest{NodeId: args[0]})
+					return n.cluster().RemoveMember(ctx, &holdfastv1.RemoveMemberRequest{NodeId: args[0]})
 				})
 			if err != nil {
 				return err
@@ -39,7 +39,7 @@ func newClusterCommand(a *app) *cobra.Command {
 			request := &holdfastv1.TransferLeadershipRequest{NodeId: strings.Join(args, "")}
 			res, err := invoke(cmd.Context(), a, false,
 				func(ctx context.Context, n *nodeClient) (*holdfastv1.TransferLeadershipResponse, error) {
-					return n.cluster.TransferLeadership(ctx, request)
+					return n.cluster().TransferLeadership(ctx, request)
 				})
 			if err != nil {
 				return err
@@ -62,7 +62,7 @@ cannot commit writes, and with 1 if the endpoints belong to different clusters.`
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := invoke(cmd.Context(), a, true,
 				func(ctx context.Context, n *nodeClient) (*holdfastv1.GetStatusResponse, error) {
-					return n.cluster.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+					return n.cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 				})
 			if err != nil {
 				return err

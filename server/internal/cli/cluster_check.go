@@ -8,7 +8,11 @@ import (
 	"time"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
+
+// probeTimeout bounds a check of one endpoint.
+const probeTimeout = 2 * time.Second
 
 // clusterCheckGrace limits how long an unresponsive endpoint delays an acquire.
 const clusterCheckGrace = 250 * time.Millisecond
@@ -17,20 +21,22 @@ const clusterCheckGrace = 250 * time.Millisecond
 // (HF-11.13). It ignores endpoints that do not respond within probeTimeout, or within grace of the
 // first response. Later calls use only the latest epoch that it finds (HF-11.22).
 func (a *app) checkOneCluster(ctx context.Context, grace time.Duration) error {
-	c, err := a.client()
-	if err != nil || len(c.nodes) < 2 {
+	nodes, err := a.nodes()
+	if err != nil || len(nodes) < 2 {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(probeTimeout, a.timeout))
 	defer cancel()
-	ids := make([]string, len(c.nodes))
+	ids := make([]string, len(nodes))
 	var wg sync.WaitGroup
-	for i, n := range c.nodes {
+	for i, n := range nodes {
 		wg.Go(func() {
-			res, err := n.locks.GetLock(ctx, &holdfastv1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
+			once := holdfast.CallOptions{Only: &n.Node, KeepTrying: func(error) bool { return false }}
+			res, err := call(ctx, a, once, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
+				return n.locks().GetLock(ctx, &holdfastv1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
+			})
 			if err == nil {
 				ids[i] = res.GetCluster().GetClusterId()
-				n.client.incarnation.Observe(res.GetCluster())
 				time.AfterFunc(grace, cancel)
 			}
 		})
@@ -41,7 +47,7 @@ func (a *app) checkOneCluster(ctx context.Context, grace time.Duration) error {
 	for i, id := range ids {
 		if id != "" {
 			clusters[id] = true
-			found = append(found, fmt.Sprintf("%s is in %s", c.nodes[i].url, printable(id)))
+			found = append(found, fmt.Sprintf("%s is in %s", nodes[i].URL(), printable(id)))
 		}
 	}
 	if len(clusters) < 2 {

@@ -1,20 +1,12 @@
 package cli
 
 import (
-	"context"
-	"crypto/tls"
 	"io"
-	"net/http"
 	"os"
-	"strings"
-	"sync"
-	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/pflag"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
-	"github.com/holdfast-dev/holdfast/sdk-go/dial"
 )
 
 const envTokenCommand = "HOLDFAST_AUTH_TOKEN_COMMAND"
@@ -117,106 +109,4 @@ func (a *app) improveAuthHint(err error) error {
 		e.hint = noCredentialsHint
 	}
 	return e
-}
-
-// credential is what one attempt authenticates with.
-type credential struct {
-	token string
-	tls   *tls.Config
-}
-
-// credential returns the cached credential, or the newest one if rejected is not nil.
-func (c connConfig) credential(ctx context.Context, rejected *credential) (current credential, err error) {
-	if c.tls != nil {
-		if rejected != nil {
-			c.tls.Reload()
-		}
-		current.tls = c.tls.Config()
-	}
-	switch {
-	case c.token == nil:
-	case rejected == nil:
-		current.token, err = c.token.Token(ctx)
-	default:
-		current.token, err = c.token.Refresh(ctx, rejected.token)
-	}
-	if err != nil {
-		return current, &exitError{code: exitDenied, reason: "UNAUTHENTICATED", message: "no valid auth token: " + err.Error()}
-	}
-	return current, nil
-}
-
-// blockedCallDuration separates a call that was rejected from one that outlived its credential.
-const blockedCallDuration = 500 * time.Millisecond
-
-// callAuthenticated is like callMonitored, but repeats a rejected call if the credential has changed.
-// It does so once, except for blocked calls and streams, which can outlive any number of credentials.
-func (c *rpcClient) callAuthenticated(ctx context.Context, n *nodeClient, idempotent bool, call func(context.Context) error) error {
-	used, err := c.conn.credential(ctx, nil)
-	for retried := false; err == nil; retried = true {
-		start := time.Now()
-		result := c.callMonitored(ctx, n, idempotent, call)
-		if connect.CodeOf(result) != connect.CodeUnauthenticated || retried && time.Since(start) < blockedCallDuration {
-			return result
-		}
-		rejected := used
-		if used, err = c.conn.credential(ctx, &rejected); err == nil && used == rejected {
-			return result
-		}
-	}
-	return err
-}
-
-// authTransport sends each request with the current token and client certificate.
-type authTransport struct {
-	conn  connConfig
-	flags *tlsFlags
-
-	mu   sync.Mutex
-	tls  *tls.Config // the configuration that base was created from
-	base *http.Transport
-}
-
-func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	current, err := t.conn.credential(req.Context(), nil)
-	if err != nil {
-		if req.Body != nil {
-			req.Body.Close()
-		}
-		return nil, err
-	}
-	req = req.Clone(req.Context())
-	if current.token != "" {
-		req.Header.Set("Authorization", "Bearer "+current.token)
-	}
-	resp, err := t.transport(current.tls).RoundTrip(withTraceHeaders(req))
-	// Connect ignores the body of this response if the call is a stream.
-	if err == nil && resp.StatusCode == http.StatusBadRequest && strings.HasPrefix(resp.Header.Get("Upgrade"), "TLS/") {
-		resp.Body.Close()
-		return nil, connect.NewError(connect.CodeUnimplemented,
-			usageError("use https://"+req.URL.Host+" as the endpoint", "%s requires TLS", req.URL.Host))
-	}
-	return resp, err
-}
-
-// transport reconnects if config has changed, because a connection keeps its first certificate.
-func (t *authTransport) transport(config *tls.Config) *http.Transport {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if config != t.tls {
-		if t.base != nil {
-			t.base.CloseIdleConnections()
-		}
-		t.tls, t.base = config, &http.Transport{
-			Proxy:               dial.Proxy,
-			DialContext:         dial.Within(dialTimeout),
-			TLSClientConfig:     t.flags.observe(config),
-			MaxIdleConnsPerHost: 4,
-		}
-	}
-	return t.base
-}
-
-func (t *authTransport) CloseIdleConnections() {
-	t.transport(t.conn.tls.Config()).CloseIdleConnections()
 }

@@ -28,7 +28,7 @@ Use 'holdfast inversions' to find the deadlocks that have not happened yet.`,
 			}
 			request.Namespace = a.namespace
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListDeadlocksResponse, error) {
-				return n.admin.ListDeadlocks(ctx, request)
+				return n.admin().ListDeadlocks(ctx, request)
 			})
 			if err != nil {
 				return err
@@ -78,7 +78,7 @@ orders/2, form one class. Each step shows its first occurrence.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request.Namespace = a.namespace
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListInversionsResponse, error) {
-				return n.stats.ListInversions(ctx, request)
+				return n.stats().ListInversions(ctx, request)
 			})
 			if err == nil {
 				err = a.printInversions(res)

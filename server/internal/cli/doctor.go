@@ -66,13 +66,13 @@ func (a *app) runDoctor(ctx context.Context) error {
 // node. A partitioned follower would blame all the others.
 func (a *app) statusFromLeader(ctx context.Context) (*holdfastv1.GetStatusResponse, error) {
 	get := func(ctx context.Context, n *nodeClient) (*holdfastv1.GetStatusResponse, error) {
-		return n.cluster.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+		return n.cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 	}
 	status, err := invoke(ctx, a, true, get)
 	if err != nil || status.GetLeaderId() == status.GetNodeId() {
 		return status, err
 	}
-	c, err := a.client()
+	nodes, err := a.nodes()
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (a *app) statusFromLeader(ctx context.Context) (*holdfastv1.GetStatusRespon
 	defer cancel()
 	var wg sync.WaitGroup
 	var first sync.Once
-	for _, n := range c.nodes {
+	for _, n := range nodes {
 		wg.Go(func() {
 			if other, err := get(ctx, n); err == nil && other.GetLeaderId() == other.GetNodeId() {
 				first.Do(func() { status = other })

@@ -20,7 +20,6 @@ const (
 // drain is a release request for the holders at and below a prefix.
 type drain struct {
 	*app
-	conn    *rpcClient
 	prefix  string
 	request *holdfastv1.RequestReleaseRequest
 	asked   map[int64]bool
@@ -85,7 +84,7 @@ func (d *drain) ask(ctx context.Context, listed *holdfastv1.ListLocksResponse, m
 			}
 			d.asked[h.GetGrant().GetId()] = true
 			d.request.GrantId, d.request.SessionId = h.GetGrant().GetId(), h.GetSessionId()
-			_, err := d.requestRelease(ctx, d.conn, d.request)
+			_, err := d.requestRelease(ctx, d.request)
 			if isDenied(err) {
 				d.denied = err
 			} else if err != nil && errorDetail(err).GetReason() != holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER {

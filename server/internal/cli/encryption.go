@@ -130,7 +130,7 @@ Exits with 1 if a member is unreachable, or if its key file lacks the key that i
 
 func (a *app) encryptionStatus(ctx context.Context) (*holdfastv1.EncryptionStatus, error) {
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetEncryptionStatusResponse, error) {
-		return n.keys.GetEncryptionStatus(ctx, &holdfastv1.GetEncryptionStatusRequest{})
+		return n.keys().GetEncryptionStatus(ctx, &holdfastv1.GetEncryptionStatusRequest{})
 	})
 	return res.GetStatus(), err
 }
@@ -157,7 +157,7 @@ func (a *app) rotateKeys(ctx context.Context, wait time.Duration) error {
 		return usageError("use 0 to return immediately", "--wait %s: must not be negative", wait)
 	}
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.RotateEncryptionKeysResponse, error) {
-		return n.keys.RotateEncryptionKeys(ctx, &holdfastv1.RotateEncryptionKeysRequest{})
+		return n.keys().RotateEncryptionKeys(ctx, &holdfastv1.RotateEncryptionKeysRequest{})
 	})
 	status, deadline := res.GetStatus(), time.Now().Add(wait)
 	for err == nil && !status.GetRotationComplete() && !hasMemberError(status) && time.Now().Before(deadline) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"syscall"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -205,4 +206,10 @@ func writeErrorJSON(w io.Writer, e *exitError) {
 		body = fmt.Appendf(nil, `{"reason":%q,%s`, reason, body[1:])
 	}
 	fmt.Fprintf(w, "{\"error\":%s}\n", body)
+}
+
+// isConnectionBroken reports whether the connection broke mid-call, regardless of the Connect code.
+func isConnectionBroken(err error) bool {
+	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -37,7 +37,7 @@ and what can be done about them. Use 'holdfast waits' to find a request.`,
 			}
 			res, err := invoke(cmd.Context(), a, true,
 				func(ctx context.Context, n *nodeClient) (*holdfastv1.ExplainWaitResponse, error) {
-					return n.locks.ExplainWait(ctx, request)
+					return n.locks().ExplainWait(ctx, request)
 				})
 			if err != nil {
 				return err
@@ -166,7 +166,7 @@ Use 'holdfast explain NAME' to follow a chain of blockers to its cause, and
 				request.Prefix = strings.TrimSuffix(args[0], "/")
 			}
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListWaitsResponse, error) {
-				return n.browse.ListWaits(ctx, request)
+				return n.browse().ListWaits(ctx, request)
 			})
 			if err != nil {
 				return err

@@ -44,7 +44,7 @@ prefix, follow this with 'holdfast request-release'.`,
 			}
 			request.Namespace = a.namespace
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.FreezeResponse, error) {
-				return n.admin.Freeze(ctx, request)
+				return n.admin().Freeze(ctx, request)
 			})
 			if err != nil {
 				return err
@@ -72,7 +72,7 @@ func newThawCommand(a *app) *cobra.Command {
 				return err
 			}
 			res, err := invoke(cmd.Context(), a, false, func(ctx context.Context, n *nodeClient) (*holdfastv1.ThawResponse, error) {
-				return n.admin.Thaw(ctx, &holdfastv1.ThawRequest{Prefix: prefix, Namespace: a.namespace})
+				return n.admin().Thaw(ctx, &holdfastv1.ThawRequest{Prefix: prefix, Namespace: a.namespace})
 			})
 			if err != nil {
 				return err
@@ -93,7 +93,7 @@ func newFreezesCommand(a *app) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := invoke(cmd.Context(), a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListFreezesResponse, error) {
-				return n.admin.ListFreezes(ctx, &holdfastv1.ListFreezesRequest{Namespace: a.namespace, Stale: stale})
+				return n.admin().ListFreezes(ctx, &holdfastv1.ListFreezesRequest{Namespace: a.namespace, Stale: stale})
 			})
 			switch {
 			case err != nil:

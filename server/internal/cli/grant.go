@@ -31,7 +31,7 @@ TTL and its lease, if it has one. Prints the time remaining until it expires.`,
 			}
 			res, err := invoke(cmd.Context(), a, true,
 				func(ctx context.Context, n *nodeClient) (*holdfastv1.RenewResponse, error) {
-					return n.locks.Renew(ctx, request)
+					return n.locks().Renew(ctx, request)
 				})
 			if err != nil {
 				return err
@@ -70,7 +70,7 @@ namespace. To take a lock away from another client, use 'revoke'.`,
 			}
 			res, err := invoke(cmd.Context(), a, true,
 				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.ReleaseResponse, error) {
-					return n.locks.Release(ctx, request)
+					return n.locks().Release(ctx, request)
 				}))
 			if err != nil {
 				return err

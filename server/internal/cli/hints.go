@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"regexp"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // addLockHint suggests how to inspect the lock that blocked a request.
@@ -44,4 +46,20 @@ func shellQuote(word string) string {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+const refusedRedirectHint = "use that cluster's endpoints, or list its https hosts in --trusted-hosts or " + credentials.EnvTrustedHosts
+
+// addRedirectHint explains a failure to reach a cluster that --endpoints does not name.
+func (a *app) addRedirectHint(err error) error {
+	e, home := asExitError(err), a.home.Load()
+	if home == nil || e.code != exitUnavailable || e.detail != nil {
+		return err
+	}
+	hint := "the request was redirected to " + strings.Join(home.GetEndpoints(), ", ")
+	if e.hint == unreachableHint || e.hint == "" {
+		e.hint = "check that cluster"
+	}
+	e.hint = hint + "; " + e.hint
+	return e
 }

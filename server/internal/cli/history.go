@@ -76,7 +76,7 @@ func (a *app) fetchHistory(ctx context.Context, req *holdfastv1.GetHistoryReques
 	for more := true; more; more = all.NextPageToken != "" && len(all.Intervals) < int(limit) {
 		req.PageSize, req.PageToken = min(limit-uint32(len(all.Intervals)), pageSize), all.NextPageToken
 		page, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetHistoryResponse, error) {
-			return n.history.GetHistory(ctx, req)
+			return n.history().GetHistory(ctx, req)
 		})
 		if err != nil {
 			return nil, err

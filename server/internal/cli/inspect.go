@@ -57,7 +57,7 @@ func (a *app) fetchLocks(ctx context.Context, request *holdfastv1.ListLocksReque
 		}
 		page, err := invoke(ctx, a, true,
 			func(ctx context.Context, n *nodeClient) (*holdfastv1.ListLocksResponse, error) {
-				return n.locks.ListLocks(ctx, request)
+				return n.locks().ListLocks(ctx, request)
 			})
 		if err != nil {
 			return nil, err
@@ -142,7 +142,7 @@ func newGetCommand(a *app) *cobra.Command {
 			request := &holdfastv1.GetLockRequest{Name: args[0], Namespace: a.namespace, Stale: stale}
 			res, err := invoke(cmd.Context(), a, true,
 				func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
-					return n.locks.GetLock(ctx, request)
+					return n.locks().GetLock(ctx, request)
 				})
 			if err != nil {
 				return err

@@ -262,15 +262,10 @@ func (a *app) waitUntilSignal(ctx context.Context, client *holdfast.Client, name
 // retry notice. Contention is reported only on a terminal, because cron emails any output.
 func (a *app) printWaitNotice(ctx context.Context, name string) {
 	request := &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace, Stale: true}
-	c, err := a.client()
-	if err != nil {
-		return
-	}
-	defer c.close()
 	// Avoid invoke: it installs a SIGINT handler, so the command would not inherit an ignored
 	// SIGINT.
-	res, err := callWithRetry(ctx, c, a.timeout, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
-		return n.locks.GetLock(ctx, request)
+	res, err := callWithRetry(ctx, a, a.timeout, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
+		return n.locks().GetLock(ctx, request)
 	})
 	if f := res.GetLock().GetFreeze(); f != nil && isTerminal(a.stderr) {
 		fmt.Fprintf(a.stderr, "waiting for %s, which is frozen: %s\n", printable(name), printable(f.GetReason()))
@@ -320,14 +315,9 @@ func (a *app) release(h lockHandle, name string) {
 // waiveMinHold releases a lock whose command never started, so that another host can run the job
 // (HF-28.2). If that fails, the minimum hold applies.
 func (a *app) waiveMinHold(h *holdfast.Handle) {
-	c, err := a.client()
-	if err != nil {
-		return
-	}
-	defer c.close()
 	request := &holdfastv1.ReleaseRequest{GrantId: h.Ref().GrantID, SessionId: h.Ref().SessionID, Namespace: a.namespace, WaiveMinHold: true}
-	_, _ = callWithRetry(context.Background(), c, withdrawTimeout, true,
+	_, _ = callWithRetry(context.Background(), a, withdrawTimeout,
 		func(ctx context.Context, n *nodeClient) (*holdfastv1.ReleaseResponse, error) {
-			return n.locks.Release(ctx, request)
+			return n.locks().Release(ctx, request)
 		})
 }

@@ -31,7 +31,7 @@ these commands: its namespaces exist as soon as they are used. See docs/guides/s
 }
 
 func getDirectory(ctx context.Context, n *nodeClient) (*holdfastv1.GetDirectoryResponse, error) {
-	return n.shards.GetDirectory(ctx, &holdfastv1.GetDirectoryRequest{})
+	return n.shards().GetDirectory(ctx, &holdfastv1.GetDirectoryRequest{})
 }
 
 func newNamespaceListCommand(a *app) *cobra.Command {
@@ -122,7 +122,7 @@ from a backup instead if you can, which also brings back its roles and quotas.`,
 					"if cluster %s is still running, two clusters can grant the same lock", args[0])
 			}
 			res, err := invoke(cmd.Context(), a, false, func(ctx context.Context, n *nodeClient) (*holdfastv1.ForgetClusterResponse, error) {
-				return n.shards.ForgetCluster(ctx, &holdfastv1.ForgetClusterRequest{Cluster: args[0], Grace: durationpb.New(grace)})
+				return n.shards().ForgetCluster(ctx, &holdfastv1.ForgetClusterRequest{Cluster: args[0], Grace: durationpb.New(grace)})
 			})
 			if err != nil {
 				return err
@@ -156,7 +156,7 @@ If a namespace has left the cluster since the backup, two clusters can grant the
 					"if a namespace has left cluster %s since the backup, two clusters can grant the same lock", args[0])
 			}
 			res, err := invoke(cmd.Context(), a, false, func(ctx context.Context, n *nodeClient) (*holdfastv1.ForceReconcileResponse, error) {
-				return n.shards.ForceReconcile(ctx, &holdfastv1.ForceReconcileRequest{Cluster: args[0]})
+				return n.shards().ForceReconcile(ctx, &holdfastv1.ForceReconcileRequest{Cluster: args[0]})
 			})
 			if err != nil {
 				return err

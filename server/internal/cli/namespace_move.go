@@ -74,7 +74,7 @@ Exits with 1 if the move was aborted. Requires the admin action.`,
 
 func (a *app) moveNamespace(ctx context.Context, request *holdfastv1.MoveNamespaceRequest, detach bool) error {
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.MoveNamespaceResponse, error) {
-		return n.shards.MoveNamespace(ctx, request)
+		return n.shards().MoveNamespace(ctx, request)
 	})
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (a *app) moveNamespace(ctx context.Context, request *holdfastv1.MoveNamespa
 
 func (a *app) abortMove(ctx context.Context, namespace string, detach bool) error {
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.AbortMoveResponse, error) {
-		return n.shards.AbortMove(ctx, &holdfastv1.AbortMoveRequest{Namespace: namespace})
+		return n.shards().AbortMove(ctx, &holdfastv1.AbortMoveRequest{Namespace: namespace})
 	})
 	if err != nil {
 		return err
@@ -126,11 +126,6 @@ func (a *app) awaitHome(ctx context.Context, entry *holdfastv1.DirectoryEntry, c
 // followMove polls until the namespace is not moving, and returns its entry. It reports the progress of
 // a move that does not finish at once.
 func (a *app) followMove(ctx context.Context, entry *holdfastv1.DirectoryEntry) (*holdfastv1.DirectoryEntry, error) {
-	c, err := a.client()
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
 	ctx, stop := cancelOnInterrupt(ctx)
 	defer stop()
 	var shown string
@@ -140,7 +135,7 @@ func (a *app) followMove(ctx context.Context, entry *holdfastv1.DirectoryEntry) 
 			return nil, ctx.Err()
 		case <-time.After(interval):
 		}
-		directory, err := callWithRetry(ctx, c, a.timeout, true, getDirectory)
+		directory, err := callWithRetry(ctx, a, a.timeout, getDirectory)
 		if err != nil {
 			return nil, err
 		}

@@ -63,7 +63,7 @@ func newPolicyGetCommand(a *app) *cobra.Command {
 
 func (a *app) getPolicy(ctx context.Context) (*holdfastv1.GetPolicyResponse, error) {
 	return invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetPolicyResponse, error) {
-		return n.auth.GetPolicy(ctx, &holdfastv1.GetPolicyRequest{})
+		return n.auth().GetPolicy(ctx, &holdfastv1.GetPolicyRequest{})
 	})
 }
 
@@ -146,7 +146,7 @@ func (a *app) applyPolicy(ctx context.Context, current *holdfastv1.GetPolicyResp
 	} else {
 		request := &holdfastv1.SetPolicyRequest{Policy: desired, ExpectedRevision: proto.Uint64(current.GetRevision())}
 		res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.SetPolicyResponse, error) {
-			return n.auth.SetPolicy(ctx, request)
+			return n.auth().SetPolicy(ctx, request)
 		})
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -75,4 +76,16 @@ func TestTokenReachesOnlyTrustedHosts(t *testing.T) {
 	if out, _ := runAt(t, endpoint, "ls --trusted-hosts localhost"); calls.Load() == 0 {
 		t.Errorf("the trusted host was not called: %s", out)
 	}
+}
+
+// rpcError returns a Connect error that carries the given Holdfast error detail.
+func rpcError(t *testing.T, want *holdfastv1.Error) error {
+	t.Helper()
+	err := connect.NewError(connect.CodeUnavailable, errors.New("rejected"))
+	detail, detailErr := connect.NewErrorDetail(want)
+	if detailErr != nil {
+		t.Fatal(detailErr)
+	}
+	err.AddDetail(detail)
+	return err
 }

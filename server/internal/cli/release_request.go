@@ -42,11 +42,6 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 			request.Namespace, request.RevokeAfter = a.namespace, optionalDuration(revokeAfter)
 			ctx, stop := cancelOnInterrupt(cmd.Context())
 			defer stop()
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.close()
 			if !cmd.Flags().Changed("grant") {
 				prefix, err := prefixArgument(args, all)
 				if err != nil {
@@ -55,7 +50,7 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 				if strings.HasSuffix(prefix, "*") {
 					return usageError("use a lock name, which matches itself and all names below it", "prefix: %q ends with *", prefix)
 				}
-				return (&drain{app: a, conn: c, prefix: prefix, request: request, asked: map[int64]bool{}}).run(ctx, wait)
+				return (&drain{app: a, prefix: prefix, request: request, asked: map[int64]bool{}}).run(ctx, wait)
 			}
 			if all || len(args) > 0 {
 				return usageError("", "--grant cannot be combined with PREFIX or --all")
@@ -65,7 +60,7 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 				return err
 			}
 			request.GrantId, request.SessionId = ref.GrantID, ref.SessionID
-			res, err := a.requestRelease(ctx, c, request)
+			res, err := a.requestRelease(ctx, request)
 			if err != nil || revokeAfter == 0 {
 				return err
 			}
@@ -85,9 +80,9 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 	return cmd
 }
 
-func (a *app) requestRelease(ctx context.Context, c *rpcClient, request *holdfastv1.RequestReleaseRequest) (*holdfastv1.RequestReleaseResponse, error) {
-	res, err := callWithRetry(ctx, c, a.timeout, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.RequestReleaseResponse, error) {
-		return n.admin.RequestRelease(ctx, request)
+func (a *app) requestRelease(ctx context.Context, request *holdfastv1.RequestReleaseRequest) (*holdfastv1.RequestReleaseResponse, error) {
+	res, err := callWithRetry(ctx, a, a.timeout, func(ctx context.Context, n *nodeClient) (*holdfastv1.RequestReleaseResponse, error) {
+		return n.admin().RequestRelease(ctx, request)
 	})
 	if err != nil {
 		return nil, err

@@ -97,7 +97,7 @@ func waitToRecheck(ctx context.Context) error {
 
 func (a *app) getLock(ctx context.Context, name string) (*holdfastv1.GetLockResponse, error) {
 	return invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetLockResponse, error) {
-		return n.locks.GetLock(ctx, &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace})
+		return n.locks().GetLock(ctx, &holdfastv1.GetLockRequest{Name: name, Namespace: a.namespace})
 	})
 }
 

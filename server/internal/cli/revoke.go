@@ -44,7 +44,7 @@ command lists them and exits with 1.`,
 			preview, previewErr := a.fetchPreview(cmd.Context(), grant.SessionID, grant.GrantID)
 			res, err := invoke(cmd.Context(), a, true,
 				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeGrantResponse, error) {
-					return n.admin.RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
+					return n.admin().RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
 						GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: a.namespace, Reason: reason,
 					})
 				}))
@@ -70,7 +70,7 @@ command lists them and exits with 1.`,
 			preview, previewErr := a.fetchPreview(cmd.Context(), id, 0)
 			res, err := invoke(cmd.Context(), a, true,
 				tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeSessionResponse, error) {
-					return n.admin.RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: a.namespace, Reason: reason})
+					return n.admin().RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: a.namespace, Reason: reason})
 				}))
 			if err != nil {
 				return err
@@ -99,7 +99,7 @@ func revokedOrEnded(stamp *holdfastv1.Stamp) string {
 
 func (a *app) fetchPreview(ctx context.Context, session uint64, grant int64) (*holdfastv1.PreviewRevokeResponse, error) {
 	return invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.PreviewRevokeResponse, error) {
-		return n.browse.PreviewRevoke(ctx, &holdfastv1.PreviewRevokeRequest{SessionId: session, GrantId: grant, Namespace: a.namespace})
+		return n.browse().PreviewRevoke(ctx, &holdfastv1.PreviewRevokeRequest{SessionId: session, GrantId: grant, Namespace: a.namespace})
 	})
 }
 

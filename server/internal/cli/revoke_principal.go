@@ -84,7 +84,7 @@ func (a *app) revokePrincipal(ctx context.Context, principal string, all bool, r
 func (a *app) allNamespaces(ctx context.Context) (names []string, err error) {
 	// Unlike ListNamespaces, this fails if the caller cannot see every namespace.
 	_, err = invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListSessionsResponse, error) {
-		return n.sessions.ListSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: policy.Wildcard, PageSize: 1})
+		return n.sessions().ListSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: policy.Wildcard, PageSize: 1})
 	})
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (a *app) allNamespaces(ctx context.Context) (names []string, err error) {
 	}
 	for request := (&holdfastv1.ListNamespacesRequest{PageSize: pageSize}); ; {
 		page, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.ListNamespacesResponse, error) {
-			return n.browse.ListNamespaces(ctx, request)
+			return n.browse().ListNamespaces(ctx, request)
 		})
 		if err != nil {
 			return nil, err
@@ -155,23 +155,18 @@ func (a *app) addRemainsOf(ctx context.Context, left *remaining, principal, name
 
 func (a *app) isAllowed(ctx context.Context, action policy.Action, namespace, name string) (bool, error) {
 	res, err := invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.CheckAccessResponse, error) {
-		return n.auth.CheckAccess(ctx, &holdfastv1.CheckAccessRequest{Action: action.String(), Namespace: namespace, Name: name})
+		return n.auth().CheckAccess(ctx, &holdfastv1.CheckAccessRequest{Action: action.String(), Namespace: namespace, Name: name})
 	})
 	return res.GetAllowed(), err
 }
 
 // revokeSessions skips the sessions that have ended since they were listed.
 func (a *app) revokeSessions(ctx context.Context, sessions []*holdfastv1.SessionInfo, reason string) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.close()
 	for _, s := range sessions {
 		request := &holdfastv1.RevokeSessionRequest{SessionId: s.GetSessionId(), Namespace: s.GetNamespace(), Reason: reason}
-		res, err := callWithRetry(ctx, c, a.timeout, true,
+		res, err := callWithRetry(ctx, a, a.timeout,
 			tolerateAlreadyEnded(func(ctx context.Context, n *nodeClient) (*holdfastv1.RevokeSessionResponse, error) {
-				return n.admin.RevokeSession(ctx, request)
+				return n.admin().RevokeSession(ctx, request)
 			}))
 		switch rejection := errorDetail(err).GetReason(); {
 		case err == nil:

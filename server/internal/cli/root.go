@@ -3,8 +3,8 @@
 // Commands write results to stdout and diagnostics to stderr, so that their output can be piped.
 // They return errors instead of printing them; exit.go maps errors to messages and exit codes.
 //
-// `lock` and `bench` use the Go SDK (sdk.go). The other client commands make individual RPCs
-// (client.go). To add a command, register it in newRootCommand, test it with a script in
+// `lock` and `bench` open sessions with the Go SDK. The other client commands make individual RPCs
+// through it (call.go). To add a command, register it in newRootCommand, test it with a script in
 // testdata/script, and run `make generate` to update docs/reference/cli.md.
 package cli
 
@@ -15,9 +15,13 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
 // defaultEndpoint is the default client address of `holdfast dev` and `holdfast server`.
@@ -33,7 +37,10 @@ type app struct {
 	tls         tlsFlags
 	auth        authFlags
 	idleTimeout time.Duration // `watch` reconnects after this long without a message
-	rpc         *rpcClient    // created on first use
+
+	rpcMu sync.Mutex
+	rpc   *holdfast.RPCClient                      // created on first use; guarded by rpcMu
+	home  atomic.Pointer[holdfastv1.NamespaceHome] // named by the last redirect
 
 	waitNotice sync.Once // limits `lock` to one notice about a slow acquire
 
@@ -54,7 +61,7 @@ func Commands() *cobra.Command { return newRootCommand(&app{}) }
 func run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	out := &errWriter{w: stdout}
 	a := &app{version: version, stdin: stdin, stdout: out, stderr: stderr, idleTimeout: streamIdleTimeout}
-	defer a.auth.close()
+	defer a.close()
 	root := newRootCommand(a)
 	root.SetArgs(args)
 	root.SetIn(stdin)
@@ -71,7 +78,7 @@ func run(ctx context.Context, version string, args []string, stdin io.Reader, st
 	if isCobraUsage(err) {
 		err = usageError(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
 	}
-	return reportError(stderr, a.format, a.addRedirectHint(a.improveAuthHint(a.tls.improveHint(a.addLockHint(err)))))
+	return reportError(stderr, a.format, a.addRedirectHint(a.improveAuthHint(a.tls.improveHint(a.addLockHint(err), a.certificateRequested()))))
 }
 
 func newRootCommand(a *app) *cobra.Command {

@@ -11,23 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
-// connectSDK creates an SDK client for the commands that need a session: `lock` and `bench`.
-func (a *app) connectSDK(ctx context.Context, conn connConfig, opts ...holdfast.Option) (*holdfast.Client, error) {
-	// The TLS files come first, so that a caller with its own transport can clear them.
-	opts = append([]holdfast.Option{holdfast.WithTLSFiles(a.tls.caFile, a.tls.certFile, a.tls.keyFile)}, opts...)
-	opts = append(opts, holdfast.Endpoints(conn.endpoints...), holdfast.WithAuthTokenSource(conn.token), holdfast.WithCallTimeout(a.timeout))
-	opts = append(opts, holdfast.WithTrustedHosts(a.auth.trustedHosts...))
-	if a.auth.insecure {
-		opts = append(opts, holdfast.WithInsecureAuth())
-	}
-	if a.namespace != "" {
-		opts = append(opts, holdfast.WithNamespace(a.namespace))
-	}
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	return holdfast.New(ctx, opts...)
-}
-
 // Timeouts for closing the session on exit. A session that is not closed expires after its TTL.
 // After a lost lock there is nothing to release and the cluster may be unreachable, so the timeout
 // is shorter.

@@ -47,7 +47,7 @@ func (a *app) fetchSessions(ctx context.Context, request *holdfastv1.ListSession
 	for {
 		page, err := invoke(ctx, a, true,
 			func(ctx context.Context, n *nodeClient) (*holdfastv1.ListSessionsResponse, error) {
-				return n.sessions.ListSessions(ctx, request)
+				return n.sessions().ListSessions(ctx, request)
 			})
 		if err != nil {
 			return nil, err

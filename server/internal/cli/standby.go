@@ -17,7 +17,8 @@ import (
 
 const (
 	// statusTimeout covers a new connection and the node's poll of its unreachable members.
-	statusTimeout = 3 * time.Second
+	statusTimeout         = 3 * time.Second
+	promotionPollInterval = 200 * time.Millisecond
 	// promotedVoters is how many voters a promotion waits for. Further ones must first prove stable.
 	promotedVoters = 3
 
@@ -70,12 +71,11 @@ administrators in the nodes' configuration can run it. See docs/guides/standby.m
 }
 
 func (a *app) promote(ctx context.Context, req *holdfastv1.PromoteStandbyRequest, wait time.Duration, allowFutureEpoch bool) error {
-	c, err := a.client()
+	nodes, err := a.nodes()
 	if err != nil {
 		return err
 	}
-	defer c.close()
-	node, status, err := findStandby(ctx, c, a.timeout)
+	node, status, err := findStandby(ctx, nodes, a.timeout)
 	switch {
 	case err != nil:
 		return explainPromotionError(err)
@@ -94,7 +94,7 @@ func (a *app) promote(ctx context.Context, req *holdfastv1.PromoteStandbyRequest
 	}
 	call, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	started, err := node.cluster.PromoteStandby(call, req)
+	started, err := node.cluster().PromoteStandby(call, req)
 	if err != nil {
 		return explainPromotionError(err)
 	}
@@ -123,21 +123,21 @@ func explainPromotionError(err error) error {
 }
 
 // findStandby returns an endpoint in the highest epoch, and its status. It prefers a standby.
-func findStandby(ctx context.Context, c *rpcClient, timeout time.Duration) (node *nodeClient, best *holdfastv1.GetStatusResponse, err error) {
+func findStandby(ctx context.Context, nodes []*nodeClient, timeout time.Duration) (node *nodeClient, best *holdfastv1.GetStatusResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	mixed := false
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, n := range c.nodes {
+	for _, n := range nodes {
 		wg.Go(func() {
-			status, callErr := n.cluster.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+			status, callErr := n.cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 			mu.Lock()
 			defer mu.Unlock()
 			epoch, highest := status.GetCluster().GetEpoch(), best.GetCluster().GetEpoch()
 			switch {
 			case callErr != nil:
-				if isMoreInformative(callErr, err) {
+				if errorDetail(callErr) != nil || errorDetail(err) == nil { // a node explains more than the network
 					err = callErr
 				}
 			case best != nil && status.GetCluster().GetClusterId() != best.GetCluster().GetClusterId():
@@ -166,7 +166,7 @@ func awaitPromotion(ctx context.Context, node *nodeClient, started *holdfastv1.P
 	want, abandoned := min(len(started.GetStandbyIds()), promotedVoters), 0
 	for deadline := time.Now().Add(wait); time.Now().Before(deadline); {
 		call, cancel := context.WithTimeout(ctx, statusTimeout)
-		status, _ := node.cluster.GetStatus(call, &holdfastv1.GetStatusRequest{}) // fails while the node restarts
+		status, _ := node.cluster().GetStatus(call, &holdfastv1.GetStatusRequest{}) // fails while the node restarts
 		cancel()
 		if status.GetCluster().GetEpoch() > started.GetPreviousEpoch() && status.GetHealthy() && countVoters(status) >= want {
 			return status, nil
@@ -178,7 +178,7 @@ func awaitPromotion(ctx context.Context, node *nodeClient, started *holdfastv1.P
 			}
 		}
 		select {
-		case <-time.After(retryBackoff):
+		case <-time.After(promotionPollInterval):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

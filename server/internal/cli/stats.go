@@ -72,7 +72,7 @@ means that the node did not track the name, because too many others were in use.
 
 func (a *app) fetchStats(ctx context.Context, request *holdfastv1.GetStatsRequest) (*holdfastv1.GetStatsResponse, error) {
 	return invoke(ctx, a, true, func(ctx context.Context, n *nodeClient) (*holdfastv1.GetStatsResponse, error) {
-		return n.stats.GetStats(ctx, request)
+		return n.stats().GetStats(ctx, request)
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -19,8 +18,6 @@ import (
 // tlsFlags holds the paths of the PEM files used for https endpoints. The flag names follow curl.
 type tlsFlags struct {
 	caFile, certFile, keyFile string
-
-	certRequested atomic.Bool // a server requested a client certificate
 }
 
 func (f *tlsFlags) addFlags(flags *pflag.FlagSet) {
@@ -54,23 +51,10 @@ func (f *tlsFlags) load(endpoints []string) (*credentials.TLSFiles, error) {
 	return nil, usageError("--cert and --key must be a PEM-encoded certificate and its private key", "--cert: %v", err)
 }
 
-// observe returns a copy of config that sets certRequested.
-func (f *tlsFlags) observe(config *tls.Config) *tls.Config {
-	observed := config.Clone()
-	observed.GetClientCertificate = func(info *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		f.certRequested.Store(true)
-		if config.GetClientCertificate == nil {
-			return &tls.Certificate{}, nil
-		}
-		return config.GetClientCertificate(info)
-	}
-	return observed
-}
-
 func hasTLS(endpoint string) bool { return strings.HasPrefix(strings.ToLower(endpoint), "https://") }
 
 // improveHint replaces the generic hint for an unreachable server when TLS is the likely cause.
-func (f *tlsFlags) improveHint(err error) error {
+func (f *tlsFlags) improveHint(err error, certRequested bool) error {
 	e := asExitError(err)
 	if e.hint != unreachableHint {
 		return err
@@ -94,7 +78,7 @@ func (f *tlsFlags) improveHint(err error) error {
 		e.hint = "the server does not trust the CA of the client certificate " + f.certFile
 	case strings.Contains(e.message, "remote error: tls: no application protocol"):
 		e.hint = "check that the endpoint is the client port (default 7480), not the peer port"
-	case f.certRequested.Load(), // a rejected certificate can look like any broken connection
+	case certRequested, // a rejected certificate can look like any broken connection
 		strings.Contains(e.message, "remote error: tls:"):
 		e.hint = "check that the node is running and that this is its client port; " +
 			"if it requires a client certificate, specify a trusted one with --cert and --key"

@@ -22,7 +22,7 @@ import (
 func TestHintExplainsTLSAlert(t *testing.T) {
 	for alert, want := range map[tls.AlertError]string{45: "web.crt has expired", 48: "does not trust the CA", 120: "not the peer port"} {
 		flags := &tlsFlags{certFile: "web.crt"}
-		err := flags.improveHint(exitErrorf(exitFailed, unreachableHint, "remote error: %v", alert))
+		err := flags.improveHint(exitErrorf(exitFailed, unreachableHint, "remote error: %v", alert), false)
 		if got := asExitError(err).hint; !strings.Contains(got, want) {
 			t.Errorf("%v: got hint %q, want %q", alert, got, want)
 		}

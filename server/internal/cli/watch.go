@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
 func newWatchCommand(a *app) *cobra.Command {
@@ -50,61 +51,28 @@ later run. The command fails with COMPACTED if that position is no longer retain
 // watch prints events, reconnecting as needed. It fails if it cannot reconnect within --timeout,
 // measured from the end of the last stream that delivered a message.
 func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, count int) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.close()
 	lastActive, seen := time.Now(), 0
 	started, moved := false, false // a stream has delivered a message; the namespace has left since the last one
+	opts := holdfast.CallOptions{Idempotent: true, KeepTrying: func(error) bool { return time.Since(lastActive) <= a.timeout }}
 	for {
-		responded := false
-		for _, n := range slices.Clone(c.nodes) {
-			received := false
-			err = c.callAuthenticated(ctx, n, true, func(ctx context.Context) error {
-				return a.watchNode(ctx, n, request, func(events int) bool {
-					received, started, moved, seen = true, true, false, seen+events
-					return count > 0 && seen >= count
-				})
+		_, err := call(ctx, a, opts, func(ctx context.Context, n *nodeClient) (*holdfastv1.WatchLocksResponse, error) {
+			last, err := a.watchNode(ctx, n, request, func() bool {
+				seen++
+				return count > 0 && seen >= count
 			})
-			reason := errorDetail(err).GetReason()
-			if moved && reason == holdfastv1.ErrorReason_ERROR_REASON_COMPACTED {
-				fmt.Fprintln(a.stderr, "warning: the namespace has moved; events during the move may be missing")
-				request.Cursor, moved, responded, lastActive = "", false, true, time.Now()
-				break
+			if last != nil {
+				started, moved, lastActive = true, false, time.Now()
 			}
-			if err == nil || ctx.Err() != nil || !isRetryable(err, true) {
-				return err
-			}
-			if received {
-				lastActive = time.Now()
-			}
-			home := redirectOf(err)
-			if home != nil || reason == holdfastv1.ErrorReason_ERROR_REASON_NAMESPACE_UNAVAILABLE {
+			if redirectOf(err) != nil || errorDetail(err).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_NAMESPACE_UNAVAILABLE {
 				moved = started
 			}
-			if responded = home != nil; responded {
-				if err := c.followRedirect(n, home); err != nil {
-					return err
-				}
-				break
-			}
-			if responded = retryAfter(err) > 0; responded {
-				c.moveToBack(n)
-				break
-			}
-		}
-		if !responded {
-			c.useFallback()
-		}
-		if time.Since(lastActive) > a.timeout {
+			return last, err
+		})
+		if !moved || errorDetail(err).GetReason() != holdfastv1.ErrorReason_ERROR_REASON_COMPACTED {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(max(retryBackoff, retryAfter(err))):
-		}
+		fmt.Fprintln(a.stderr, "warning: the namespace has moved; events during the move may be missing")
+		request.Cursor, moved, lastActive = "", false, time.Now()
 	}
 }
 
@@ -112,13 +80,12 @@ func (a *app) watch(ctx context.Context, request *holdfastv1.WatchLocksRequest, 
 // progress message every 10s.
 const streamIdleTimeout = 15 * time.Second
 
-// watchNode prints the events of one stream and advances request.Cursor. It calls onMessage with
-// the number of events in each message (0 for progress), and returns nil once onMessage returns
-// true for an event.
+// watchNode prints the events of one stream and advances request.Cursor. It returns the last message,
+// if there was one. The error is nil once done, which is called after each event, returns true.
 func (a *app) watchNode(ctx context.Context, n *nodeClient, request *holdfastv1.WatchLocksRequest,
-	onMessage func(int) bool,
-) (err error) {
-	errUnresponsive := n.unresponsiveError()
+	done func() bool,
+) (last *holdfastv1.WatchLocksResponse, err error) {
+	errUnresponsive := connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s is not responding", n.URL()))
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(a.idleTimeout, func() { cancel(errUnresponsive) })
@@ -128,35 +95,34 @@ func (a *app) watchNode(ctx context.Context, n *nodeClient, request *holdfastv1.
 			err = errUnresponsive
 		}
 	}()
-	stream, err := n.locks.WatchLocks(ctx, request)
+	stream, err := n.locks().WatchLocks(ctx, request)
 	if err != nil {
-		return err
+		return last, err
 	}
 	defer func() { _ = stream.Close() }()
 	for stream.Receive() {
 		idle.Reset(a.idleTimeout)
 		event := stream.Msg()
-		n.client.incarnation.Observe(event.GetCluster())
+		last = event
 		if event.GetKind() == holdfastv1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
 			if request.GetCursor() == "" {
 				fmt.Fprintf(a.stderr, "watching %s\n", describePrefix(request.GetPrefix()))
 			}
 			request.Cursor = event.GetCursor()
-			onMessage(0)
 			continue
 		}
 		if err := a.printEvent(event); err != nil {
-			return err
+			return last, err
 		}
 		request.Cursor = event.GetCursor()
-		if onMessage(1) {
-			return nil
+		if done() {
+			return last, nil
 		}
 	}
 	if err := stream.Err(); err != nil {
-		return err
+		return last, err
 	}
-	return exitErrorf(exitUnavailable, "run the command again to watch from the current position", "the server closed the stream")
+	return last, exitErrorf(exitUnavailable, "run the command again to watch from the current position", "the server closed the stream")
 }
 
 func describePrefix(prefix string) string {

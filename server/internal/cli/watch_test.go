@@ -39,6 +39,7 @@ func TestWatchResumesAfterIdleTimeout(t *testing.T) {
 	defer server.Close()
 	var out strings.Builder
 	a := &app{endpoints: []string{server.URL}, timeout: testTimeout, idleTimeout: 50 * time.Millisecond, stdout: &out, stderr: &out}
+	defer a.close()
 	if err := a.watch(t.Context(), &holdfastv1.WatchLocksRequest{}, 1); err != nil {
 		t.Fatal(err)
 	}
