@@ -12,9 +12,9 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -48,7 +48,7 @@ func (n *securedNode) WaitApplied(context.Context, uint64) error {
 }
 
 func (n *securedNode) apply(commands ...locktable.Command) {
-	n.services.Watch.Applied(proposer.Applied{Commands: commands, Effects: n.Apply(commands...)})
+	n.services.Watch.Applied(&journal.Entry{Commands: commands, Effects: n.Apply(commands...)})
 }
 
 func (n *securedNode) post(ctx context.Context, principal, path, contentType string, body []byte) *httptest.ResponseRecorder {

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -67,7 +68,7 @@ func (n *memberNode) apply(commands ...locktable.Command) proposer.Response {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	effects := n.table.Apply(locktable.Batch{Index: n.table.Index() + 1, Version: 1, Commands: commands})
-	n.hub.Applied(proposer.Applied{Commands: commands, Effects: effects})
+	n.hub.Applied(&journal.Entry{Commands: commands, Effects: effects})
 	close(n.changed)
 	n.changed = make(chan struct{})
 	return proposer.Response{Index: effects.Index, Results: append([]locktable.Result{}, effects.Results...)}

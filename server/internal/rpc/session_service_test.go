@@ -11,8 +11,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -54,7 +54,7 @@ func (n *followerWithTable) View(read func(*locktable.Table)) { read(n.table) }
 func TestEventsStreamReportsWhyItEnded(t *testing.T) {
 	t.Parallel()
 	revoke := func(s *Services) {
-		s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 2, Events: []locktable.Event{
+		s.Watch.Applied(&journal.Entry{Effects: locktable.Effects{Index: 2, Events: []locktable.Event{
 			{Kind: locktable.EventSessionEnded, Session: 1, Ended: locktable.RevokedByOperator, Detail: "by the operator"},
 		}}})
 	}

@@ -15,9 +15,9 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -92,7 +92,7 @@ func TestStreamBatchingDeadlinesAndHeartbeats(t *testing.T) {
 		index := uint64(0)
 		batch := func(events int) {
 			index++
-			a := proposer.Applied{Effects: locktable.Effects{Index: index}}
+			a := &journal.Entry{Effects: locktable.Effects{Index: index}}
 			for range events {
 				a.Effects.Events = append(a.Effects.Events, locktable.Event{Kind: locktable.EventOutcome, Session: 7})
 			}
@@ -190,7 +190,7 @@ func TestWatchEncodingIsLimited(t *testing.T) {
 		}
 		synctest.Wait()
 		exhaust(t, s.watchLimiter)
-		s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{
+		s.Watch.Applied(&journal.Entry{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{
 			{Kind: locktable.EventGranted, Namespace: "default", Claims: []locktable.Claim{{Name: "busy"}}},
 		}}})
 		initialWrites := otherWrites.Load()
@@ -227,7 +227,7 @@ func TestSessionBurstsAreLimited(t *testing.T) {
 			synctest.Wait()
 			event := locktable.Event{Kind: locktable.EventOutcome, Session: 1, Outcome: locktable.Granted}
 			event.Grant = locktable.GrantInfo{ID: 1, Claims: []locktable.Claim{{Name: "busy", Mode: locktable.S}}}
-			s.Watch.Applied(proposer.Applied{Effects: locktable.Effects{Index: 2, Events: slices.Repeat([]locktable.Event{event}, count-repeated)}})
+			s.Watch.Applied(&journal.Entry{Effects: locktable.Effects{Index: 2, Events: slices.Repeat([]locktable.Event{event}, count-repeated)}})
 			sent := func() int {
 				synctest.Wait()
 				return bytes.Count(w.Body.Bytes(), []byte("busy"))
@@ -265,7 +265,7 @@ func TestPanicResetsStreamWriter(t *testing.T) {
 	s, _ := newTableServices(0, acquireScattered)
 	hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &recordingWriter{}}
 	sub, _ := hub.Session(7, "")
-	hub.Applied(proposer.Applied{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{{Kind: locktable.EventOutcome, Session: 7}}}})
+	hub.Applied(&journal.Entry{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{{Kind: locktable.EventOutcome, Session: 7}}}})
 	defer func() {
 		if cause := recover(); cause != "injected" || w.batch != nil {
 			t.Errorf("recovered %v; still buffering = %v, want false", cause, w.batch != nil)

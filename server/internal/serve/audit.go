@@ -3,35 +3,31 @@ package serve
 import (
 	"crypto/ed25519"
 	"fmt"
-	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
-	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 
-// openAudit opens the audit log. It returns nil if the log is disabled.
-func (s *Server) openAudit(dir *datadir.Dir) (raftnode.Journal, error) {
+// openAudit opens the audit log, unless it is disabled.
+func (s *Server) openAudit(dir *datadir.Dir) error {
 	settings := s.config.Audit
 	if settings == nil || dir.ClusterID() == "" && !s.config.Bootstrap { // raftnode.Open rejects the latter
-		return nil, nil
+		return nil
 	}
 	if s.config.Bootstrap { // creates the cluster ID, which checkpoints contain
 		if err := dir.Bootstrap(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	key, err := s.auditKey()
 	if err != nil {
-		return nil, fmt.Errorf("audit key: %w", err)
+		return fmt.Errorf("audit key: %w", err)
 	}
 	if name, ok := dir.MayReplace(); ok && settings.Dir != "" { // the default directory has moved with the old node
 		if err := audit.SetAside(settings.Dir, name); err != nil {
-			return nil, fmt.Errorf("move the replaced node's audit files aside: %w", err)
+			return fmt.Errorf("move the replaced node's audit files aside: %w", err)
 		}
 	}
 	log, err := audit.Open(audit.Config{
@@ -39,12 +35,12 @@ func (s *Server) openAudit(dir *datadir.Dir) (raftnode.Journal, error) {
 		MaxBytes: settings.MaxSizeMiB << 20, MaxAge: settings.MaxAge, Logger: s.log, OnFatal: s.fail,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.audit.Store(log)
 	s.metrics.Registry().MustRegister(log.Collectors()...)
 	s.metrics.RegisterDisk("audit", settings.Directory(s.config.Dir))
-	return auditJournal{log, activity.NewDeriver((*policy.Policy).Audited)}, nil
+	return nil
 }
 
 func (s *Server) auditKey() (ed25519.PrivateKey, error) {
@@ -52,14 +48,6 @@ func (s *Server) auditKey() (ed25519.PrivateKey, error) {
 		return audit.ReadPrivateKey(path)
 	}
 	return audit.EnsureKey(s.config.Dir)
-}
-
-// closeAudit must run after the Raft node has stopped applying entries.
-func (s *Server) closeAudit() error {
-	if log := s.audit.Load(); log != nil {
-		return log.Close()
-	}
-	return nil
 }
 
 // auditDenial records a denial that was made outside the lock table (HF-17.2).
@@ -71,27 +59,4 @@ func (s *Server) auditDenial(d guard.Denial) {
 			Namespace: d.Namespace, Name: d.Name, Reason: d.Message,
 		})
 	}
-}
-
-// auditJournal implements raftnode.Journal by deriving records and appending them to the audit log.
-type auditJournal struct {
-	*audit.Log
-	deriver *activity.Deriver
-}
-
-func (j auditJournal) Applied(a raftnode.Applied) {
-	if a.Restored {
-		j.deriver.Restore(a.Effects.Auth.Policy)
-		j.Skip(a.Effects.Index)
-		return
-	}
-	j.Append(a.Effects.Index, j.deriver.Derive(a.Appended, a.Commands, &a.Effects))
-}
-
-func (j auditJournal) Configured(index uint64, appended time.Time, members []raftnode.Member) {
-	described := make([]activity.Member, len(members))
-	for i, m := range members {
-		described[i] = activity.Member{ID: m.ID, Address: m.Address, Voter: m.Voter}
-	}
-	j.Append(index, []activity.Record{activity.Membership(appended, index, described)})
 }

@@ -140,7 +140,7 @@ func (s *Server) retireKeys(ctx context.Context) {
 	}
 	for backoff := initialRetireBackoff; ; {
 		var retry <-chan time.Time
-		if err := s.node.RetireKeys(ctx, s.services.Barrier, s.history.reencrypt); err != nil && ctx.Err() == nil {
+		if err := s.node.RetireKeys(ctx, s.services.Barrier, s.reencryptHistory); err != nil && ctx.Err() == nil {
 			s.log.Info("cannot retire old data keys yet", "reason", err, "retry_in", backoff)
 			retry = time.After(backoff)
 		}

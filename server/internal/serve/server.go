@@ -15,6 +15,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -51,9 +54,11 @@ type Server struct {
 	waiters                       *waiters.Waiters
 	hub                           *watch.Hub
 	metrics                       *metrics.Metrics
-	observers                     *observers
-	authState                     authState
-	history                       lockHistory
+	announcer                     announcer
+	authState                     guard.Publisher
+	stats                         *stats.Recorder     // nil if statistics are disabled
+	lockOrder                     *lockorder.Recorder // nil if statistics are disabled
+	history                       *history.Log        // nil if disabled
 	peers                         *peers
 	budget                        *admission.Budget
 	services                      *rpc.Services
@@ -215,7 +220,7 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 	return err
 }
 
-// openNode opens the Raft node and creates the proposer, observers and RPC services.
+// openNode opens the Raft node and creates the proposer, consumers and RPC services.
 func (s *Server) openNode(dir *datadir.Dir) error {
 	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID()})
 	s.sharding = newSharding(s)
@@ -225,17 +230,10 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.registerTLSMetrics()
 	s.registerTracingMetrics()
 	s.registerGuardMetrics()
-	s.observers = &observers{
-		tracer:    s.tracer,
-		authState: &s.authState,
-		stats:     s.newStatsObserver(),
-		proposer:  s.proposer, waiters: s.waiters, hub: s.hub, metrics: s.metrics, onLeadershipChange: s.onLeadershipChange,
-	}
-	journal, err := s.openAudit(dir)
-	if err != nil {
+	s.announcer.hub = s.hub
+	if err := s.openConsumers(dir); err != nil {
 		return errors.Join(err, dir.Close())
 	}
-	s.openHistory(dir)
 	node, err := raftnode.Open(raftnode.Config{
 		Dir:           dir,
 		Streams:       s.port.Raft(),
@@ -244,16 +242,14 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		SnapshotBytes: s.config.SnapshotBytes,
 		Trailing:      s.config.Trailing,
 		Logger:        s.log,
-		Observer:      s.observers,
-		Journal:       journal,
+		Observer:      leadership{s},
+		Consumer:      s.consumers(),
 		OnFatal:       s.fail,
-
-		BeforeSnapshot: s.history.sync,
 	})
 	if err != nil {
 		return err // Open has closed the directory
 	}
-	s.node, s.observers.announce = node, node.Announce
+	s.node, s.announcer.announce = node, node.Announce
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
 	s.proposer.Start(raftLog{node})
@@ -278,13 +274,13 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Locate:     s.sharding.Locate,
 		Standby:    s.openStandby(),
 		OIDCSignIn: s.config.oidcSignIn(),
-		Stats:      s.observers.stats.recorder,
-		LockOrder:  s.observers.stats.order,
+		Stats:      s.stats,
+		LockOrder:  s.lockOrder,
 
-		History:       s.history.log,
+		History:       s.history,
 		WriteBackup:   s.saveBackup,
 		Audit:         s.audit.Load(),
-		RecordActions: journal != nil || s.config.Authenticate, // other nodes may have a log
+		RecordActions: s.audit.Load() != nil || s.config.Authenticate, // other nodes may have a log
 	})
 	s.metrics.Registry().MustRegister(s.services.LimitMetrics())
 	s.metrics.Registry().MustRegister(s.sharding.Collectors()...)
@@ -351,15 +347,6 @@ func (s *Server) startHTTPServer(handler http.Handler, listener net.Listener, li
 		}
 	})
 	return server
-}
-
-func (s *Server) onLeadershipChange(isLeader bool) {
-	if isLeader {
-		s.log.Info("became leader")
-	} else {
-		s.log.Info("no longer leader")
-	}
-	s.pollSoon()
 }
 
 // fail reports a fatal error, which stops the node (HF-10.4). It does not block.

@@ -117,8 +117,7 @@ func (s *Server) close(err error) {
 	if s.peers != nil {
 		s.peers.close()
 	}
-	s.history.close()
-	err = cmp.Or(err, s.closeAudit())
+	err = cmp.Or(err, s.closeConsumers())
 	s.closeTracing()
 	s.finish(err)
 }

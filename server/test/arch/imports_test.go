@@ -40,6 +40,7 @@ var layers = [][]string{
 	{"internal/cluster/recovery"},
 	{"internal/cluster/autopilot"},
 	{"internal/replication/raftnode"},
+	{"internal/journal"}, // only the package itself, because its subpackages are listed above
 	{"internal/replication/peerport"},
 	{"internal/security/certstore", "internal/security/pki"},
 	{"internal/locktable"},

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -45,6 +46,8 @@ type host struct {
 
 // process is a running Raft node and its proposer.
 type process struct {
+	journal.NopConsumer
+
 	host     *host
 	node     *raftnode.Node
 	prop     *proposer.Proposer
@@ -105,7 +108,7 @@ func (h *host) start(bootstrap bool) error {
 	h.listener, h.nodeID = p.streams, dir.NodeID()
 	h.mu.Unlock()
 	config := h.sim.config
-	config.Dir, config.Streams, config.Bootstrap, config.Observer = dir, p.streams, bootstrap, p
+	config.Dir, config.Streams, config.Bootstrap, config.Observer, config.Consumer = dir, p.streams, bootstrap, p, p
 	config.Logger, config.OnFatal = h.logger(), func(error) {}
 	config.OpenStore = func(dir string) (wal.Store, error) { return h.disk.open(dir, p.exited) }
 	p.node, err = raftnode.Open(config)
@@ -209,15 +212,13 @@ func (h *host) isLeader() bool {
 	return p != nil && p.prop.IsLeader()
 }
 
-// Applied implements raftnode.Observer.
-func (p *process) Applied(a raftnode.Applied) {
-	if a.Restored {
-		p.host.sim.recorder.recordRestore()
-		return
-	}
-	p.host.sim.recorder.recordApplied(p.host.name, a)
-	p.prop.Applied(proposer.Applied{Proposal: a.Proposal, Commands: a.Commands, Effects: a.Effects})
+// Applied implements journal.Consumer.
+func (p *process) Applied(e *journal.Entry) {
+	p.host.sim.recorder.recordApplied(p.host.name, e)
+	p.prop.Applied(e)
 }
+
+func (p *process) Restored(journal.Snapshot) { p.host.sim.recorder.recordRestore() }
 
 func (p *process) Leading(term uint64) {
 	p.host.sim.recorder.recordLeader(p.host.name, term)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
@@ -56,8 +57,8 @@ func (rec *recorder) failLocked(format string, args ...any) {
 
 // recordApplied records an entry applied by a replica. All replicas must have the same commands and
 // effects at each index (HF-10.5).
-func (rec *recorder) recordApplied(host string, a raftnode.Applied) {
-	e := check.Entry{Applied: rec.now(), SkipBlockers: a.SkipBlockers}
+func (rec *recorder) recordApplied(host string, a *journal.Entry) {
+	e := check.Entry{Applied: rec.now(), SkipBlockers: !a.ProposedLocally}
 	e.Index, e.Stamp = a.Effects.Index, a.Effects.Time
 	for _, c := range a.Commands {
 		e.Commands = append(e.Commands, modelcheck.ToModel(c))

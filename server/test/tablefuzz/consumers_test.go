@@ -16,6 +16,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
@@ -23,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -67,9 +67,10 @@ func (c *consumers) close() { c.history.Close() }
 func (c *consumers) applied(sessions []*session, commands []locktable.Command, effects *locktable.Effects) {
 	// Wall time stops after a minute, because each new bucket of the statistics is expensive.
 	c.now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(min(time.Duration(effects.Time)*time.Millisecond, time.Minute))
-	c.stats.Applied(c.now, commands, effects)
-	lockMetrics.Applied(commands, effects)
-	c.lockOrder.Applied(c.now, effects.Orders)
+	entry := &journal.Entry{ProposedLocally: true, Appended: c.now, Commands: commands, Effects: *effects}
+	c.stats.Applied(entry)
+	lockMetrics.Applied(entry)
+	c.lockOrder.Applied(entry)
 	c.history.Append(c.now, commands, effects)
 	for _, record := range c.audit.Derive(c.now, commands, effects) {
 		if line := append(record.AppendMembers([]byte(`{"seq":1`)), '}'); !json.Valid(line) || record.Action == "" || record.Action == "unknown" {
@@ -81,7 +82,7 @@ func (c *consumers) applied(sessions []*session, commands []locktable.Command, e
 		must("subscribe to a session", err)
 		c.streams = append(c.streams, subscription)
 	}
-	c.hub.Applied(proposer.Applied{Commands: commands, Effects: *effects})
+	c.hub.Applied(&journal.Entry{Commands: commands, Effects: *effects})
 	if len(effects.Events) > 0 {
 		c.readEvents(effects.Events)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -39,7 +40,7 @@ func newLoad(b *testing.B) (n *node, appendEntry func()) {
 				e.Kind, e.Ended, e.Held = lt.EventGrantEnded, lt.Released, 1
 			}
 		}
-		n.Append(n.epoch.Add(time.Duration(effects.Time)*time.Millisecond), nil, &effects)
+		n.Applied(&journal.Entry{Appended: n.epoch.Add(time.Duration(effects.Time) * time.Millisecond), Effects: effects})
 		if effects.Index%64 == 0 {
 			n.writeQueue() // nothing may be dropped
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
@@ -14,12 +15,12 @@ const converted = "converted"
 // maxRevokers bounds Log.revokers during a backlog that never drains.
 const maxRevokers = 4096
 
-// Append records an entry that the leader appended at the given time. It must see every entry of
-// commands in log order, and ignores the records that it already has. It performs no I/O (HF-20.5).
-func (l *Log) Append(appended time.Time, commands []locktable.Command, effects *locktable.Effects) {
+// Applied records an entry, and ignores the records that the log already has. It performs no I/O (HF-20.5).
+func (l *Log) Applied(entry *journal.Entry) {
+	effects := &entry.Effects
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.at = mark{Pos: startOfEntry(effects.Index), Wall: appended.UnixMicro(), Cluster: effects.Time}
+	l.at = mark{Pos: startOfEntry(effects.Index), Wall: entry.Appended.UnixMicro(), Cluster: effects.Time}
 	if b := l.open; b.isEmpty() && b.Cause != 0 && l.at.Pos > b.To.Pos { // see Restored
 		b.From.Wall = min(b.From.Wall, l.at.wallAt(b.From.Cluster))
 	}
@@ -27,7 +28,7 @@ func (l *Log) Append(appended time.Time, commands []locktable.Command, effects *
 		e := &effects.Events[i]
 		var revoker string
 		if e.Ended == locktable.RevokedByOperator {
-			revoker = l.revoker(effects.Events[i:], commands)
+			revoker = l.revoker(effects.Events[i:], entry.Commands)
 		}
 		l.derive(e, revoker)
 	}
@@ -40,12 +41,12 @@ func (l *Log) Append(appended time.Time, commands []locktable.Command, effects *
 }
 
 // Restored reports that a snapshot has replaced the state. Unless the history already has the entries up
-// to index, they become a gap. A snapshot has no wall time, so the gap lasts until now, or until the next
+// to s.Index, they become a gap. A snapshot has no wall time, so the gap lasts until now, or until the next
 // entry if that was appended earlier.
-func (l *Log) Restored(index uint64, now locktable.Millis) {
+func (l *Log) Restored(s journal.Snapshot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if endOfEntry(index) <= l.open.To.Pos {
+	if endOfEntry(s.Index) <= l.open.To.Pos {
 		return
 	}
 	cause := Snapshot
@@ -53,7 +54,7 @@ func (l *Log) Restored(index uint64, now locktable.Millis) {
 		cause = Corruption
 	}
 	l.seal()
-	l.open.header = newHeader(mark{Pos: endOfEntry(index), Wall: time.Now().UnixMicro(), Cluster: now}, cause)
+	l.open.header = newHeader(mark{Pos: endOfEntry(s.Index), Wall: time.Now().UnixMicro(), Cluster: s.Time}, cause)
 	l.metrics.countGap(cause)
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
@@ -66,7 +67,7 @@ func (n *node) apply(commands ...lt.Command) (first lt.Result) {
 	index := len(n.entries)
 	effects := n.table.Apply(lt.Batch{Index: uint64(index), Stamp: int64(index) * 1000, Commands: commands})
 	if !n.absent {
-		n.Append(*n.time(float64(index)), commands, &effects)
+		n.Applied(&journal.Entry{Appended: *n.time(float64(index)), Commands: commands, Effects: effects})
 	}
 	if !n.stalled {
 		n.writeQueue()
@@ -98,7 +99,7 @@ func (n *node) miss(f func()) {
 	n.absent = true
 	f()
 	n.absent = false
-	n.Restored(n.table.Index(), n.table.Time())
+	n.Restored(journal.Snapshot{Index: n.table.Index(), Time: n.table.Time()})
 }
 
 func (n *node) session(metadata string) lt.Caller {

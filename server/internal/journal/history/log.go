@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
@@ -40,6 +41,8 @@ type Config struct {
 
 // Log is the history of one node. It is safe for concurrent use.
 type Log struct {
+	journal.NopConsumer
+
 	config  Config
 	codec   codec
 	metrics *metrics
@@ -50,14 +53,14 @@ type Log struct {
 
 	files files // its mutex is acquired before mu
 
-	// mu guards the fields below. Append takes it, so it is never held during I/O.
+	// mu guards the fields below. Applied takes it, so it is never held during I/O.
 	mu          sync.Mutex
 	blocks      []*block  // on disk, in log order; queries share the slice, so elements are never replaced
 	queue       []*buffer // sealed and not yet written
 	open        *buffer   // never nil
 	spare       []*buffer
 	encoder     encoder
-	at          mark // of the last record that Append derived
+	at          mark // of the last record that Applied derived
 	damagedTail bool // the newest file ended in corruption, and no block has been sealed since
 	// revokers has the principals that revoked sessions whose grants the backlog may still be ending.
 	revokers map[locktable.SessionID]string
@@ -190,19 +193,20 @@ func (l *Log) flush() {
 	l.writeQueue()
 }
 
-// Sync tries for up to two seconds to make all records durable. Call it before saving a snapshot, because
-// a restart does not replay the entries in the snapshot.
-func (l *Log) Sync() {
+// Sync tries for up to two seconds to make all records durable. It never fails, because the history must
+// not prevent a snapshot.
+func (l *Log) Sync() error {
 	done, timeout := make(chan struct{}), time.After(syncTimeout)
 	select {
 	case l.syncs <- done:
 	case <-timeout:
-		return
+		return nil
 	}
 	select {
 	case <-done:
 	case <-timeout:
 	}
+	return nil
 }
 
 // Close writes the remaining records, and waits for that for up to two seconds.

@@ -129,7 +129,9 @@ func TestStalledDiskBlocksNothing(t *testing.T) {
 	defer close(resume)
 	n.stalled = true
 	n.cycle(n.session("a"), "x", 1000)
-	n.Sync()
+	if err := n.Sync(); err != nil {
+		t.Errorf("Sync() = %v, want nil", err)
+	}
 	if page := n.all(Query{Name: "x"}); len(page.Intervals) == 0 || len(page.Gaps) != 1 || page.Gaps[0].Cause != Dropped {
 		t.Errorf("got %d intervals and gaps %v, want the queued intervals and dropped writes", len(page.Intervals), page.Gaps)
 	}

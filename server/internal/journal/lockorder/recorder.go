@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -34,20 +35,23 @@ type Dependency struct {
 
 // Recorder keeps dependencies in bounded memory. The zero value is ready, and is safe for concurrent use.
 type Recorder struct {
+	journal.NopConsumer
+
 	mu         sync.Mutex
 	namespaces recent[recent[Dependency]]
 	key        []byte // scratch space
 }
 
-// Applied records the lock orders of an entry that the leader appended at the given time.
-func (r *Recorder) Applied(appended time.Time, orders []locktable.LockOrder) {
+// Applied records the lock orders of an entry.
+func (r *Recorder) Applied(e *journal.Entry) {
+	orders := e.Effects.Orders
 	if len(orders) == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range orders {
-		r.record(appended.Round(0), &orders[i])
+		r.record(e.Appended.Round(0), &orders[i])
 	}
 }
 

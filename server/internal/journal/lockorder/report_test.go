@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
@@ -13,6 +14,10 @@ import (
 var start = time.Unix(1_800_000_000, 0)
 
 func everything(string) bool { return true }
+
+func entry(orders []locktable.LockOrder) *journal.Entry {
+	return &journal.Entry{Appended: start, Effects: locktable.Effects{Orders: orders}}
+}
 
 // orders parses pairs such as "a>b b?>a", in which a question mark makes a claim shared.
 func orders(namespace, pairs string) (all []locktable.LockOrder) {
@@ -61,8 +66,8 @@ func TestReportFindsInversions(t *testing.T) {
 		"n/1>n/2 n/3>n/3":                "",
 	} {
 		var r Recorder
-		r.Applied(start, orders("ns", pairs))
-		r.Applied(start, orders("other", "c>a"))
+		r.Applied(entry(orders("ns", pairs)))
+		r.Applied(entry(orders("other", "c>a")))
 		if got := cycles(r.Report(start, "ns", everything)); got != want {
 			t.Errorf("%s: got %q, want %q", pairs, got, want)
 		}
@@ -72,7 +77,7 @@ func TestReportFindsInversions(t *testing.T) {
 // HF-29.4: a class can combine the names of several tenants.
 func TestReportNeedsAccessToWholeClass(t *testing.T) {
 	var r Recorder
-	r.Applied(start, orders("ns", "t/1/a>t/1/b t/1/b>t/1/a t/x>secret secret>t/x"))
+	r.Applied(entry(orders("ns", "t/1/a>t/1/b t/1/b>t/1/a t/x>secret secret>t/x")))
 	for prefix, want := range map[string]string{"t/1": "", "t": "[t/*/a t/*/b]"} {
 		if got := cycles(r.Report(start, "ns", func(name string) bool { return lockname.InSubtree(name, prefix) })); got != want {
 			t.Errorf("a reader of %s got %q, want %q", prefix, got, want)
@@ -83,9 +88,9 @@ func TestReportNeedsAccessToWholeClass(t *testing.T) {
 // HF-29.4
 func TestRecorderKeepsRecentDependencies(t *testing.T) {
 	var r Recorder
-	r.Applied(start, orders("quiet", "a>b b>a"))
+	r.Applied(entry(orders("quiet", "a>b b>a")))
 	for i := range 5 * minDependencies {
-		r.Applied(start, orders("busy", fmt.Sprintf("a>b b>a a>%c", '一'+i)))
+		r.Applied(entry(orders("busy", fmt.Sprintf("a>b b>a a>%c", '一'+i))))
 	}
 	if all, _ := r.snapshot("busy"); len(all) > 2*minDependencies {
 		t.Errorf("kept %d dependencies, want at most %d", len(all), 2*minDependencies)
@@ -99,7 +104,8 @@ func TestRecorderKeepsRecentDependencies(t *testing.T) {
 		t.Errorf("got %q after a day, want nothing", got)
 	}
 	known := orders("busy", "orders/1>stock/2")
-	if n := testing.AllocsPerRun(10, func() { r.Applied(start, known) }); n != 0 {
+	again := entry(known)
+	if n := testing.AllocsPerRun(10, func() { r.Applied(again) }); n != 0 {
 		t.Errorf("a known dependency allocates %v times", n)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
@@ -34,14 +35,15 @@ func (n *node) now() time.Time { return epoch.Add(n.elapsed + n.skew) }
 
 func (n *node) apply(commands ...locktable.Command) []locktable.Result {
 	effects := n.table.Apply(locktable.Batch{Index: n.table.Index() + 1, Stamp: n.elapsed.Milliseconds(), Commands: commands})
-	n.Applied(n.now(), commands, &effects)
-	n.metrics.Applied(commands, &effects)
+	entry := &journal.Entry{ProposedLocally: true, Appended: n.now(), Commands: commands, Effects: effects}
+	n.Applied(entry)
+	n.metrics.Applied(entry)
 	return effects.Results
 }
 
 // emit records events without the cost of a lock table.
 func (n *node) emit(events ...locktable.Event) {
-	n.Applied(n.now(), nil, &locktable.Effects{Events: events})
+	n.Applied(&journal.Entry{Appended: n.now(), Effects: locktable.Effects{Events: events}})
 }
 
 func (n *node) sleep(d time.Duration) {

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -12,6 +13,8 @@ var durationBuckets = []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.
 
 // Metrics exports lock activity to Prometheus, with a fixed set of series. It is safe for concurrent use.
 type Metrics struct {
+	journal.NopConsumer
+
 	requests, contended, timeouts prometheus.Counter
 	warned, rejected              prometheus.Counter
 	aborted, reordered            prometheus.Counter
@@ -63,8 +66,12 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	}
 }
 
-// Applied counts an entry. Only the process that proposed the entry may report it.
-func (m *Metrics) Applied(commands []locktable.Command, effects *locktable.Effects) {
+// Applied counts an entry if this process proposed it, so that a sum over the nodes counts it once.
+func (m *Metrics) Applied(e *journal.Entry) {
+	if !e.ProposedLocally {
+		return
+	}
+	effects := &e.Effects
 	for i := range effects.Events {
 		m.event(&effects.Events[i])
 	}
@@ -75,7 +82,7 @@ func (m *Metrics) Applied(commands []locktable.Command, effects *locktable.Effec
 			m.warned.Inc()
 		}
 	}
-	for i, c := range commands {
+	for i, c := range e.Commands {
 		if refusedClaims(c, &effects.Results[i]) != nil {
 			m.requests.Inc()
 			m.contended.Inc()

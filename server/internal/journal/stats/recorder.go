@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 )
 
 // maxClockStep is how far the time of an entry may lie before that of an earlier one. After a larger
@@ -16,6 +16,8 @@ const maxClockStep = 5 * time.Minute
 // Recorder keeps the statistics of the last hour in bounded memory. Applied and Restored must be called
 // in log order from one goroutine. Queries may run concurrently with them and with each other.
 type Recorder struct {
+	journal.NopConsumer
+
 	mu      sync.Mutex
 	open    *openBucket    // nil before the first entry
 	archive func() archive // blocks while the last closed bucket is being added
@@ -30,7 +32,9 @@ func NewRecorder() *Recorder { return &Recorder{archive: emptyArchive} }
 func emptyArchive() archive { return archive{} }
 
 // Restored starts over, because a snapshot has replaced entries that were not recorded (HF-19.3).
-func (r *Recorder) Restored(now time.Time) {
+func (r *Recorder) Restored(journal.Snapshot) { r.restoredAt(time.Now()) }
+
+func (r *Recorder) restoredAt(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reset(now)
@@ -40,15 +44,16 @@ func (r *Recorder) reset(now time.Time) {
 	r.open, r.archive, r.first, r.latest, r.gap = nil, emptyArchive, now, time.Time{}, true
 }
 
-// Applied records an entry that the leader appended at the given time.
-func (r *Recorder) Applied(appended time.Time, commands []locktable.Command, effects *locktable.Effects) {
+// Applied records an entry.
+func (r *Recorder) Applied(e *journal.Entry) {
+	effects := &e.Effects
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.advance(appended.Round(0)) // on the leader, the time has a monotonic reading that other nodes lack
+	r.advance(e.Appended.Round(0)) // on the leader, the time has a monotonic reading that other nodes lack
 	for i := range effects.Events {
 		r.open.addEvent(&effects.Events[i])
 	}
-	for i, c := range commands {
+	for i, c := range e.Commands {
 		if claims := refusedClaims(c, &effects.Results[i]); claims != nil {
 			r.open.addRefusal(effects.Results[i].Namespace, claims)
 		}

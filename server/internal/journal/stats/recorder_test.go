@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -62,11 +63,11 @@ func TestSnapshotAndClockStepTruncateThePeriod(t *testing.T) {
 	n.emit(granted("default", "a"))
 	verify("large step", n.now(), true, 1)
 
-	n.Restored(n.now())
+	n.restoredAt(n.now())
 	verify("snapshot", n.now(), true, 0)
 	expect(t, "current holders", len(n.report("").LongestHolders), 2)
 	replayed := n.now().Add(-time.Minute)
-	n.Applied(replayed, nil, &locktable.Effects{Events: []locktable.Event{granted("default", "a")}})
+	n.Applied(&journal.Entry{Appended: replayed, Effects: locktable.Effects{Events: []locktable.Event{granted("default", "a")}}})
 	verify("replay", replayed, true, 1)
 	n.sleep(10 * time.Minute)
 	expect(t, "truncated later", n.report("").Truncated, false)
@@ -196,7 +197,8 @@ func uncontended() *locktable.Effects {
 
 func TestAppliedDoesNotAllocate(t *testing.T) {
 	r, effects := NewRecorder(), uncontended()
-	expect(t, "allocations", testing.AllocsPerRun(10, func() { r.Applied(epoch, nil, effects) }), 0)
+	entry := &journal.Entry{Appended: epoch, Effects: *effects}
+	expect(t, "allocations", testing.AllocsPerRun(10, func() { r.Applied(entry) }), 0)
 }
 
 // BenchmarkApplied includes the archiving, at 160,000 events per second.
@@ -204,8 +206,9 @@ func BenchmarkApplied(b *testing.B) {
 	n, effects := newNode(), uncontended()
 	for b.Loop() {
 		n.elapsed += 50 * time.Millisecond
-		n.Applied(n.now(), nil, effects)
-		n.metrics.Applied(nil, effects)
+		entry := journal.Entry{ProposedLocally: true, Appended: n.now(), Effects: *effects}
+		n.Applied(&entry)
+		n.metrics.Applied(&entry)
 	}
 	b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(effects.Events)), "ns/event")
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
@@ -59,6 +60,8 @@ type Response struct {
 // It must observe each entry after the proposer does. One entry can both queue and grant a request,
 // so the proposer has to park the call before Applied scans the entry's events.
 type Waiters struct {
+	journal.NopConsumer
+
 	cfg       Config
 	submitter Submitter
 
@@ -171,7 +174,7 @@ func (w *Waiters) park(pc *parkedCall, response proposer.Response) {
 }
 
 // Applied completes the calls whose requests reached a final outcome in this entry.
-func (w *Waiters) Applied(a proposer.Applied) {
+func (w *Waiters) Applied(a *journal.Entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.count == 0 {
@@ -196,9 +199,6 @@ func (w *Waiters) Applied(a proposer.Applied) {
 	}
 }
 
-// Leading implements proposer.Observer and does nothing.
-func (w *Waiters) Leading(uint64) {}
-
 // Following records the loss of leadership. Calls stay parked, because a follower applies the same
 // entries. If the node is partitioned, IdleTimeout ends them.
 func (w *Waiters) Following() {
@@ -209,7 +209,7 @@ func (w *Waiters) Following() {
 
 // Restored fails all parked calls after a snapshot restore, which may have skipped their outcome
 // events. Callers retry to learn the current state.
-func (w *Waiters) Restored() {
+func (w *Waiters) Restored(journal.Snapshot) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.failAll(fmt.Errorf("%w: node restored a snapshot", proposer.ErrOutcomeUnknown))

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -28,7 +29,7 @@ type observers struct {
 	hub     *watch.Hub
 }
 
-func (o observers) Applied(a proposer.Applied) {
+func (o observers) Applied(a *journal.Entry) {
 	o.Proposer.Applied(a)
 	o.waiters.Applied(a)
 	o.hub.Applied(a)
@@ -300,7 +301,6 @@ func TestRequestIsNotAbandonedAfterLeaderChange(t *testing.T) {
 		parked := r.await(ctx, waiters.Call{Command: sessionless("nonce", "x"), AwaitRetry: true})
 		r.Following()
 		cancel()
-		r.Leading(3)
 		o := <-parked
 		r.wantUnknown(o)
 		if errors.Is(o.err, waiters.ErrAbandoned) {
@@ -381,7 +381,7 @@ func TestSnapshotRestoreFailsParkedCalls(t *testing.T) {
 		a, b := r.open(), r.open()
 		r.do(a, acquire(a, 1, "x"))
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
-		r.Restored()
+		r.Restored(journal.Snapshot{})
 		r.wantUnknown(<-parked)
 	})
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
 // BenchmarkApplied measures the cost per event on the apply goroutine.
@@ -35,7 +35,7 @@ func BenchmarkApplied(b *testing.B) {
 			index := uint64(0)
 			for n := b.N; n > 0; n -= len(batch) {
 				index++
-				h.Applied(proposer.Applied{Effects: locktable.Effects{Index: index, Events: batch[:min(n, len(batch))]}})
+				h.Applied(&journal.Entry{Effects: locktable.Effects{Index: index, Events: batch[:min(n, len(batch))]}})
 			}
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -12,7 +13,7 @@ func TestCursorFromOtherIncarnationIsCompacted(t *testing.T) {
 	f, other := newFeed(t, Config{}), New(Config{})
 	f.events(outcomeOf(7, 1))
 	cursor := f.session(7, "").Cursor()
-	other.Restored(Incarnation{ClusterID: "c2"}, 1)
+	other.Restored(journal.Snapshot{ClusterID: "c2", Index: 1})
 	if _, err := other.Session(7, cursor); !errors.Is(err, ErrCompacted) {
 		t.Errorf("cursor from another cluster: got %v, want ErrCompacted", err)
 	}

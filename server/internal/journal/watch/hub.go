@@ -8,8 +8,8 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
 var (
@@ -27,12 +27,14 @@ type Config struct {
 	MaxBytes  int // approximate encoded size (default: 32 MiB)
 }
 
-// Hub stores recent events and wakes their subscribers. It implements proposer.Observer and is safe
+// Hub stores recent events and wakes their subscribers. It implements journal.Consumer and is safe
 // for concurrent use.
 //
 // Session events have their own ring, so that traffic on busy locks cannot evict the events that a
 // reconnecting client needs.
 type Hub struct {
+	journal.NopConsumer
+
 	mu            sync.RWMutex
 	sessionEvents ring // see isSessionEvent
 	lockEvents    ring // all events except EventSessionEnded
@@ -77,7 +79,7 @@ func New(cfg Config) *Hub {
 }
 
 // Applied stores an entry's events and wakes the matching subscriptions. It does not retain a.
-func (h *Hub) Applied(a proposer.Applied) {
+func (h *Hub) Applied(a *journal.Entry) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.updateIncarnation(a)
@@ -145,7 +147,7 @@ func (h *Hub) addLockEvent(e *locktable.Event, pos position) {
 }
 
 // updateIncarnation tracks changes of the cluster ID and epoch.
-func (h *Hub) updateIncarnation(a proposer.Applied) {
+func (h *Hub) updateIncarnation(a *journal.Entry) {
 	for i, command := range a.Commands {
 		switch c := command.(type) { //nolint:gochecksumtype // no other command changes the incarnation
 		case *locktable.Bootstrap:
@@ -160,19 +162,13 @@ func (h *Hub) updateIncarnation(a proposer.Applied) {
 	}
 }
 
-// Leading implements proposer.Observer. Events do not depend on leadership.
-func (h *Hub) Leading(uint64) {}
-
-// Following implements proposer.Observer.
-func (h *Hub) Following() {}
-
-// Restored resets the hub after the table was restored from a snapshot at index. Existing
-// subscriptions, and cursors before index, fail with ErrCompacted.
-func (h *Hub) Restored(incarnation Incarnation, index uint64) {
+// Restored resets the hub after the table was restored from a snapshot. Existing
+// subscriptions, and cursors before s.Index, fail with ErrCompacted.
+func (h *Hub) Restored(s journal.Snapshot) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.incarnation = incarnation
-	h.head = position{index: index, seq: endOfEntry}
+	h.incarnation = Incarnation{ClusterID: s.ClusterID, Epoch: s.Epoch}
+	h.head = position{index: s.Index, seq: endOfEntry}
 	h.sessionEvents.clear(h.head)
 	h.lockEvents.clear(h.head)
 	h.prefixRefs = nil

@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -35,7 +35,7 @@ func newFeed(t *testing.T, cfg Config) *feed {
 // batch applies an entry with the given events. The command may be nil.
 func (f *feed) batch(command locktable.Command, events ...locktable.Event) {
 	f.index++
-	a := proposer.Applied{Effects: locktable.Effects{Index: f.index, Time: int64(f.index) * 10, Events: events}}
+	a := &journal.Entry{Effects: locktable.Effects{Index: f.index, Time: int64(f.index) * 10, Events: events}}
 	if command != nil {
 		a.Commands = []locktable.Command{command}
 		a.Effects.Results = []locktable.Result{{Outcome: locktable.Done}}
@@ -272,7 +272,7 @@ func TestSnapshotRestoreCompactsSubscriptions(t *testing.T) {
 	f := newFeed(t, Config{})
 	live, behind := f.session(7, ""), f.session(7, f.startCursor())
 	cursor := live.Cursor()
-	f.Restored(Incarnation{ClusterID: "c1", Epoch: 0}, 500)
+	f.Restored(journal.Snapshot{ClusterID: "c1", Epoch: 0, Index: 500})
 	wantErr(t, live, ErrCompacted)
 	wantErr(t, behind, ErrCompacted)
 	if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
@@ -34,7 +35,7 @@ func (l *instantLog) run() {
 		e := f.entry
 		index++
 		l.batches.Add(1)
-		l.observer.Applied(proposer.Applied{
+		l.observer.Applied(&journal.Entry{
 			Proposal: e.Proposal, Commands: e.Commands,
 			Effects: locktable.Effects{Index: index, Results: make([]locktable.Result, len(e.Commands))},
 		})

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
@@ -20,7 +21,7 @@ type expiryObserver struct {
 	onEnd func(locktable.Event)
 }
 
-func (e expiryObserver) Applied(a proposer.Applied) {
+func (e expiryObserver) Applied(a *journal.Entry) {
 	for _, event := range a.Effects.Events {
 		if event.Kind == locktable.EventSessionEnded || event.Kind == locktable.EventGrantEnded {
 			e.onEnd(event)

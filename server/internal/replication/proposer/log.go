@@ -3,6 +3,7 @@ package proposer
 import (
 	"errors"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -28,13 +29,6 @@ type Entry struct {
 // Future is the pending result of a proposal. Err blocks, and returns nil if the entry was applied.
 type Future interface{ Err() error }
 
-// Applied describes an applied entry. Effects is valid only until the next entry is applied.
-type Applied struct {
-	Proposal uint64
-	Commands []locktable.Command
-	Effects  locktable.Effects
-}
-
 // A Future returns these errors if the entry will never be applied. Any other error means that the
 // outcome is unknown.
 var (
@@ -44,7 +38,7 @@ var (
 
 // Observer is notified of applied entries and of gaining and losing leadership.
 type Observer interface {
-	Applied(Applied)
+	Applied(*journal.Entry)
 	Leading(term uint64)
 	Following()
 }

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 // Applied delivers an entry's results to its callers. It runs on the apply goroutine for every
 // entry, including those proposed by other nodes.
-func (p *Proposer) Applied(a Applied) {
+func (p *Proposer) Applied(a *journal.Entry) {
 	p.mu.Lock()
 	p.appliedTime = a.Effects.Time
 	p.backlog = a.Effects.Backlog

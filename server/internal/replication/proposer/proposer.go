@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -93,11 +94,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Proposer writes commands to the Raft log. It must be the log's first Observer. It is safe for
-// concurrent use.
+// Proposer writes commands to the Raft log. It must see each applied entry before the consumers that
+// deliver events. It is safe for concurrent use.
 //
 // Lock order: mu is never held while calling Log.View, Log.Propose or Batch.OnApplied.
 type Proposer struct {
+	journal.NopConsumer
+
 	cfg  Config
 	log  Log           // set by Start
 	wake chan struct{} // see wakeLoop

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
@@ -327,7 +328,7 @@ func TestEntryFromOtherProposerIsIgnored(t *testing.T) {
 	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		pending := r.submit(r.Context(), 1, release(1, 1))
-		r.Applied(proposer.Applied{Proposal: 1, Effects: locktable.Effects{Results: make([]locktable.Result, 1)}})
+		r.Applied(&journal.Entry{Proposal: 1, Effects: locktable.Effects{Results: make([]locktable.Result, 1)}})
 		select {
 		case o := <-pending:
 			t.Errorf("call was completed by another proposer's entry: %+v", o)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -219,7 +220,12 @@ func startWithPendingBarrier(t *testing.T, path string) (*Node, *blockingObserve
 	return node, seen
 }
 
-func openWithoutNetwork(t *testing.T, path string, seen Observer) *Node {
+type consumingObserver interface {
+	Observer
+	journal.Consumer
+}
+
+func openWithoutNetwork(t *testing.T, path string, seen consumingObserver) *Node {
 	t.Helper()
 	dir, err := datadir.Open(path)
 	if err != nil {
@@ -229,7 +235,7 @@ func openWithoutNetwork(t *testing.T, path string, seen Observer) *Node {
 	timing.Propose = testTimeout // callers queue many proposals, possibly in real time
 	node, err := Open(Config{
 		Dir: dir, Streams: noNetwork{closed: make(chan struct{})}, Bootstrap: true,
-		Timing: timing, Logger: discardLogger(), Observer: seen,
+		Timing: timing, Logger: discardLogger(), Observer: seen, Consumer: seen,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -243,7 +249,7 @@ type blockingObserver struct {
 	apply chan struct{}
 }
 
-func (o *blockingObserver) Applied(a Applied) {
+func (o *blockingObserver) Applied(a *journal.Entry) {
 	if a.Proposal > 0 {
 		<-o.apply
 	}

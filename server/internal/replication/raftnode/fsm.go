@@ -11,40 +11,20 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 )
 
-// Applied describes an applied log entry or a restored snapshot.
-type Applied struct {
-	// Proposal is the ID that the proposer assigned to the entry.
-	Proposal uint64
-	// Appended is the leader's wall-clock time when it appended the entry. It is the same on all
-	// nodes, and does not affect the state.
-	Appended time.Time
-	// Commands are the entry's commands, and Effects.Results has one result for each. Both are
-	// valid only until the next entry is applied.
-	Commands []locktable.Command
-	// Effects are the results and events that the entry produced.
-	Effects locktable.Effects
-	// SkipBlockers is set if another process proposed the entry. The results then omit blockers.
-	SkipBlockers bool
-	// Restored is set if a snapshot replaced the state. The entries that it covers are not
-	// reported, and Effects has only Index, Time and Auth.
-	Restored bool
-	// ClusterID and Epoch are set only if Restored is.
-	ClusterID string
-	Epoch     uint32
-}
-
 // fsm adapts the lock table to raft.FSM. Raft calls its methods from a single goroutine.
 type fsm struct {
 	failStop        *datadir.FailStop
 	stopped         <-chan struct{}
-	observer        Observer
-	journal         journal
+	consumer        journal.Consumer
+	getLog          func(index uint64, l *raft.Log) error
+	listSnapshots   func() ([]*raft.SnapshotMeta, error)
 	checkpoint      func(index, hash uint64)
 	onApplied       func(bytes int)
 	onConfiguration func(index uint64, c raft.Configuration)
@@ -59,10 +39,11 @@ type fsm struct {
 	// and still deliver a later one, so nothing is applied any more. A restart replays the log.
 	halted atomic.Bool
 
-	own     ownProposals
-	applied waitIndex
-	decoder logcodec.Decoder
-	pause   maxDuration // longest time that a snapshot has blocked Apply
+	own      ownProposals
+	applied  waitIndex
+	decoder  logcodec.Decoder
+	reported journal.Entry // reused, because a local variable would escape to the heap
+	pause    maxDuration   // longest time that a snapshot has blocked Apply
 }
 
 // appliedResponse is returned by Apply to distinguish an applied entry from one that was skipped or
@@ -100,15 +81,17 @@ func (f *fsm) process(l *raft.Log) (err error) {
 		return fmt.Errorf("log entry %d: %w", l.Index, err)
 	}
 	failpoint.Reach("before-apply")
-	skipBlockers := !f.own.contains(entry.Proposal)
-	effects, err := f.apply(l.Index, entry, skipBlockers)
+	proposedLocally := f.own.contains(entry.Proposal)
+	effects, err := f.apply(l.Index, entry, !proposedLocally)
 	if err != nil {
 		return err
 	}
 	failpoint.Reach("after-apply")
-	applied := Applied{Proposal: entry.Proposal, Appended: l.AppendedAt, Commands: entry.Commands, Effects: effects, SkipBlockers: skipBlockers}
-	f.journal.applied(applied)
-	f.observer.Applied(applied)
+	f.reported = journal.Entry{
+		Proposal: entry.Proposal, ProposedLocally: proposedLocally, Appended: l.AppendedAt, Commands: entry.Commands, Effects: effects,
+	}
+	f.consumer.Applied(&f.reported)
+	f.reported = journal.Entry{} // its slices could keep a replaced table alive
 	panicForOwner(failpoint.PanicInConsumer, entry.Commands)
 	failpoint.Reach("after-observer")
 	f.applied.advance(l.Index)
@@ -137,11 +120,24 @@ func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
 	if f.halted.Load() {
 		return
 	}
-	if f.failStop.Check(f.journal.configured(index, c)) != nil {
+	if f.failStop.Check(f.reportConfiguration(index, c)) != nil {
 		return
 	}
 	f.onConfiguration(index, c)
 	f.applied.advance(index)
+}
+
+func (f *fsm) reportConfiguration(index uint64, c raft.Configuration) error {
+	var l raft.Log // Raft does not pass the entry's time to the FSM
+	if err := f.getLog(index, &l); err != nil {
+		return fmt.Errorf("read membership entry %d: %w", index, err)
+	}
+	members := make([]journal.Member, len(c.Servers))
+	for i, s := range c.Servers {
+		members[i] = journal.Member{ID: string(s.ID), Address: string(s.Address), Voter: isVoter(s)}
+	}
+	f.consumer.Configured(journal.Configuration{Index: index, Appended: l.AppendedAt, Members: members})
+	return nil
 }
 
 // Snapshot implements raft.FSM. It starts a copy-on-write snapshot, which Persist writes
@@ -160,7 +156,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		lock:    &f.mu,
 		pause:   &f.pause,
 		stopped: f.stopped,
-		journal: f.journal,
+		sync:    f.consumer.Sync,
 	}, nil
 }
 
@@ -183,15 +179,23 @@ func (f *fsm) Restore(src io.ReadCloser) error {
 	f.mu.Lock()
 	f.table, f.index = table, header.Index
 	f.mu.Unlock()
-	restored := Applied{
-		Restored: true, ClusterID: table.ClusterID(), Epoch: table.Epoch(),
-		Effects: locktable.Effects{Index: header.Index, Time: table.Time(), Auth: table.AuthState()},
-	}
-	if err := f.journal.restored(restored); err != nil {
+	if err := f.reportRestore(header.Index, table); err != nil {
 		return f.failStop.Check(err)
 	}
-	f.observer.Applied(restored)
 	failpoint.Reach("after-restore")
 	f.applied.advance(header.Index)
+	return nil
+}
+
+func (f *fsm) reportRestore(index uint64, table *locktable.Table) error {
+	metas, err := f.listSnapshots() // Raft does not pass the snapshot's metadata to the FSM
+	if err != nil {
+		return err
+	}
+	restored := journal.Snapshot{Index: index, Time: table.Time(), Auth: table.AuthState(), ClusterID: table.ClusterID(), Epoch: table.Epoch()}
+	for _, m := range metas {
+		restored.ConfigurationIndex = max(restored.ConfigurationIndex, m.ConfigurationIndex)
+	}
+	f.consumer.Restored(restored)
 	return nil
 }

@@ -22,7 +22,7 @@ type fsmSnapshot struct {
 	lock    *sync.RWMutex
 	pause   *maxDuration
 	stopped <-chan struct{}
-	journal journal
+	sync    func() error // see journal.Consumer.Sync
 }
 
 // errSnapshotAborted keeps a long snapshot from delaying shutdown. The log still has its entries.
@@ -31,7 +31,7 @@ var errSnapshotAborted = errors.New("snapshot aborted: the node is stopping")
 // Persist implements raft.FSMSnapshot. It blocks Apply only for one chunk at a time.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	failpoint.Reach("before-persist")
-	err := s.journal.sync() // a restart does not replay the entries in the snapshot
+	err := s.sync() // a restart does not replay the entries in the snapshot
 	if err == nil {
 		err = s.write(sink)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
 )
@@ -23,13 +24,13 @@ func (s readHook) GetLog(index uint64, into *raft.Log) error {
 	return s.Store.GetLog(index, into)
 }
 
-// applyHook is an Observer that calls a function for each applied entry.
+// applyHook is a journal.Consumer that calls a function for each applied entry.
 type applyHook struct {
-	nopObserver
-	applied func(Applied)
+	journal.NopConsumer
+	applied func(*journal.Entry)
 }
 
-func (o applyHook) Applied(a Applied) { o.applied(a) }
+func (o applyHook) Applied(a *journal.Entry) { o.applied(a) }
 
 // HF-10.5: during shutdown, hashicorp/raft drops each committed batch with probability 1/2 and may
 // deliver the next one. Without fsm.halted, about one round in three applies entries after a gap.
@@ -71,7 +72,7 @@ func shutDownDuringReplay(m *testNode, last uint64) (proposals []uint64) {
 	var interrupted atomic.Bool
 	applying, dispatched := make(chan struct{}), make(chan struct{})
 	m.configure = func(c *Config) {
-		c.Observer = applyHook{applied: func(a Applied) {
+		c.Consumer = applyHook{applied: func(a *journal.Entry) {
 			if proposals = append(proposals, a.Proposal); len(proposals) == 1 {
 				close(applying)
 				<-dispatched

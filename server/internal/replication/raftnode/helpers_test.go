@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -48,26 +49,31 @@ type testNode struct {
 	fatalErr chan error
 }
 
-// recorder is an Observer that records its calls.
+// recorder is an Observer and a journal.Consumer that records its calls.
 type recorder struct {
+	journal.NopConsumer
 	mu          sync.Mutex
-	applied     []Applied
+	applied     []journal.Entry
 	disabled    bool
 	leaderTerms []uint64
 	leads       bool
 	restored    int
 }
 
-func (r *recorder) Applied(a Applied) {
+func (r *recorder) Applied(e *journal.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a.Restored {
-		r.restored++
-	}
 	if !r.disabled {
+		a := *e
 		a.Effects.Results = slices.Clone(a.Effects.Results)
 		r.applied = append(r.applied, a)
 	}
+}
+
+func (r *recorder) Restored(journal.Snapshot) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.restored++
 }
 
 // disable discards the recorded entries and stops recording new ones.
@@ -101,15 +107,15 @@ func (r *recorder) isLeading() bool {
 	return r.leads
 }
 
-func (r *recorder) find(proposal uint64) (Applied, bool) {
+func (r *recorder) find(proposal uint64) (journal.Entry, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.applied {
-		if a.Proposal == proposal && !a.Restored {
+		if a.Proposal == proposal {
 			return a, true
 		}
 	}
-	return Applied{}, false
+	return journal.Entry{}, false
 }
 
 func discardLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -163,7 +169,7 @@ func (m *testNode) start(bootstrap bool) error {
 	fatalErr := m.fatalErr
 	cfg := Config{
 		Dir: dir, Streams: m.port.Raft(), Bootstrap: bootstrap, Timing: m.startTiming, Logger: discardLogger(),
-		Observer: m.recorder, OnFatal: func(err error) { fatalErr <- err },
+		Observer: m.recorder, Consumer: m.recorder, OnFatal: func(err error) { fatalErr <- err },
 	}
 	if m.configure != nil {
 		m.configure(&cfg)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
@@ -24,11 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/transport"
 )
 
-// Observer receives a node's events. Its methods may be called before Open returns.
+// Observer is notified of gaining and losing leadership. Its methods may be called before Open returns.
 type Observer interface {
-	// Applied is called on every node for every entry of commands, in log order. It runs on the FSM
-	// goroutine, without the table lock held.
-	Applied(Applied)
 	// Leading is called once the node is the leader and has applied all earlier entries. Leading
 	// and Following are called from one goroutine, which is not the FSM's.
 	Leading(term uint64)
@@ -58,10 +56,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Observer is optional.
 	Observer Observer
-	// Journal is optional.
-	Journal Journal
-	// BeforeSnapshot is called before a snapshot is saved, concurrently with the Observer. It is optional.
-	BeforeSnapshot func()
+	// Consumer receives the committed log. It is optional.
+	Consumer journal.Consumer
 	// OnFatal is called once after an unrecoverable error. The default exits the process.
 	OnFatal func(error)
 	// OpenStore replaces the database and the WAL. Tests use it to inject disk faults.
@@ -181,9 +177,15 @@ func newNode(cfg Config) *Node {
 		PreVoteInterval: n.timing.electionSlot(),
 	})
 	n.fsm = &fsm{
-		failStop: n.failStop, stopped: n.stopped, observer: n.observer, table: locktable.New(),
+		failStop: n.failStop, stopped: n.stopped, consumer: cfg.Consumer, table: locktable.New(),
 		checkpoint: n.hashes.add, onApplied: n.trigger.addEntry, onConfiguration: n.onConfiguration,
-		onEntryError: n.onEntryError, beforeInstall: n.truncateForInstall, journal: journal{cfg.Journal, n, cfg.BeforeSnapshot},
+		onEntryError: n.onEntryError, beforeInstall: n.truncateForInstall,
+		// The stores are opened later.
+		getLog:        func(index uint64, l *raft.Log) error { return n.logs.GetLog(index, l) },
+		listSnapshots: func() ([]*raft.SnapshotMeta, error) { return n.snapshots.List() },
+	}
+	if cfg.Consumer == nil {
+		n.fsm.consumer = journal.NopConsumer{}
 	}
 	return n
 }
@@ -206,7 +208,7 @@ func (n *Node) View(f func(*locktable.Table)) {
 	f(n.fsm.table)
 }
 
-// AppliedIndex returns the last index that was applied and reported to the observer.
+// AppliedIndex returns the last index that was applied and reported to the consumer.
 func (n *Node) AppliedIndex() uint64 { return n.fsm.applied.load() }
 
 // WaitApplied blocks until index is applied, ctx is done or the node stops (ErrStopped).
@@ -216,6 +218,5 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 
 type nopObserver struct{}
 
-func (nopObserver) Applied(Applied) {}
-func (nopObserver) Leading(uint64)  {}
-func (nopObserver) Following()      {}
+func (nopObserver) Leading(uint64) {}
+func (nopObserver) Following()     {}

@@ -71,7 +71,7 @@ func (p *ownProposals) contains(id uint64) bool {
 	return p.nonEmpty && p.lowest <= id && id <= p.highest
 }
 
-// Propose appends an entry to the log, in call order, without blocking. Observer.Applied receives
+// Propose appends an entry to the log, in call order, without blocking. Config.Consumer receives
 // the results before the future succeeds.
 func (n *Node) Propose(e logcodec.Entry) *Future {
 	frame, err := logcodec.Encode(e)

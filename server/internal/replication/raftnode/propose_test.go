@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -185,13 +186,16 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, blockers := range []int{1, 0, 0} {
-		var applied Applied
+		var applied journal.Entry
 		eventually(t, "the entry is applied", func() (found bool) {
 			applied, found = members[i].recorder.find(proposal)
 			return found
 		})
 		if r := applied.Effects.Results[1]; r.Outcome != locktable.Queued || len(r.Blockers) != blockers {
 			t.Errorf("member %d: got %+v, want a waiter with %d blockers", i, r, blockers)
+		}
+		if applied.ProposedLocally != (i == 0) {
+			t.Errorf("member %d: ProposedLocally = %v", i, applied.ProposedLocally)
 		}
 	}
 }

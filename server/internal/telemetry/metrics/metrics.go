@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 )
 
 // State holds the values that are sampled on each scrape. The help strings in newStateCollector
@@ -63,6 +65,8 @@ type Peer struct {
 
 // Metrics holds one node's collectors in a private registry. It is safe for concurrent use.
 type Metrics struct {
+	journal.NopConsumer
+
 	registry        *prometheus.Registry
 	operations      *prometheus.CounterVec
 	commitDuration  prometheus.Histogram
@@ -180,7 +184,7 @@ func (m *Metrics) Operations(kind, outcome string, n int) {
 func (m *Metrics) Committed(latency time.Duration) { m.commitDuration.Observe(latency.Seconds()) }
 
 // Applied records the number of commands in an applied entry.
-func (m *Metrics) Applied(commands int) { m.entryCommands.Observe(float64(commands)) }
+func (m *Metrics) Applied(e *journal.Entry) { m.entryCommands.Observe(float64(len(e.Commands))) }
 
 // Forwarded records the size of a batch forwarded to the leader.
 func (m *Metrics) Forwarded(calls int) { m.forwarded.Observe(float64(calls)) }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
@@ -18,7 +21,7 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 	m.Called("SessionService/Events", "unavailable", time.Hour)
 	m.Parked(2)
 	m.Parked(-1)
-	m.Applied(7)
+	m.Applied(&journal.Entry{Commands: make([]locktable.Command, 7)})
 	state.Waiting, state.Freezes = 4, 5
 
 	recorder := httptest.NewRecorder()

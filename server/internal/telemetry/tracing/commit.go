@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
@@ -125,7 +126,7 @@ func (t *Tracer) committed(c commit, command locktable.Command, response propose
 
 // Applied ends the span of an entry and those of the waits that it decides. It must observe each
 // entry after the proposer does. A former leader applies the same entries, so its waits end normally.
-func (t *Tracer) Applied(a proposer.Applied) {
+func (t *Tracer) Applied(a *journal.Entry) {
 	if t == nil {
 		return
 	}
@@ -162,9 +163,12 @@ func (t *Tracer) endWait(event *locktable.Event, cause grantChange) {
 	span.End()
 }
 
-// InterruptWaits ends all wait spans when this node may never see their outcomes: on shutdown, and
+// Restored implements journal.Consumer.
+func (t *Tracer) Restored(journal.Snapshot) { t.interruptWaits() }
+
+// interruptWaits ends all wait spans when this node may never see their outcomes: on shutdown, and
 // after it has installed a snapshot (HF-22.4).
-func (t *Tracer) InterruptWaits() {
+func (t *Tracer) interruptWaits() {
 	if t == nil {
 		return
 	}

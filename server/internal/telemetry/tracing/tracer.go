@@ -28,6 +28,7 @@ import (
 	"golang.org/x/time/rate"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
@@ -53,6 +54,8 @@ type Config struct {
 
 // Tracer is safe for concurrent use. A nil *Tracer records nothing.
 type Tracer struct {
+	journal.NopConsumer
+
 	config   Config
 	provider Provider
 	tracer   trace.Tracer
@@ -98,7 +101,7 @@ func (t *Tracer) Close(ctx context.Context) {
 	if t == nil {
 		return
 	}
-	t.InterruptWaits()
+	t.interruptWaits()
 	if err := t.provider.Shutdown(ctx); err != nil {
 		t.logger.Warn("dropped spans on shutdown", "error", err)
 	}

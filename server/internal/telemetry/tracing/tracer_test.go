@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
@@ -80,7 +81,7 @@ func passAllStages(ctx context.Context, tracer *Tracer, batch []*v1.Operation) {
 	forward := tracer.StartForward(ctx)
 	tracer.StartForwardBatch(forward, 1).End(nil)
 	tracer.operations(tracer.Bind(tracer.Resume(ctx, forward.Contexts())))
-	tracer.Applied(proposer.Applied{})
+	tracer.Applied(&journal.Entry{})
 }
 
 func TestUntracedRequestsDoNotAllocate(t *testing.T) {
@@ -113,7 +114,7 @@ type leader struct {
 	held  locktable.Result
 }
 
-func (l *leader) Applied(a proposer.Applied) {
+func (l *leader) Applied(a *journal.Entry) {
 	l.Proposer.Applied(a)
 	l.Tracer.Applied(a)
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
@@ -142,7 +143,7 @@ func (l *Log) apply(f *future) {
 		Index: l.index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands,
 	})
 	l.mu.Unlock()
-	l.observer.Applied(proposer.Applied{Proposal: e.Proposal, Commands: e.Commands, Effects: effects})
+	l.observer.Applied(&journal.Entry{Proposal: e.Proposal, Commands: e.Commands, Effects: effects})
 	l.mu.Lock()
 	f.resolve(nil)
 	l.mu.Unlock()

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/journal"
 )
 
 // fakeJournal remembers the last index of each kind of call.
@@ -13,15 +14,9 @@ type fakeJournal struct {
 	failing                       atomic.Bool
 }
 
-func (j *fakeJournal) Applied(a Applied) {
-	if a.Restored {
-		j.restored.Store(a.Effects.Index)
-	} else {
-		j.applied.Store(a.Effects.Index)
-	}
-}
-
-func (j *fakeJournal) Configured(index uint64, _ time.Time, _ []Member) { j.configured.Store(index) }
+func (j *fakeJournal) Applied(e *journal.Entry)           { j.applied.Store(e.Effects.Index) }
+func (j *fakeJournal) Restored(s journal.Snapshot)        { j.restored.Store(s.ConfigurationIndex) }
+func (j *fakeJournal) Configured(c journal.Configuration) { j.configured.Store(c.Index) }
 
 func (j *fakeJournal) Sync() error {
 	if j.failing.Load() {
@@ -34,7 +29,7 @@ func (j *fakeJournal) Sync() error {
 func TestSnapshotRequiresSyncedJournal(t *testing.T) {
 	var j *fakeJournal
 	m := newTestNode(t)
-	m.configure = func(c *Config) { j = &fakeJournal{}; c.Journal = j }
+	m.configure = func(c *Config) { j = &fakeJournal{}; c.Consumer = j }
 	restart := func() {
 		m.mustClose()
 		m.mustStart(false)
