@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -121,6 +122,8 @@ type Config struct {
 
 	// promotion is set by Promoted.
 	promotion *promotion
+	// network carries the traffic of all ports; tests replace it.
+	network peerport.Network
 	// lookupHost resolves the names in Join during discovery; tests replace it.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -140,6 +143,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.lookupHost == nil {
 		c.lookupHost = net.DefaultResolver.LookupHost
+	}
+	if c.network == nil {
+		c.network = peerport.SystemNetwork{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

@@ -3,8 +3,11 @@ package serve_test
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,6 +15,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
 // HF-7.5: when the leader is killed or stopped, a follower resumes its forwarded blocking calls on
@@ -69,19 +74,43 @@ func (c *client) waitForWaiters(n uint64) {
 	})
 }
 
+// startClusterOn starts three voters, of which the first is the leader.
+func startClusterOn(t *testing.T, network *memnet.Network) (nodes []*serve.Server) {
+	t.Helper()
+	var join []string
+	for i := range 3 {
+		config := serve.Config{
+			Dir: t.TempDir(), ClientAddr: fmt.Sprintf("127.0.0.%d:7480", i+1), PeerAddr: fmt.Sprintf("127.0.0.%d:7481", i+1),
+			Bootstrap: i == 0, Join: join, Logger: slog.New(slog.DiscardHandler),
+		}
+		config.SetNetwork(network)
+		node, err := serve.Start(t.Context(), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(node.Kill)
+		nodes = append(nodes, node)
+		join = []string{nodes[0].PeerAddr()}
+	}
+	waitForVoters(t, nodes...)
+	if !nodes[0].IsLeader() {
+		t.Fatal("the first node is not the leader")
+	}
+	return nodes
+}
+
 // HF-10.2: without a quorum, a command fails within 2s with NO_QUORUM or OUTCOME_UNKNOWN. Later
 // commands and linearizable reads fail immediately, and stale reads still work.
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
-	cluster := holdfasttest.StartCluster(t, 3)
-	leader := cluster.Leader()
-	var others []*holdfasttest.Server
-	for _, s := range cluster.Servers() {
-		if s != leader {
-			others = append(others, s)
-		}
-	}
-	c := newClient(t, others[0].URL())
+	synctest.Test(t, testNoQuorum)
+}
+
+func testNoQuorum(t *testing.T) {
+	network := new(memnet.Network)
+	nodes := startClusterOn(t, network)
+	leader, others := nodes[0], nodes[1:]
+	c := newClientOn(t, network, others[0].ClientURL())
 	session := c.openSession()
 	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
 	// A linearizable read ensures that this follower has applied the acquire.
@@ -107,11 +136,11 @@ func TestNoQuorum(t *testing.T) {
 		return got
 	}
 	const noQuorum = v1.ErrorReason_ERROR_REASON_NO_QUORUM
-	got := within(3*time.Second, func() error { return acquire(2) })
+	got := within(2*time.Second, func() error { return acquire(2) })
 	if got != noQuorum && got != v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN {
 		t.Errorf("first acquire: got %v, want NO_QUORUM or OUTCOME_UNKNOWN", got)
 	}
-	if got := within(3*time.Second, getLock); got != noQuorum {
+	if got := within(2*time.Second, getLock); got != noQuorum {
 		t.Errorf("first read: got %v, want NO_QUORUM", got)
 	}
 	if got := within(time.Second, func() error { return acquire(3) }); got != noQuorum {

@@ -15,7 +15,7 @@ func (s *Server) openHealthPort() error {
 	if s.config.HealthAddr == "" {
 		return nil
 	}
-	listener, err := listen("health", s.config.HealthAddr)
+	listener, err := s.listen("health", s.config.HealthAddr)
 	if err != nil {
 		return err
 	}

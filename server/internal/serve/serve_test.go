@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 )
 
 func TestMain(m *testing.M) {
@@ -38,9 +39,14 @@ type client struct {
 
 func newClient(t testing.TB, url string, options ...connect.ClientOption) *client {
 	t.Helper()
+	return newClientOn(t, peerport.SystemNetwork{}, url, options...)
+}
+
+func newClientOn(t testing.TB, network peerport.Network, url string, options ...connect.ClientOption) *client {
+	t.Helper()
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
-	transport := &http.Transport{Protocols: protocols}
+	transport := &http.Transport{Protocols: protocols, DialContext: network.DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
 	c := &http.Client{Transport: transport}
 	return &client{

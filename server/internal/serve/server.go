@@ -149,11 +149,11 @@ func (s *Server) open(ctx context.Context) error {
 	if err = s.openTLS(); err != nil {
 		return err
 	}
-	if s.clientListener, err = listen("client", s.config.ClientAddr); err != nil {
+	if s.clientListener, err = s.listen("client", s.config.ClientAddr); err != nil {
 		return err
 	}
 	if s.config.AdminAddr != "" {
-		if s.adminListener, err = listen("admin", s.config.AdminAddr); err != nil {
+		if s.adminListener, err = s.listen("admin", s.config.AdminAddr); err != nil {
 			return err
 		}
 		s.adminHTTP = s.startHTTPServer(s.config.withHostCheck(s.config.AdminAddr, s.adminHandler()), s.withTLS(s.adminListener),
@@ -206,6 +206,7 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 		ClusterID: dir.Incarnation().String(),
 		OnForeign: func(peer *peerport.HandshakeError) { s.onForeignPeer(dir, peer) },
 		WrapConn:  s.peerTraffic.Conn,
+		Network:   s.config.network,
 		Logger:    s.log,
 
 		TLS:                  s.peerTLS,
@@ -311,8 +312,8 @@ func (e *ListenError) Hint() string {
 	return "check the address"
 }
 
-func listen(port, addr string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+func (s *Server) listen(port, addr string) (net.Listener, error) {
+	l, err := s.config.network.Listen("tcp", addr)
 	if err != nil {
 		return nil, &ListenError{Port: port, Addr: addr, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}

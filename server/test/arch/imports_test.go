@@ -48,7 +48,7 @@ var layers = [][]string{
 	{"internal/lockname"},
 	{"internal/security/encryption"},
 	{"internal/fsutil"},
-	{"internal/dev/failpoint", "internal/dev/ports"},
+	{"internal/dev/failpoint", "internal/dev/memnet", "internal/dev/ports"},
 }
 
 // within reports whether pkg is parent or one of its subpackages.

@@ -30,6 +30,23 @@ const (
 	warnInterval  = 10 * time.Second
 )
 
+// Network opens listeners and connections. Tests use package memnet to run in virtual time.
+type Network interface {
+	Listen(network, address string) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// SystemNetwork is the Network of the operating system.
+type SystemNetwork struct{}
+
+func (SystemNetwork) Listen(network, address string) (net.Listener, error) {
+	return net.Listen(network, address)
+}
+
+func (SystemNetwork) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
 // Config configures a Port.
 type Config struct {
 	// Listen is the host:port to bind. Port 0 selects a free port.
@@ -53,12 +70,15 @@ type Config struct {
 	WrapConn func(net.Conn) net.Conn
 	// OnForeign, if set, is called when a dialed node belongs to another cluster.
 	OnForeign func(*HandshakeError)
+	// Network defaults to SystemNetwork.
+	Network Network
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 }
 
 // Port is one listening peer port. It is safe for concurrent use.
 type Port struct {
+	network     Network
 	listener    net.Listener
 	wrap        func(net.Conn) net.Conn
 	advertise   string
@@ -118,11 +138,15 @@ func Listen(cfg Config) (*Port, error) {
 	if cfg.NodeID == "" || len(cfg.NodeID) > maxIDBytes || len(cfg.ClusterID) > maxIDBytes {
 		return nil, fmt.Errorf("peer port: invalid node ID %q or cluster ID %q", cfg.NodeID, cfg.ClusterID)
 	}
-	l, err := net.Listen("tcp", cfg.Listen)
+	if cfg.Network == nil {
+		cfg.Network = SystemNetwork{}
+	}
+	l, err := cfg.Network.Listen("tcp", cfg.Listen)
 	if err != nil {
 		return nil, &ListenError{Addr: cfg.Listen, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}
 	p := &Port{
+		network:     cfg.Network,
 		listener:    l,
 		wrap:        cfg.WrapConn,
 		advertise:   cfg.Advertise,
@@ -349,7 +373,7 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := p.network.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,7 @@ type testNode struct {
 	startTiming Timing
 	configure   func(*Config)
 	key         encryption.KeySource
+	network     peerport.Network // nil for real sockets
 
 	*Node
 	port     *peerport.Port
@@ -161,7 +162,7 @@ func (m *testNode) start(bootstrap bool) error {
 		}
 	}
 	m.port, err = peerport.Listen(peerport.Config{
-		Listen: m.addr, NodeID: dir.NodeID(), ClusterID: dir.ClusterID(), Logger: discardLogger()})
+		Listen: m.addr, NodeID: dir.NodeID(), ClusterID: dir.ClusterID(), Network: m.network, Logger: discardLogger()})
 	if err != nil {
 		return errors.Join(err, dir.Close())
 	}
@@ -257,9 +258,14 @@ var divergentBatch = locktable.Batch{Index: 1, Version: 1, Commands: openSession
 // startCluster starts three voters, of which the first is the leader.
 func startCluster(t *testing.T, cfg func(*Config)) []*testNode {
 	t.Helper()
+	return startClusterOn(t, nil, cfg)
+}
+
+func startClusterOn(t *testing.T, network peerport.Network, cfg func(*Config)) []*testNode {
+	t.Helper()
 	members := newTestNodes(t)
 	for i, m := range members {
-		m.configure = cfg
+		m.configure, m.network = cfg, network
 		if i == 0 {
 			m.mustStart(true)
 			m.waitLeading()

@@ -6,10 +6,12 @@ import (
 	"math"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
@@ -46,7 +48,12 @@ func TestClassifyProposalErrors(t *testing.T) {
 
 // HF-10.2: without a quorum, a proposal fails promptly instead of hanging.
 func TestProposalWithoutQuorumFailsPromptly(t *testing.T) {
-	members := startCluster(t, func(c *Config) { c.Timing.Propose = time.Second })
+	synctest.Test(t, testProposalWithoutQuorumFailsPromptly)
+}
+
+func testProposalWithoutQuorumFailsPromptly(t *testing.T) {
+	const timeout = time.Second
+	members := startClusterOn(t, new(memnet.Network), func(c *Config) { c.Timing.Propose = timeout })
 	if leaderless := members[0].Leaderless(); leaderless != 0 {
 		t.Errorf("Leaderless = %v on the leader, want 0", leaderless)
 	}
@@ -56,8 +63,8 @@ func TestProposalWithoutQuorumFailsPromptly(t *testing.T) {
 	if err := members[0].propose(1); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotLeader) {
 		t.Errorf("unexpected error value: %v", err)
 	}
-	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("took %v", took)
+	if took := time.Since(start); took > timeout {
+		t.Errorf("took %v, want at most %v", took, timeout)
 	}
 	eventually(t, "the leader steps down", func() bool { return !members[0].recorder.isLeading() })
 	if err := members[0].propose(2); !errors.Is(err, ErrNotLeader) {
