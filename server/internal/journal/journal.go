@@ -33,7 +33,7 @@ import (
 // of its own must ignore the entries that it already has.
 type Consumer interface {
 	// Applied reports an entry of commands. It must not modify e, or retain e or anything that it refers to,
-	// except for the immutable Effects.Auth.
+	// except for the immutable Effects.Admission.
 	Applied(e *Entry)
 	// Configured reports an entry that changes the membership.
 	Configured(Configuration)
@@ -81,8 +81,8 @@ type Snapshot struct {
 	Time  locktable.Millis
 	// ConfigurationIndex is the last Configuration that it covers, which can be later than Index.
 	ConfigurationIndex uint64
-	// Auth is never nil.
-	Auth      *locktable.AuthState
+	// Admission is never nil.
+	Admission *locktable.AdmissionState
 	ClusterID string
 	Epoch     uint32
 }

@@ -121,7 +121,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		GrantOptions: c.GrantOptions.clone(), owner: o, named: named, expanded: claims, locks: locks,
 		parents: t.resolveParents(s, c.Owner, c.Parents), arrival: t.at,
 	}
-	if t.auth.Policy.HasLockPolicies() && !t.applyLockPolicies(s, named, &spec.GrantOptions) {
+	if t.admission.Policy.HasLockPolicies() && !t.applyLockPolicies(s, named, &spec.GrantOptions) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}

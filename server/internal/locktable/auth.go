@@ -22,7 +22,7 @@ type senderAccess struct {
 func (t *Table) accessOf(principal string, groups []string) *policy.Access {
 	c := &t.cachedAccess
 	if c.access == nil || c.principal != principal || !slices.Equal(c.groups, groups) {
-		*c = senderAccess{strings.Clone(principal), t.cloneGroups(groups), t.auth.Policy.For(principal, groups)}
+		*c = senderAccess{strings.Clone(principal), t.cloneGroups(groups), t.admission.Policy.For(principal, groups)}
 	}
 	return c.access
 }

@@ -11,7 +11,7 @@ func (t *Table) setPolicy(c *SetPolicy) {
 	if !t.requireAdmin(c) {
 		return
 	}
-	revision, unchanged := t.auth.Revision, c.Policy.Equal(t.auth.Policy.Document())
+	revision, unchanged := t.admission.Revision, c.Policy.Equal(t.admission.Policy.Document())
 	t.result.Revision = revision
 	isRetry := unchanged && revision > 0 && c.ExpectedRevision == revision-1
 	if c.CheckRevision && c.ExpectedRevision != revision && !isRetry {
@@ -30,7 +30,7 @@ func (t *Table) setPolicy(c *SetPolicy) {
 	}
 	t.installPolicy(compiled, revision+1)
 	t.succeed()
-	t.result.Revision = t.auth.Revision
+	t.result.Revision = t.admission.Revision
 	t.abortDeniedWaits()
 }
 
@@ -41,8 +41,8 @@ func (t *Table) installPolicy(p *policy.Policy, revision uint64) {
 	}
 	t.policy = &storedPolicy{revision: revision, document: p.Document()}
 	t.store.add(t.policy)
-	t.auth = t.auth.clone()
-	t.auth.Policy, t.auth.Revision = p, revision
+	t.admission = t.admission.clone()
+	t.admission.Policy, t.admission.Revision = p, revision
 	t.cachedAccess = senderAccess{}
 	t.updateQuotas()
 }

@@ -38,18 +38,18 @@ func TestDeniedRevocationRevealsNothing(t *testing.T) {
 	}
 }
 
-// HF-15.4: each change yields a new AuthState and leaves earlier ones intact.
-func TestAuthStateIsImmutable(t *testing.T) {
+// HF-15.4: each change yields a new AdmissionState and leaves earlier ones intact.
+func TestAdmissionStateIsImmutable(t *testing.T) {
 	f := newFixture(0)
-	created := f.apply([]Command{&CreateToken{ID: "t1", ExpiresAt: 1}, &CreateToken{ID: "t2", ExpiresAt: 1}}).Auth
-	if f.apply(nil).Auth != nil {
+	created := f.apply([]Command{&CreateToken{ID: "t1", ExpiresAt: 1}, &CreateToken{ID: "t2", ExpiresAt: 1}}).Admission
+	if f.apply(nil).Admission != nil {
 		t.Error("an empty batch reported a change")
 	}
-	revoked := f.apply([]Command{&RevokeToken{ID: "t1"}, allowJobs()}).Auth
+	revoked := f.apply([]Command{&RevokeToken{ID: "t1"}, allowJobs()}).Admission
 	if _, ok := created.Token("t1"); !ok || created.Revision != 0 {
 		t.Errorf("the earlier state changed to %+v", created)
 	}
-	if _, ok := revoked.Token("t1"); ok || revoked.Revision != 1 || revoked != f.AuthState() {
+	if _, ok := revoked.Token("t1"); ok || revoked.Revision != 1 || revoked != f.AdmissionState() {
 		t.Errorf("the new state is %+v", revoked)
 	}
 }

@@ -15,7 +15,7 @@ func (t *Table) createToken(c *CreateToken) {
 	if !t.requireAdmin(c) {
 		return
 	}
-	if existing := t.tokens[c.ID]; existing != nil { // a revoked token stays revoked
+	if existing := t.apiTokens[c.ID]; existing != nil { // a revoked token stays revoked
 		if existing.Hash == c.Hash && existing.Name == c.Name {
 			t.succeed()
 		} else {
@@ -33,22 +33,22 @@ func (t *Table) createToken(c *CreateToken) {
 		ID: strings.Clone(c.ID), Name: strings.Clone(c.Name), Hash: c.Hash,
 		CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: strings.Clone(c.Principal),
 	}}
-	t.tokens[token.ID] = token
+	t.apiTokens[token.ID] = token
 	t.store.add(token)
-	t.auth = t.auth.withToken(&token.APIToken)
+	t.admission = t.admission.withToken(&token.APIToken)
 	t.noteTokenChange()
 	t.succeed()
 }
 
 // pruneTokens deletes the tokens that expired first, if they had expired by now, in Unix milliseconds.
 func (t *Table) pruneTokens(now int64) {
-	for range min(prunedPerCreate, len(t.auth.tokens)) {
-		oldest := slices.MinFunc(t.auth.tokens, func(a, b *APIToken) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) })
+	for range min(prunedPerCreate, len(t.admission.apiTokens)) {
+		oldest := slices.MinFunc(t.admission.apiTokens, func(a, b *APIToken) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) })
 		if oldest.ExpiresAt > now {
 			return
 		}
-		t.auth = t.auth.withoutToken(oldest.ID)
-		t.dropToken(t.tokens[oldest.ID])
+		t.admission = t.admission.withoutToken(oldest.ID)
+		t.dropToken(t.apiTokens[oldest.ID])
 	}
 }
 
@@ -57,7 +57,7 @@ func (t *Table) revokeToken(c *RevokeToken) {
 	if !t.requireAdmin(c) {
 		return
 	}
-	token := t.tokens[c.ID]
+	token := t.apiTokens[c.ID]
 	if token == nil {
 		t.reject(TokenNotFound)
 		return
@@ -68,15 +68,15 @@ func (t *Table) revokeToken(c *RevokeToken) {
 	}
 	t.store.touch(token.header())
 	token.revokedAt = t.at
-	t.auth = t.auth.withoutToken(token.ID)
+	t.admission = t.admission.withoutToken(token.ID)
 	t.noteTokenChange()
-	t.revokedTokens.push(token)
-	if t.revokedTokens.len() > t.tuning.Tokens {
-		t.dropToken(t.revokedTokens.pop())
+	t.revokedAPITokens.push(token)
+	if t.revokedAPITokens.len() > t.tuning.Tokens {
+		t.dropToken(t.revokedAPITokens.pop())
 	}
 }
 
 func (t *Table) dropToken(token *storedToken) {
-	delete(t.tokens, token.ID)
+	delete(t.apiTokens, token.ID)
 	t.store.drop(token)
 }

@@ -15,7 +15,7 @@ func (token *APIToken) isSynced() bool { return token.CreatedBy == SyncedCreator
 func (t *Table) ExportTokens() []byte {
 	e := &encoder{exportFormat}
 	e.uint(t.globals.apiTokenVersion)
-	encodeList(e, t.auth.tokens, func(e *encoder, token *APIToken) {
+	encodeList(e, t.admission.apiTokens, func(e *encoder, token *APIToken) {
 		e.apiToken(APIToken{ID: token.ID, Name: token.Name, Hash: token.Hash, CreatedAt: token.CreatedAt, ExpiresAt: token.ExpiresAt})
 	})
 	return *e
@@ -31,7 +31,7 @@ func (t *Table) noteTokenChange() {
 // syncTokens replaces the whole set, so a member cannot miss a revocation, however long it was cut off. The
 // member's own tokens and revocations stay (HF-30.13).
 func (t *Table) syncTokens(c *SyncTokens) {
-	if !t.requireFence(c.Fence) {
+	if !t.requireGuard(c.Guard) {
 		return
 	}
 	d := &decoder{rest: string(c.Tokens)}
@@ -46,29 +46,29 @@ func (t *Table) syncTokens(c *SyncTokens) {
 	}
 	t.globals.apiTokenVersion = version
 	var valid []*APIToken
-	for _, token := range t.auth.tokens {
+	for _, token := range t.admission.apiTokens {
 		if token.isSynced() {
-			t.dropToken(t.tokens[token.ID])
+			t.dropToken(t.apiTokens[token.ID])
 		} else {
 			valid = append(valid, token)
 		}
 	}
 	for _, token := range tokens {
-		if t.tokens[token.ID] == nil {
+		if t.apiTokens[token.ID] == nil {
 			token.CreatedBy = SyncedCreator
 			stored := &storedToken{APIToken: token}
-			t.tokens[token.ID] = stored
+			t.apiTokens[token.ID] = stored
 			t.store.add(stored)
 			valid = append(valid, &stored.APIToken)
 		}
 	}
 	slices.SortFunc(valid, func(a, b *APIToken) int { return strings.Compare(a.ID, b.ID) })
-	t.auth = t.auth.withTokens(valid)
+	t.admission = t.admission.withTokens(valid)
 }
 
 // ownTokens counts the unrevoked tokens that were created in this cluster.
 func (t *Table) ownTokens() (n int) {
-	for _, token := range t.auth.tokens {
+	for _, token := range t.admission.apiTokens {
 		if !token.isSynced() {
 			n++
 		}

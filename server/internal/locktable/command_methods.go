@@ -363,7 +363,7 @@ func (c *AttachDirectory) keepAlive(*Table)           {}
 func (c *AttachDirectory) apply(t *Table)             { t.attachDirectory(c) }
 
 func (c *AttachDirectory) Size() int {
-	return commandOverhead + len(c.Fence.DirectoryID) + len(c.DirectoryID)
+	return commandOverhead + len(c.Guard.DirectoryID) + len(c.DirectoryID)
 }
 
 func (c *SetPlacement) Kind() string               { return "set_placement" }
@@ -375,7 +375,7 @@ func (c *SetPlacement) keepAlive(*Table)           {}
 func (c *SetPlacement) apply(t *Table)             { t.setPlacement(c) }
 
 func (c *SetPlacement) Size() int {
-	return commandOverhead + len(c.Fence.DirectoryID) + len(c.Placement.Namespace) + len(c.Placement.Home) + len(c.Settings)
+	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Placement.Namespace) + len(c.Placement.Home) + len(c.Settings)
 }
 
 func (c *Reconcile) Kind() string               { return "reconcile" }
@@ -387,7 +387,7 @@ func (c *Reconcile) keepAlive(*Table)           {}
 func (c *Reconcile) apply(t *Table)             { t.reconcile(c) }
 
 func (c *Reconcile) Size() int {
-	return commandOverhead + len(c.Fence.DirectoryID)
+	return commandOverhead + len(c.Guard.DirectoryID)
 }
 
 func (c *UpdateDirectory) Kind() string               { return "update_directory" }
@@ -415,5 +415,5 @@ func (c *SyncTokens) keepAlive(*Table)           {}
 func (c *SyncTokens) apply(t *Table)             { t.syncTokens(c) }
 
 func (c *SyncTokens) Size() int {
-	return commandOverhead + len(c.Fence.DirectoryID) + len(c.Tokens)
+	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Tokens)
 }

@@ -164,7 +164,7 @@ func (t *Table) upgrade(g *grant, to Claim) {
 // setClaim changes one named claim and updates the holds on its ancestors. The next event must be
 // the one that reports the conversion.
 func (t *Table) setClaim(g *grant, to Claim) {
-	t.converted = new(g.tenure())
+	t.converted = new(g.holdRecord())
 	t.unindexGrant(g)
 	defer t.indexGrant(g)
 	if g.Declaration != nil {

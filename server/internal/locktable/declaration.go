@@ -123,7 +123,7 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 	claims = cloneClaims(claims)
 	for i := range claims {
 		if c := &claims[i]; c.Take > 0 && c.Permits == 0 {
-			if c.Permits = t.auth.Policy.Lock(s.namespace, c.Name).Permits; c.Take > c.Permits {
+			if c.Permits = t.admission.Policy.Lock(s.namespace, c.Name).Permits; c.Take > c.Permits {
 				t.rejectBecause(DeclarationViolated, newCause(DeclaresTooMany, c.Name, int64(c.Take), int64(c.Permits)))
 				return nil
 			}

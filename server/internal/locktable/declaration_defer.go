@@ -155,8 +155,8 @@ func (d deferral) isExposed() bool {
 	return slices.ContainsFunc(d.job.grants, (*grant).mayBlockWaiters)
 }
 
-// rivals is blockers for a deferred request (HF-29.11). For a try-acquire, the job may not be active.
-func (r *request) rivals() (blockers []Blocker, total int) {
+// competitors is blockers for a deferred request (HF-29.11). For a try-acquire, the job may not be active.
+func (r *request) competitors() (blockers []Blocker, total int) {
 	own := r.session.job(r.Declaration)
 	seen := map[*job]bool{own: true}
 	for _, c := range expandClaims(nil, r.Declaration.Claims) {
@@ -171,7 +171,7 @@ func (r *request) rivals() (blockers []Blocker, total int) {
 			case competes(c, n.held):
 				seen[other], blockers = true, append(blockers, other.holderOf(n))
 			case first != nil && (own == nil || !own.allocated) && competes(c, n.Claim):
-				seen[other], blockers = true, append(blockers, first.asRival(c.Name, n.Mode))
+				seen[other], blockers = true, append(blockers, first.asCompetitor(c.Name, n.Mode))
 			}
 		}
 	}
@@ -185,19 +185,19 @@ func (r *request) rivals() (blockers []Blocker, total int) {
 func (j *job) holderOf(n *need) Blocker {
 	for _, g := range j.grants {
 		if g.modeOn(n.Name) != None {
-			return Blocker{Kind: Rival, Name: n.Name, Mode: n.held.Mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id}
+			return Blocker{Kind: CompetingJob, Name: n.Name, Mode: n.held.Mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id}
 		}
 	}
 	i := slices.IndexFunc(j.requests, func(r *request) bool { return !r.isSuspended() && r.entryAt(r.ns.find(n.Name)) != nil })
-	return j.requests[i].asRival(n.Name, n.held.Mode)
+	return j.requests[i].asCompetitor(n.Name, n.held.Mode)
 }
 
-func (r *request) asRival(name string, mode Mode) Blocker {
-	return Blocker{Kind: Rival, Name: name, Mode: mode, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Arrival: r.arrival}
+func (r *request) asCompetitor(name string, mode Mode) Blocker {
+	return Blocker{Kind: CompetingJob, Name: name, Mode: mode, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Arrival: r.arrival}
 }
 
-// addJobs adds all declarations of a namespace to an excerpt, because any of them can affect an admission.
-func (x *excerpt) addJobs(b *banker) {
+// addJobs adds all declarations of a namespace to a subtable, because any of them can affect an admission.
+func (x *subtable) addJobs(b *banker) {
 	if len(b.deferred) == 0 || !x.visit(b) {
 		return
 	}

@@ -19,7 +19,7 @@ type banker struct {
 	waiters   sharedCount // of queued requests with a declaration
 	changed   bool        // a job has changed since the deferred requests were last tested
 	due       bool        // the namespace is in Table.admissionDue
-	outlook   outlook
+	summary   safetySummary
 }
 
 type jobKey struct{ principal, id string }
@@ -42,7 +42,7 @@ type job struct {
 	requests      []*request // queued requests in arrival order, including suspended ones
 	firstDeferred *request   // the first of those that is deferred, or nil
 	allocated     bool       // it has a grant or an admitted request
-	index         int        // in the current outlook
+	index         int        // in the current safety summary
 }
 
 // need is a job's maximum claim on one name, and how much of it is allocated.
@@ -59,7 +59,7 @@ type resource struct {
 	modes modeCounts
 	taken int64
 	needs map[*job]*need
-	index int // in the current outlook, if the resource is shared
+	index int // in the current safety summary, if the resource is shared
 }
 
 // membership counts an owner's grants and requests in the only job that it is part of (HF-29.5).
@@ -98,7 +98,7 @@ func (s *session) ensureJob(d *Declaration) *job {
 	b.t.meter.add(entitySteps + entrySteps*segments(d.Claims) + 2*holdSteps*len(claims)) // includes its removal
 	b.jobs, b.byKey[j.key] = slices.Insert(b.jobs, b.jobIndex(j.key), j), j
 	b.active.add(s.principal, +1)
-	b.outlook.valid = false
+	b.summary.valid = false
 	return j
 }
 
@@ -115,9 +115,9 @@ func (b *banker) removeIfIdle(j *job) {
 	b.t.meter.add(entrySteps * len(j.needs))
 	b.jobs = without(b.jobs, j)
 	b.active.add(j.key.principal, -1)
-	b.outlook.valid = false
+	b.summary.valid = false
 	if len(b.jobs) == 0 {
-		b.outlook = outlook{}
+		b.summary = safetySummary{}
 	}
 }
 
@@ -206,7 +206,7 @@ func (j *job) update(o *owner, grants, requests int) {
 	}
 	b.t.meter.add(entitySteps + (len(j.grants)+len(j.requests))/2)
 	b.waiters.add(j.key.principal, requests)
-	b.outlook.valid = false
+	b.summary.valid = false
 	o.session.ns.markChanged(true)
 	b.removeIfIdle(j)
 }

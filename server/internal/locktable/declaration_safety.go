@@ -15,7 +15,7 @@ package locktable
 //
 // If every job could finish before a request, it is enough to test the requesting job: once that has
 // finished, the others are no worse off than before. Usually its claims fit at once, and no other job is
-// examined. declaration_outlook.go handles the other cases.
+// examined. declaration_summary.go handles the other cases.
 
 // admits is banker.admits for a request whose declaration may not be active yet.
 func (s *session) admits(c *requestInfo) bool {
@@ -28,20 +28,20 @@ func (s *session) admits(c *requestInfo) bool {
 func (b *banker) admits(j *job, expanded []Claim, arrival Index) bool {
 	if !j.allocated {
 		// No job waits for one that holds nothing, so it can be held back for fairness.
-		return !b.hasEarlierRival(j, arrival) && b.isSafe(j, expanded)
+		return !b.hasEarlierCompetitor(j, arrival) && b.isSafe(j, expanded)
 	}
 	// After a fallback (HF-29.8), a job may be unable to finish. Deferring it would hide a deadlock.
 	return b.isSafe(j, expanded) || !b.canFinish(j)
 }
 
-// hasEarlierRival reports whether a job that competes with j has an earlier deferred request.
-func (b *banker) hasEarlierRival(j *job, arrival Index) bool {
+// hasEarlierCompetitor reports whether a job that competes with j has an earlier deferred request.
+func (b *banker) hasEarlierCompetitor(j *job, arrival Index) bool {
 	for _, d := range b.deferred {
 		if !d.arrival.before(arrival) {
 			break
 		}
 		b.t.meter.add(1)
-		if o := b.currentOutlook(); o.jobs[j.index].rivals.has(d.job.index) {
+		if o := b.currentSummary(); o.jobs[j.index].competitors.has(d.job.index) {
 			return true
 		}
 	}
@@ -67,7 +67,7 @@ func (b *banker) isSafe(j *job, expanded []Claim) bool {
 			return false
 		}
 	}
-	return j.fitsNow() || b.currentOutlook().canFinishWith(j, expanded)
+	return j.fitsNow() || b.currentSummary().canFinishWith(j, expanded)
 }
 
 // fits reports whether the allocations of the other jobs leave room for this one to hold total.
@@ -80,7 +80,7 @@ func (n *need) fits(total Claim) bool {
 }
 
 func (b *banker) canFinish(j *job) bool {
-	o := b.currentOutlook()
+	o := b.currentSummary()
 	return o.finishers.has(j.index)
 }
 

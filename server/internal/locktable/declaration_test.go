@@ -226,8 +226,8 @@ func (f *fixture) declared(id string, names ...string) *Acquire {
 func TestDeferredRequestDelaysOnlyNewJobs(t *testing.T) {
 	f := newFixture(1)
 	a := f.mustApply(t, f.declared("p", "a", "b"), Granted).Grant.ID
-	if got := f.mustApply(t, f.declared("q", "b", "a", "c"), Queued).Blockers; len(got) != 1 || got[0].Kind != Rival || got[0].Grant != a {
-		t.Errorf("got blockers %+v, want grant %d as a rival", got, a)
+	if got := f.mustApply(t, f.declared("q", "b", "a", "c"), Queued).Blockers; len(got) != 1 || got[0].Kind != CompetingJob || got[0].Grant != a {
+		t.Errorf("got blockers %+v, want grant %d as a competitor", got, a)
 	}
 	f.mustApply(t, f.declared("r", "c"), Queued)
 	if e := f.ExplainLock(DefaultNamespace, "c", 10); !e.Waiter.Deferred || e.Waiter.Mode != X || len(e.Steps) != 2 || e.Steps[1].Blocker.Grant != a {
@@ -287,7 +287,7 @@ func BenchmarkAdmission(b *testing.B) {
 	}
 	state, used := &f.namespaces[DefaultNamespace].banker, cpuTime()
 	for b.Loop() {
-		state.changed, state.outlook.valid = true, false
+		state.changed, state.summary.valid = true, false
 		f.apply(nil)
 	}
 	b.ReportMetric(float64(cpuTime()-used)/float64(b.N), "cpu-ns/op")

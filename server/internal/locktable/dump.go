@@ -136,10 +136,10 @@ func (t *Table) dumpAuth(b *strings.Builder) {
 		d := t.policy.document
 		fmt.Fprintf(b, "policy revision=%d roles=%v quotas=%v audit=%v\n", t.policy.revision, d.Roles, d.Quotas, d.Audit)
 	}
-	for _, token := range t.auth.tokens {
+	for _, token := range t.admission.apiTokens {
 		fmt.Fprintf(b, "token %s name=%s by=%q from=%d until=%d\n", token.ID, token.Name, token.CreatedBy, token.CreatedAt, token.ExpiresAt)
 	}
-	for _, token := range t.revokedTokens.all() {
+	for _, token := range t.revokedAPITokens.all() {
 		fmt.Fprintf(b, "token %s revoked\n", token.ID)
 	}
 }

@@ -12,12 +12,12 @@ func (t *Table) checkPolicy() error {
 	if t.policy == nil {
 		return nil
 	}
-	if t.auth.Revision != t.policy.revision || !t.auth.Policy.Document().Equal(t.policy.document) {
+	if t.admission.Revision != t.policy.revision || !t.admission.Policy.Document().Equal(t.policy.document) {
 		return errors.New("the policy in effect is not the stored one")
 	}
 	for _, ns := range t.namespacesByName() {
 		for r := ns.order.First; r != nil; r = r.order.Next {
-			if name := firstDenied(t.auth.Policy.For(r.session.principal, r.groups), policy.Lock, ns.name, r.named); name != "" {
+			if name := firstDenied(t.admission.Policy.For(r.session.principal, r.groups), policy.Lock, ns.name, r.named); name != "" {
 				return fmt.Errorf("waiter %s is not allowed to lock %s", r.arrival, name)
 			}
 		}
@@ -27,12 +27,12 @@ func (t *Table) checkPolicy() error {
 
 // checkTokens verifies that exactly the unrevoked tokens are published (HF-15.4).
 func (t *Table) checkTokens() error {
-	valid, revoked := len(t.auth.tokens), t.revokedTokens.len()
-	if valid+revoked != len(t.tokens) || max(t.ownTokens(), valid-t.ownTokens(), revoked) > t.tuning.Tokens {
-		return fmt.Errorf("%d tokens are stored, but %d are published and %d revoked", len(t.tokens), valid, revoked)
+	valid, revoked := len(t.admission.apiTokens), t.revokedAPITokens.len()
+	if valid+revoked != len(t.apiTokens) || max(t.ownTokens(), valid-t.ownTokens(), revoked) > t.tuning.Tokens {
+		return fmt.Errorf("%d tokens are stored, but %d are published and %d revoked", len(t.apiTokens), valid, revoked)
 	}
-	for id, stored := range t.tokens {
-		if token, ok := t.auth.Token(id); ok == stored.isRevoked() || ok && token != stored.APIToken {
+	for id, stored := range t.apiTokens {
+		if token, ok := t.admission.Token(id); ok == stored.isRevoked() || ok && token != stored.APIToken {
 			return fmt.Errorf("token %s is published incorrectly", id)
 		}
 	}

@@ -90,15 +90,15 @@ func hasListener(listeners *listenersByID, g *grant) bool {
 // checkPlacements verifies that only served namespaces have live sessions, and that nothing is held or can
 // be granted after a revocation (HF-30.3, HF-30.5).
 func (t *Table) checkPlacements() error {
-	if t.auth.Sharding != t.globals.sharding {
-		return fmt.Errorf("the published sharding is %+v, want %+v", t.auth.Sharding, t.globals.sharding)
+	if t.admission.Sharding != t.globals.sharding {
+		return fmt.Errorf("the published sharding is %+v, want %+v", t.admission.Sharding, t.globals.sharding)
 	}
 	for _, s := range t.sessions {
 		if !s.alive() {
 			continue
 		}
 		revoking := t.Placement(s.namespace).State == Revoking
-		if !t.auth.Serves(s.namespace) || revoking && s.grants.Len > 0 {
+		if !t.admission.Serves(s.namespace) || revoking && s.grants.Len > 0 {
 			return fmt.Errorf("session %d is alive despite the placement %+v", s.id, t.Placement(s.namespace))
 		}
 		for r := s.waits.First; revoking && r != nil; r = r.sessionLinks.Next {

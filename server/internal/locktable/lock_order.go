@@ -96,7 +96,7 @@ func lastInOrder(p *policy.Policy, namespace string, claims []Claim) (last ranke
 // checkRanks reports whether a request that is prepared to wait may proceed, and otherwise rejects the
 // command (HF-29.2). It adds at most one violation to Effects.Orders.
 func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
-	p, s := t.auth.Policy, o.session
+	p, s := t.admission.Policy, o.session
 	if !p.HasLockPolicies() {
 		return true
 	}

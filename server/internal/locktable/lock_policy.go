@@ -18,9 +18,9 @@ func (t *Table) rejectViolation(violation *Cause) bool {
 // subject to their max_hold (HF-28.5).
 func (t *Table) lockSettings(namespace string, c Claim) policy.LockSettings {
 	t.meter.add(lookupSteps * segments([]Claim{c}))
-	s := t.auth.Policy.Lock(namespace, c.Name)
+	s := t.admission.Policy.Lock(namespace, c.Name)
 	if c.Mode.Covers(S) {
-		s.MaxHold = earlier(s.MaxHold, t.auth.Policy.MaxHoldBelow(namespace, c.Name))
+		s.MaxHold = earlier(s.MaxHold, t.admission.Policy.MaxHoldBelow(namespace, c.Name))
 	}
 	return s
 }
@@ -73,7 +73,7 @@ func (t *Table) firstViolation(s *session, named []Claim, o *GrantOptions, check
 // changeViolation checks a new lease duration, and a new minimum hold that counts from now, for an existing
 // grant. Either may be 0.
 func (t *Table) changeViolation(g *grant, lease, minHold Millis) *Cause {
-	if lease == 0 && minHold == 0 || !t.auth.Policy.HasLockPolicies() {
+	if lease == 0 && minHold == 0 || !t.admission.Policy.HasLockPolicies() {
 		return nil
 	}
 	if minHold > 0 {
@@ -85,11 +85,11 @@ func (t *Table) changeViolation(g *grant, lease, minHold Millis) *Cause {
 // queueLimit returns the maximum number of waiters on one of a request's locks.
 func (t *Table) queueLimit(r *request, name string) uint32 {
 	limit := t.globals.limits.WaitersPerName
-	if !t.auth.Policy.HasLockPolicies() {
+	if !t.admission.Policy.HasLockPolicies() {
 		return limit
 	}
 	if _, named := findClaim(r.named, name); named {
-		return min(limit, cmp.Or(t.auth.Policy.Lock(r.ns.name, name).MaxWaiters, limit))
+		return min(limit, cmp.Or(t.admission.Policy.Lock(r.ns.name, name).MaxWaiters, limit))
 	}
 	return limit
 }

@@ -209,7 +209,7 @@ func (t *Table) deadlineOfPassing(spec *grantSpec) operatorDeadline {
 // queued before a change does not escape it.
 func (t *Table) deadlineOf(spec *grantSpec) operatorDeadline {
 	d := spec.inherited.orEarlier(t.deadlineOfPassing(spec))
-	if !t.auth.Policy.HasLockPolicies() {
+	if !t.admission.Policy.HasLockPolicies() {
 		return d
 	}
 	for _, c := range spec.named {

@@ -66,7 +66,7 @@ var drainNotice = &ReleaseNotice{ByOperator: true, ForMove: true}
 
 // Placement returns the placement of a namespace. One that was never set has generation 0, and is Away in a
 // member and Serving in any other cluster.
-func (a *AuthState) Placement(namespace string) Placement {
+func (a *AdmissionState) Placement(namespace string) Placement {
 	if p := a.placements[namespace]; p != nil {
 		return p.Placement
 	}
@@ -77,25 +77,25 @@ func (a *AuthState) Placement(namespace string) Placement {
 }
 
 // Serves reports whether the cluster accepts sessions and reads in a namespace.
-func (a *AuthState) Serves(namespace string) bool {
+func (a *AdmissionState) Serves(namespace string) bool {
 	return !a.Sharding.Enabled() || a.Sharding.Reconciled && a.Placement(namespace).State < Sealed
 }
 
 // ArrivedAt returns the Raft index at which a namespace last stopped being Sealed or Away, or 0. This
 // cluster may lack its earlier events.
-func (a *AuthState) ArrivedAt(namespace string) uint64 {
+func (a *AdmissionState) ArrivedAt(namespace string) uint64 {
 	if p := a.placements[namespace]; p != nil {
 		return p.arrivedAt
 	}
 	return 0
 }
 
-// Placement is short for AuthState().Placement.
-func (t *Table) Placement(namespace string) Placement { return t.auth.Placement(namespace) }
+// Placement is short for AdmissionState().Placement.
+func (t *Table) Placement(namespace string) Placement { return t.admission.Placement(namespace) }
 
 // Placements returns the placements that have been set, sorted by namespace.
 func (t *Table) Placements() (all []Placement) {
-	for _, namespace := range slices.Sorted(maps.Keys(t.auth.placements)) {
+	for _, namespace := range slices.Sorted(maps.Keys(t.admission.placements)) {
 		all = append(all, t.Placement(namespace))
 	}
 	return all
@@ -122,7 +122,7 @@ func (t *Table) requireServed(command Command) bool {
 			subject.Namespace = c.Namespace
 		}
 	}
-	if subject.Namespace == "" || t.auth.Serves(subject.Namespace) {
+	if subject.Namespace == "" || t.admission.Serves(subject.Namespace) {
 		return true
 	}
 	principal, _ := command.Sender()
@@ -135,7 +135,7 @@ func (t *Table) requireServed(command Command) bool {
 }
 
 func (t *Table) setPlacement(c *SetPlacement) {
-	if !t.requireFence(c.Fence) || !t.requireTokenFloor(c.TokenFloor) {
+	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
@@ -205,21 +205,21 @@ func (t *Table) checkDrained(namespace string) error {
 }
 
 func (t *Table) storePlacement(next, previous Placement) {
-	p := &storedPlacement{Placement: next, arrivedAt: t.auth.ArrivedAt(next.Namespace)}
+	p := &storedPlacement{Placement: next, arrivedAt: t.admission.ArrivedAt(next.Namespace)}
 	if previous.State >= Sealed && next.State < Sealed {
 		p.arrivedAt = t.at.Entry
 	}
-	if old := t.auth.placements[p.Namespace]; old != nil {
+	if old := t.admission.placements[p.Namespace]; old != nil {
 		t.store.drop(old)
 	}
-	t.auth = t.auth.clone()
-	t.auth.placements = maps.Clone(t.auth.placements)
+	t.admission = t.admission.clone()
+	t.admission.placements = maps.Clone(t.admission.placements)
 	t.addPlacement(p)
 }
 
-// addPlacement requires that t.auth has not been published yet.
+// addPlacement requires that t.admission has not been published yet.
 func (t *Table) addPlacement(p *storedPlacement) {
-	t.auth.placements[p.Namespace] = p
+	t.admission.placements[p.Namespace] = p
 	t.store.add(p)
 	if delete(t.draining, p.Namespace); p.State == Draining || p.State == Revoking {
 		t.draining[p.Namespace] = p.State

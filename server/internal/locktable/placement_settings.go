@@ -78,7 +78,7 @@ func (t *Table) ExportSettings(namespace string) []byte {
 		e.int(ts.deadline - t.globals.time)
 		e.bool(ts.minHold)
 	})
-	e.document(t.auth.Policy.Extract(namespace))
+	e.document(t.admission.Policy.Extract(namespace))
 	return *e
 }
 
@@ -111,7 +111,7 @@ func (t *Table) planImport(namespace string, settings []byte) (*importPlan, erro
 		return nil, fmt.Errorf("the cluster would have %d freezes; at most %d", n, MaxFreezes)
 	}
 	// The entries of a namespace that is Away were written for its arrival. Any others are an outdated copy.
-	document := t.auth.Policy.Document()
+	document := t.admission.Policy.Document()
 	if t.Placement(namespace).State != Away {
 		document = document.Without(namespace)
 	}
@@ -149,7 +149,7 @@ func areValidClaims(claims []Claim) bool {
 // importSettings must precede the change of placement. The caller must then call reviewAndServe.
 func (t *Table) importSettings(p *importPlan) {
 	t.replaceSettings(p.namespace, p.policy, p.freezes)
-	if t.auth.Serves(p.namespace) { // the tombstones were imported when it arrived
+	if t.admission.Serves(p.namespace) { // the tombstones were imported when it arrived
 		return
 	}
 	for _, ts := range p.tombstones {
@@ -167,7 +167,7 @@ func (t *Table) importSettings(p *importPlan) {
 
 // policyWithout returns the policy that remains when a namespace has left.
 func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
-	rest, err := policy.Compile(t.auth.Policy.Document().Without(namespace))
+	rest, err := policy.Compile(t.admission.Policy.Document().Without(namespace))
 	if err != nil {
 		return nil, fmt.Errorf("the policy would be invalid without the namespace: %w", err)
 	}
@@ -194,9 +194,9 @@ func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*f
 	for _, f := range freezes {
 		t.addFreeze(f)
 	}
-	if !p.Document().Equal(t.auth.Policy.Document()) {
-		t.installPolicy(p, t.auth.Revision+1)
-		t.result.Policy, t.result.Revision = p, t.auth.Revision
+	if !p.Document().Equal(t.admission.Policy.Document()) {
+		t.installPolicy(p, t.admission.Revision+1)
+		t.result.Policy, t.result.Revision = p, t.admission.Revision
 		t.abortDeniedWaits()
 	}
 }

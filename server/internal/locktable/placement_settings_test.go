@@ -93,7 +93,7 @@ func TestMoveCarriesPolicyAndFreezes(t *testing.T) {
 	if got := west.mustApply(t, tryName("db/1"), Held).Blockers[0].Reason; got != "repairs" {
 		t.Errorf("got the reason %q, want that of the freeze", got)
 	}
-	if left := east.auth.Policy.Document(); left.Size() != 0 || east.freezeCount != 0 {
+	if left := east.admission.Policy.Document(); left.Size() != 0 || east.freezeCount != 0 {
 		t.Errorf("the source kept %+v and %d freezes", left, east.freezeCount)
 	}
 }
@@ -142,7 +142,7 @@ func TestImportThatDoesNotFitChangesNothing(t *testing.T) {
 func TestDepartureIsRefusedIfRemainingPolicyIsInvalid(t *testing.T) {
 	east, _ := newClusters(t)
 	east.mustApply(t, allowLocking("*", "token:a"), Done)
-	east.auth.Policy.Document().Roles[0].Name = ""
+	east.admission.Policy.Document().Roles[0].Name = ""
 	if err := east.mustApply(t, placeAt(1, Away), Rejected).Err; err == nil || !strings.Contains(err.Error(), "roles[0].name") {
 		t.Errorf("got %v, want an error that names the role", err)
 	}

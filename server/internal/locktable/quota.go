@@ -96,7 +96,7 @@ func (t *Table) checkByteQuotas(namespace, principal string, need int64) bool {
 
 // updateQuotas applies a new policy to the existing accounts. It ends nothing.
 func (t *Table) updateQuotas() {
-	p := t.auth.Policy
+	p := t.admission.Policy
 	t.hasByteQuota = slices.ContainsFunc(p.Document().Quotas, func(q policy.Quota) bool { return q.MaxBytes > 0 })
 	for _, accounts := range t.accounts {
 		for _, a := range accounts {

@@ -49,7 +49,7 @@ func (t *Table) ensureAccount(scope QuotaScope, name string) *account {
 	a := t.accounts[scope][name]
 	if a == nil {
 		a = &account{scope: scope, name: strings.Clone(name), total: &t.memory}
-		a.setQuota(t.auth.Policy)
+		a.setQuota(t.admission.Policy)
 		t.accounts[scope][a.name] = a
 	}
 	return a

@@ -224,9 +224,9 @@ func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[Gr
 		return from, false
 	}
 	var waiters []*request
-	var rivals []*job
-	t.backlogWork(func() { waiters, rivals = l.sampleWaiters(mode), l.deferredRivals(mode) })
-	if waiters == nil && rivals == nil {
+	var competitors []*job
+	t.backlogWork(func() { waiters, competitors = l.sampleWaiters(mode), l.deferredCompetitors(mode) })
+	if waiters == nil && competitors == nil {
 		return 0, true
 	}
 	done = true
@@ -239,7 +239,7 @@ func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[Gr
 		examined = true
 		t.backlogWork(func() {
 			t.meter.add(lookupSteps)
-			if contended[id] != nil || g.isEnding() || !l.hasWaiterFor(mode, g, waiters) && !g.defersAny(rivals) {
+			if contended[id] != nil || g.isEnding() || !l.hasWaiterFor(mode, g, waiters) && !g.defersAny(competitors) {
 				return
 			}
 			contended[id] = g
@@ -291,28 +291,28 @@ func (l *lock) hasWaiterFor(held Mode, g *grant, sample []*request) bool {
 	return isParent && l.findWaiter(held, waits) != nil
 }
 
-// deferredRivals returns up to two jobs that wait for admission and have declared a claim that competes with
+// deferredCompetitors returns up to two jobs that wait for admission and have declared a claim that competes with
 // the held mode.
-func (l *lock) deferredRivals(held Mode) (rivals []*job) {
+func (l *lock) deferredCompetitors(held Mode) (competitors []*job) {
 	b := &l.ns.banker
 	res := b.resources[l.name]
-	for i := 0; res != nil && i < len(b.deferred) && len(rivals) < 2; i++ {
+	for i := 0; res != nil && i < len(b.deferred) && len(competitors) < 2; i++ {
 		d := b.deferred[i]
 		l.ns.t.meter.visit(lookupSteps)
 		n := res.needs[d.job]
-		if n == nil || slices.Contains(rivals, d.job) {
+		if n == nil || slices.Contains(competitors, d.job) {
 			continue
 		}
 		if !compatible[held][n.Mode] || held == None && n.takesPermits() {
-			rivals = append(rivals, d.job)
+			competitors = append(competitors, d.job)
 		}
 	}
-	return rivals
+	return competitors
 }
 
-// defersAny reports whether the grant is allocated to a job other than one of the rivals.
-func (g *grant) defersAny(rivals []*job) bool {
-	return g.Declaration != nil && slices.ContainsFunc(rivals, func(j *job) bool { return j != g.session().job(g.Declaration) })
+// defersAny reports whether the grant is allocated to a job other than one of the competitors.
+func (g *grant) defersAny(competitors []*job) bool {
+	return g.Declaration != nil && slices.ContainsFunc(competitors, func(j *job) bool { return j != g.session().job(g.Declaration) })
 }
 
 // maxReleaseRequestHolds ends a page of release requests. It is small because every Events stream keeps a

@@ -53,7 +53,7 @@ const (
 	DeclarationViolated           // see Result.Cause (HF-29.5)
 	DeclarationLimit              // the limit in Result.Cause is reached (HF-29.10)
 	NotServed                     // the cluster does not serve Result.Namespace (HF-30.10)
-	Fenced                        // the command's fence is not the table's (HF-30.2)
+	WrongIncarnation              // the command's guard is not the table's (HF-30.2)
 	PlacementRefused              // a sharding command cannot take effect; see Result.Err
 	Throttled                     // the batch has no steps left for the sender, so the command had no effect (HF-12.1)
 	QueueTooLarge                 // the sender has used its share of the namespace's wait queue (HF-12.2)
@@ -135,9 +135,9 @@ const (
 	Holder BlockerKind = iota
 	Tombstone
 	WaiterAhead
-	GracePeriod // HF-23.3
-	Frozen      // a freeze stops the request (HF-28.7)
-	Rival       // a grant or request of a declaration for which the request is deferred (HF-29.11)
+	GracePeriod  // HF-23.3
+	Frozen       // a freeze stops the request (HF-28.7)
+	CompetingJob // a grant or request of a declaration for which the request is deferred (HF-29.11)
 )
 
 // Blocker is a holder, lock-delay tombstone or earlier waiter that blocks a request.
@@ -213,7 +213,7 @@ type Event struct {
 	Blocking *Blocking
 
 	// Before describes the grant as it was before a conversion that took effect. Otherwise it is nil.
-	Before *Tenure
+	Before *HoldRecord
 }
 
 // Effects is the output of one batch. The Results and Events slices are overwritten by the next
@@ -226,7 +226,7 @@ type Effects struct {
 	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
 	Steps   int      // the work of the batch, which is the same on all replicas (HF-12.1)
 
-	Auth *AuthState // nil unless the batch changed it
+	Admission *AdmissionState // nil unless the batch changed it
 
 	Orders []LockOrder // valid until the next Apply
 }

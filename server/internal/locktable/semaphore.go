@@ -48,7 +48,7 @@ func (t *Table) resolvePermits(ns *namespace, named []Claim) []Claim {
 		if !c.takesPermits() {
 			continue
 		}
-		size := cmp.Or(t.auth.Policy.Lock(ns.name, c.Name).Permits, c.Permits)
+		size := cmp.Or(t.admission.Policy.Lock(ns.name, c.Name).Permits, c.Permits)
 		if l := ns.find(c.Name); size != 0 && l != nil && l.semaphore != nil {
 			size = l.semaphore.permits
 		}

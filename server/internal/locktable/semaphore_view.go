@@ -79,7 +79,7 @@ func (s *semaphore) waitingFor(g *grant) (requests int, total Millis) {
 }
 
 // addSemaphore adds all users of a semaphore that has waiters. s may be nil.
-func (x *excerpt) addSemaphore(s *semaphore) {
+func (x *subtable) addSemaphore(s *semaphore) {
 	if s == nil || s.queue.Len() == 0 || !x.visit(s) || !x.spend(s.holders.Len()+s.tombstones.Len()+s.queue.Len()) {
 		return
 	}

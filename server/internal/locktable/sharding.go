@@ -19,9 +19,9 @@ type (
 		IsDirectory bool
 	}
 
-	// AttachDirectory replaces the directory in the fence (HF-30.2).
+	// AttachDirectory replaces the directory in the guard (HF-30.2).
 	AttachDirectory struct {
-		Fence          Fence
+		Guard          IncarnationGuard
 		DirectoryID    string
 		DirectoryEpoch uint32
 	}
@@ -29,7 +29,7 @@ type (
 	// SetPlacement advances the placement of a namespace. It succeeds without effect unless the new
 	// placement comes after the current one (HF-30.3).
 	SetPlacement struct {
-		Fence      Fence
+		Guard      IncarnationGuard
 		Placement  Placement
 		TokenFloor uint64 // later tokens exceed it
 		Settings   []byte // from ExportSettings; empty keeps the current settings
@@ -37,7 +37,7 @@ type (
 
 	// Reconcile lets a new or recovered cluster serve its namespaces (HF-30.9).
 	Reconcile struct {
-		Fence      Fence
+		Guard      IncarnationGuard
 		TokenFloor uint64 // later tokens exceed it
 	}
 
@@ -49,14 +49,14 @@ type (
 
 	// SyncTokens replaces the API tokens that were copied from the directory cluster (HF-30.13).
 	SyncTokens struct {
-		Fence  Fence
+		Guard  IncarnationGuard
 		Tokens []byte // from ExportTokens
 	}
 )
 
-// Fence identifies the incarnations of this cluster and of the directory for which a command is meant. The
-// command is rejected with Fenced unless it equals Table.Fence (HF-30.2).
-type Fence struct {
+// IncarnationGuard identifies the incarnations of this cluster and of the directory for which a command is meant.
+// The command is rejected with WrongIncarnation unless it equals Table.Guard (HF-30.2).
+type IncarnationGuard struct {
 	Epoch          uint32
 	DirectoryID    string
 	DirectoryEpoch uint32
@@ -86,9 +86,9 @@ const maxTokenFloor = MaxEpoch<<epochShift - 1
 // Sharding returns the cluster's name, role and directory.
 func (t *Table) Sharding() Sharding { return t.globals.sharding }
 
-// Fence returns the fence that commands must carry.
-func (t *Table) Fence() Fence {
-	return Fence{t.globals.epoch, t.globals.sharding.DirectoryID, t.globals.sharding.DirectoryEpoch}
+// Guard returns the guard that commands must carry.
+func (t *Table) Guard() IncarnationGuard {
+	return IncarnationGuard{t.globals.epoch, t.globals.sharding.DirectoryID, t.globals.sharding.DirectoryEpoch}
 }
 
 // TokenCounter returns a value that no fencing token of this table exceeds.
@@ -110,10 +110,10 @@ func (t *Table) refuse(reason error) {
 	t.result.Err = reason
 }
 
-func (t *Table) requireFence(f Fence) bool {
-	ok := t.globals.sharding.Enabled() && f == t.Fence()
+func (t *Table) requireGuard(guard IncarnationGuard) bool {
+	ok := t.globals.sharding.Enabled() && guard == t.Guard()
 	if !ok {
-		t.reject(Fenced)
+		t.reject(WrongIncarnation)
 	}
 	return ok
 }
@@ -127,9 +127,9 @@ func (t *Table) requireTokenFloor(floor uint64) bool {
 
 // publishSharding must follow every change of globals.sharding.
 func (t *Table) publishSharding() {
-	if t.auth.Sharding != t.globals.sharding {
-		t.auth = t.auth.clone()
-		t.auth.Sharding = t.globals.sharding
+	if t.admission.Sharding != t.globals.sharding {
+		t.admission = t.admission.clone()
+		t.admission.Sharding = t.globals.sharding
 	}
 }
 
@@ -157,12 +157,12 @@ func (t *Table) enableSharding(c *EnableSharding) {
 func (t *Table) hasLiveSession() bool { return len(t.sessions) > t.endedSessions.len() }
 
 func (t *Table) attachDirectory(c *AttachDirectory) {
-	if !t.requireFence(c.Fence) {
+	if !t.requireGuard(c.Guard) {
 		return
 	}
 	s := &t.globals.sharding
 	s.DirectoryID, s.DirectoryEpoch = strings.Clone(c.DirectoryID), c.DirectoryEpoch
-	if !s.IsDirectory && t.Fence() != c.Fence {
+	if !s.IsDirectory && t.Guard() != c.Guard {
 		t.globals.apiTokenVersion = 0 // the versions of two incarnations are not comparable
 	}
 	t.publishSharding()
@@ -170,7 +170,7 @@ func (t *Table) attachDirectory(c *AttachDirectory) {
 }
 
 func (t *Table) reconcile(c *Reconcile) {
-	if !t.requireFence(c.Fence) || !t.requireTokenFloor(c.TokenFloor) {
+	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
 	t.globals.tokenCounter = max(t.globals.tokenCounter, c.TokenFloor)

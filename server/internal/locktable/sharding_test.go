@@ -28,9 +28,9 @@ func TestSyncTokens(t *testing.T) {
 	}
 	sync := func(export []byte, want string) {
 		t.Helper()
-		west.mustApply(t, &SyncTokens{west.Fence(), export}, Done)
+		west.mustApply(t, &SyncTokens{west.Guard(), export}, Done)
 		got := ""
-		for _, token := range west.auth.tokens {
+		for _, token := range west.admission.apiTokens {
 			got += string(token.Hash[:1])
 		}
 		if west.Table = west.restored(t); got != want {
@@ -52,15 +52,15 @@ func TestSyncTokens(t *testing.T) {
 	// The directory is restored to its old state.
 	west.mustApply(t, &AttachDirectory{DirectoryID: "east", DirectoryEpoch: 7}, Done)
 	west.mustApply(t, &SyncTokens{Tokens: east.ExportTokens()}, Rejected)
-	west.mustApply(t, &SyncTokens{west.Fence(), old[:len(old)-1]}, Rejected)
+	west.mustApply(t, &SyncTokens{west.Guard(), old[:len(old)-1]}, Rejected)
 	sync(old, "ab")
 }
 
-// Readers use an AuthState without a lock, so a command must replace it.
+// Readers use an AdmissionState without a lock, so a command must replace it.
 func TestPlacementIsPublishedAsNewState(t *testing.T) {
 	east, _ := newClusters(t)
-	before := east.AuthState()
-	after := east.apply([]Command{placeAt(1, Away)}).Auth
+	before := east.AdmissionState()
+	after := east.apply([]Command{placeAt(1, Away)}).Admission
 	if after == nil || after.Serves(DefaultNamespace) || !before.Serves(DefaultNamespace) {
 		t.Errorf("got the states %+v and %+v, want only the first to serve the namespace", before, after)
 	}

@@ -332,7 +332,7 @@ type storedPolicy struct {
 // storedToken is a valid, expired or revoked API token (HF-15.4).
 type storedToken struct {
 	entityHeader
-	APIToken        // shared with AuthState, so never modified
+	APIToken        // shared with AdmissionState, so never modified
 	revokedAt Index // zero unless the token is revoked
 }
 

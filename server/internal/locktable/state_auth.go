@@ -182,15 +182,15 @@ func (l *loader) loadPolicy(record string) error {
 
 func (l *loader) buildTokens() {
 	t := l.t
-	for _, id := range slices.Sorted(maps.Keys(t.tokens)) {
-		token := t.tokens[id]
+	for _, id := range slices.Sorted(maps.Keys(t.apiTokens)) {
+		token := t.apiTokens[id]
 		t.store.add(token)
 		if token.isRevoked() {
-			t.revokedTokens.push(token)
+			t.revokedAPITokens.push(token)
 		} else {
-			t.auth.tokens = append(t.auth.tokens, &token.APIToken)
+			t.admission.apiTokens = append(t.admission.apiTokens, &token.APIToken)
 		}
 	}
-	revoked := t.revokedTokens.all()
+	revoked := t.revokedAPITokens.all()
 	sort.Slice(revoked, func(i, j int) bool { return revoked[i].revokedAt.before(revoked[j].revokedAt) })
 }

@@ -27,7 +27,7 @@ func replayGoldenLog(t *testing.T) *Table {
 	apply := func(want Outcome, c Command) Result {
 		t.Helper()
 		// This log has no policy, so its principal is given access outside the replicated state.
-		table.cachedAccess = senderAccess{principal: "alice", access: table.auth.Policy.For("", nil)}
+		table.cachedAccess = senderAccess{principal: "alice", access: table.admission.Policy.For("", nil)}
 		batch := Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: 1, Commands: []Command{c}}
 		r := table.Apply(batch).Results[0]
 		if r.Outcome != want {
@@ -226,12 +226,12 @@ func replayGoldenShardingLog(t *testing.T) *Table {
 	for _, key := range []string{"k1", "k2"} {
 		f.mustApply(t, &UpdateDirectory{ExpectedRevision: f.DirectoryRevision(), Records: []DirectoryRecord{{key, []byte("value")}}}, Done)
 	}
-	f.mustApply(t, &SetPlacement{Fence: f.Fence(), Placement: Placement{"other", 4, Away, "west"}}, Done)
-	f.mustApply(t, &SetPlacement{Fence: f.Fence(), Placement: Placement{"other", 5, Serving, "east"}}, Done)
+	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"other", 4, Away, "west"}}, Done)
+	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"other", 5, Serving, "east"}}, Done)
 	for _, name := range []string{"a", "b"} {
 		f.mustApply(t, acquire(1, exclusive(name)), Granted)
 	}
-	f.mustApply(t, &SetPlacement{Fence: f.Fence(), Placement: Placement{DefaultNamespace, 6, Draining, "west"}}, Done)
+	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{DefaultNamespace, 6, Draining, "west"}}, Done)
 	f.mustApply(t, acquire(2, exclusive("c")), Queued)
 	f.mustApply(t, &Recover{Epoch: 2, SessionKey: 43, Grace: 5000}, Done)
 	return f.Table

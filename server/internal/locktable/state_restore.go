@@ -158,7 +158,7 @@ func (l *loader) load(record string) error {
 	case recordToken:
 		token := &storedToken{}
 		token.decode(d)
-		l.t.tokens[token.ID] = token
+		l.t.apiTokens[token.ID] = token
 	case firstUnknownRecord:
 		fallthrough
 	default:

@@ -2,11 +2,11 @@ package locktable
 
 // This file declares and encodes the state of a sharded cluster.
 
-// storedPlacement is shared with AuthState, so it is replaced instead of modified.
+// storedPlacement is shared with AdmissionState, so it is replaced instead of modified.
 type storedPlacement struct {
 	entityHeader
 	Placement
-	arrivedAt uint64 // see AuthState.ArrivedAt
+	arrivedAt uint64 // see AdmissionState.ArrivedAt
 }
 
 func (p *storedPlacement) encode(to []byte) []byte {

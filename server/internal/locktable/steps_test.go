@@ -130,10 +130,10 @@ func TestInterruptedWorkIsReproducible(t *testing.T) {
 func TestStepsDoNotDependOnCaches(t *testing.T) {
 	// In each workload, the last two bursts need the same cache.
 	urgent := burst{Count: 1, Owner: "p", Wait: day, Priority: 1}
-	rival := burst{Count: 1, Owner: "r", Root: "y", Declared: "x", Wait: day}
+	competitor := burst{Count: 1, Owner: "r", Root: "y", Declared: "x", Wait: day}
 	for name, w := range map[string]workload{
 		"rank hints": {{Count: 4, Owner: "w", PerOwner: 1, Wait: day}, urgent, urgent},
-		"outlook":    {{Count: 1, Owner: "j", Root: "x", Declared: "y"}, rival, rival},
+		"summary":    {{Count: 1, Owner: "j", Root: "x", Declared: "y"}, competitor, competitor},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRunner(DefaultTuning)

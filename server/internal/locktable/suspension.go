@@ -174,7 +174,7 @@ func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
 	case byGracePeriod:
 		only.Kind, only.Mode, only.Remaining = GracePeriod, X, t.GraceRemaining()
 	case byDeclaration:
-		return r.rivals()
+		return r.competitors()
 	}
 	return []Blocker{only}, 1
 }

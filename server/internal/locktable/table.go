@@ -62,11 +62,11 @@ type Table struct {
 	reports         fifo[*deadlockReport]
 	reportBytes     int // sum over reports
 
-	policy        *storedPolicy           // nil until the first SetPolicy
-	tokens        map[string]*storedToken // by ID; includes retained revoked tokens
-	revokedTokens fifo[*storedToken]      // in eviction order
-	auth          *AuthState              // replaced whenever the policy, tokens or placements change
-	hasByteQuota  bool                    // the policy limits the bytes of some tenant
+	policy           *storedPolicy           // nil until the first SetPolicy
+	apiTokens        map[string]*storedToken // by ID; includes retained revoked tokens
+	revokedAPITokens fifo[*storedToken]      // in eviction order
+	admission        *AdmissionState         // replaced whenever the policy, tokens or placements change
+	hasByteQuota     bool                    // the policy limits the bytes of some tenant
 
 	freezes     map[string][]*frozenPrefix // by namespace; sorted by prefix
 	freezeCount int
@@ -98,7 +98,7 @@ type Table struct {
 	orders            []LockOrder
 	result            *Result      // result of the current command
 	currentRequest    *request     // if this request finishes, its outcome becomes the result
-	converted         *Tenure      // Event.Before of the next event; set by setClaim
+	converted         *HoldRecord  // Event.Before of the next event; set by setClaim
 	suspectNamespaces []*namespace // see resolveRemainingDeadlocks
 	admissionDue      []*namespace // see admitDeferred
 
@@ -137,8 +137,8 @@ func newTable(tuning Tuning) *Table {
 		backlog:    backlog{byNamespace: map[string]*backlogQueue{}, resumable: map[resumeKey]*backlogItem{}, changed: map[string]bool{}},
 		namespaces: map[string]*namespace{},
 		accounts:   [scopeCount]map[string]*account{{}, {}},
-		tokens:     map[string]*storedToken{},
-		auth:       NewAuthState(),
+		apiTokens:  map[string]*storedToken{},
+		admission:  NewAdmissionState(),
 		freezes:    map[string][]*frozenPrefix{},
 		draining:   map[string]PlacementState{},
 		directory:  map[string]*storedDirectoryRecord{},
@@ -164,7 +164,7 @@ func newTable(tuning Tuning) *Table {
 // The caller must have validated names, modes and ranges, and must not pass a batch whose Version
 // exceeds MaxSemanticsVersion.
 func (t *Table) Apply(b Batch) Effects {
-	authBefore := t.auth
+	admissionBefore := t.admission
 	t.at = Index{Entry: b.Index}
 	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
@@ -202,8 +202,8 @@ func (t *Table) Apply(b Batch) Effects {
 		Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders,
 		Backlog: t.hasBacklog() || t.hasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.steps,
 	}
-	if t.auth != authBefore {
-		effects.Auth = t.auth
+	if t.admission != admissionBefore {
+		effects.Admission = t.admission
 	}
 	return effects
 }

@@ -30,7 +30,7 @@ var rejections = map[locktable.Rejection]string{
 	locktable.TooManyTokens: "too many tokens",
 	locktable.Throttled:     "throttled", locktable.QueueTooLarge: "queue too large",
 	locktable.PolicyViolated: "policy violated", locktable.NotFrozen: "not frozen", locktable.NoSuchTombstone: "no such tombstone",
-	locktable.NotServed: "not served", locktable.Fenced: "fenced", locktable.PlacementRefused: "refused",
+	locktable.NotServed: "not served", locktable.WrongIncarnation: "wrong incarnation", locktable.PlacementRefused: "refused",
 }
 
 var reasons = map[locktable.EndReason]string{

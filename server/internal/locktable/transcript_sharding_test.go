@@ -9,7 +9,7 @@ var placementStates = map[string]locktable.PlacementState{
 
 // shardingCommand reads a command of HF-30. It returns nil for other verbs.
 func shardingCommand(in *inputLine) locktable.Command {
-	fence := locktable.Fence{
+	guard := locktable.IncarnationGuard{
 		Epoch: uint32(in.number("epoch", 0)), DirectoryID: in.text("directory", ""), DirectoryEpoch: uint32(in.number("directory-epoch", 0)),
 	}
 	floor := uint64(in.number("floor", 0))
@@ -17,14 +17,14 @@ func shardingCommand(in *inputLine) locktable.Command {
 	case "shard":
 		return &locktable.EnableSharding{Name: in.next(), IsDirectory: in.next() == "directory"}
 	case "attach":
-		return &locktable.AttachDirectory{Fence: fence, DirectoryID: in.next(), DirectoryEpoch: uint32(in.parseInt(in.next()))}
+		return &locktable.AttachDirectory{Guard: guard, DirectoryID: in.next(), DirectoryEpoch: uint32(in.parseInt(in.next()))}
 	case "reconcile":
-		return &locktable.Reconcile{Fence: fence, TokenFloor: floor}
+		return &locktable.Reconcile{Guard: guard, TokenFloor: floor}
 	case "place":
 		generation := uint64(in.parseInt(in.next()))
 		if state, ok := placementStates[in.next()]; ok {
 			return &locktable.SetPlacement{
-				Fence: fence, TokenFloor: floor, Placement: locktable.Placement{Namespace: in.text("ns", "default"), Generation: generation, State: state},
+				Guard: guard, TokenFloor: floor, Placement: locktable.Placement{Namespace: in.text("ns", "default"), Generation: generation, State: state},
 			}
 		}
 	}

@@ -95,7 +95,7 @@ func (t *Table) explain(r *request, limit int) Explanation {
 				e.Steps = append(e.Steps, step)
 				follow(next, at.distance+1)
 				for child := range r.ns.childrenOf(b.Grant) {
-					if b.Kind != Holder && b.Kind != Rival || len(queue) > limit {
+					if b.Kind != Holder && b.Kind != CompetingJob || len(queue) > limit {
 						break
 					}
 					scanned++

@@ -10,7 +10,7 @@ import (
 // It therefore has no grant rule of its own that could disagree with the real one.
 
 // previewSteps limits a whole simulation, which can have a batch for every waiter. It suffices for any
-// revocation in an excerpt, unless its deadlocks or declarations are contrived.
+// revocation in a subtable, unless its deadlocks or declarations are contrived.
 const previewSteps = 8 << 20
 
 // RevokePreview is a revocation that can be simulated without access to the table.
@@ -42,7 +42,7 @@ func (t *Table) ClaimsOf(session SessionID, grant GrantID) []Claim {
 // limit lost grants. It returns nil if the target does not exist or has ended.
 func (t *Table) PreviewRevoke(session SessionID, grant GrantID, limit int) *RevokePreview {
 	s := t.sessions[session]
-	x, p := newExcerpt(t), &RevokePreview{}
+	x, p := newSubtable(t), &RevokePreview{}
 	switch g := t.liveGrant(s, grant); {
 	case g != nil:
 		p.Lost, p.LostTotal, p.command = []HolderView{g.view()}, 1, &RevokeGrant{Session: session, Grant: grant}
@@ -73,7 +73,7 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 	}
 	start, waiters, earlier := t.Time(), map[Index]WaiterView{}, maps.Clone(t.tombstones)
 	for _, ns := range t.namespaces {
-		ns.sweepAll() // the excerpt omits the backlog, which may have had waiters to grant
+		ns.sweepAll() // the subtable omits the backlog, which may have had waiters to grant
 		for r := ns.order.First; r != nil; r = r.order.Next {
 			waiters[r.arrival] = r.view()
 		}

@@ -119,7 +119,7 @@ func TestPreviewDuringLockDelay(t *testing.T) {
 
 // HF-9.9
 func TestPreviewIsBounded(t *testing.T) {
-	f := newFixtureWithLocks(10, maxExcerptWork)
+	f := newFixtureWithLocks(10, maxSubtableWork)
 	grant := f.mustApply(t, f.acquireX(1, "holder", "tenants/new"), Granted).Grant.ID
 	f.mustApply(t, f.acquireX(2, "waiter", "tenants/new"), Queued)
 	if p := f.PreviewRevoke(1, grant, 1); len(predict(t, p)) != 1 || len(p.snapshot) > 1000 {
@@ -160,7 +160,7 @@ func TestSimulationIsBounded(t *testing.T) {
 	}
 	p := f.PreviewRevoke(1, grant, 1)
 	if p.Incomplete {
-		t.Fatal("the excerpt is too large")
+		t.Fatal("the subtable is too large")
 	}
 	if outcomes, err := p.Simulate(); err != nil || !p.Incomplete || outcomes != nil {
 		t.Errorf("got %d outcomes, incomplete %t and error %v, want an incomplete preview", len(outcomes), p.Incomplete, err)

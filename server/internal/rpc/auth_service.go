@@ -52,7 +52,7 @@ func (s authService) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest
 	if req.GetPrincipal() != "" {
 		need.Action, principal, groups = policy.Admin, req.GetPrincipal(), req.GetGroups()
 	}
-	state, err := s.readAuthState(ctx, need)
+	state, err := s.readAdmissionState(ctx, need)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (s authService) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest
 }
 
 func (s authService) GetPolicy(ctx context.Context, _ *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
-	state, err := s.readAuthState(ctx, guard.Requirement{Action: policy.Audit})
+	state, err := s.readAdmissionState(ctx, guard.Requirement{Action: policy.Audit})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (s authService) ListTokens(ctx context.Context, req *v1.ListTokensRequest) 
 	if err := cmp.Or(sizeErr, tokenErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	state, err := s.readAuthState(ctx, guard.Requirement{Action: policy.Audit})
+	state, err := s.readAdmissionState(ctx, guard.Requirement{Action: policy.Audit})
 	if err != nil {
 		return nil, err
 	}
@@ -124,9 +124,9 @@ func (s authService) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest
 	return reply.GetRevokeToken(), apierror.ToConnect(err)
 }
 
-// readAuthState is a linearizable read of the policy and the API tokens.
-func (s authService) readAuthState(ctx context.Context, need guard.Requirement) (state *locktable.AuthState, err error) {
-	err = s.readTable(ctx, false, need, nil, func(t *tableView) { state = t.AuthState() })
+// readAdmissionState is a linearizable read of the policy and the API tokens.
+func (s authService) readAdmissionState(ctx context.Context, need guard.Requirement) (state *locktable.AdmissionState, err error) {
+	err = s.readTable(ctx, false, need, nil, func(t *tableView) { state = t.AdmissionState() })
 	return state, err
 }
 

@@ -62,7 +62,7 @@ func (s *Services) viewTable(ctx context.Context, need guard.Requirement, resp p
 	var denied *v1.Error
 	s.Node.View(func(t *locktable.Table) { // The policy and the locks come from the same log position.
 		view.Table = t
-		if view.filter.Access, denied = s.Guard.AuthorizeAt(ctx, t.AuthState(), need); denied == nil {
+		if view.filter.Access, denied = s.Guard.AuthorizeAt(ctx, t.AdmissionState(), need); denied == nil {
 			read(view)
 		}
 	})

@@ -63,7 +63,7 @@ func (i redirectInterceptor) redirect(err error) error {
 	if detail.GetReason() != apierror.NamespaceUnavailable || detail.GetHome() == nil {
 		return err
 	}
-	namespace, state := detail.GetHome().GetNamespace(), i.Guard.AuthState()
+	namespace, state := detail.GetHome().GetNamespace(), i.Guard.AdmissionState()
 	if !state.Sharding.Reconciled {
 		return apierror.ToConnect(apierror.NotServedBecause(namespace, "this cluster is new or recovered, and has not been reconciled yet"))
 	}
@@ -83,7 +83,7 @@ func (i redirectInterceptor) redirect(err error) error {
 
 // checkServed fails if an optional namespace is set and this cluster does not serve it.
 func (s *Services) checkServed(namespace string) error {
-	if namespace == "" || s.Guard.AuthState().Serves(namespace) {
+	if namespace == "" || s.Guard.AdmissionState().Serves(namespace) {
 		return nil
 	}
 	return apierror.ToConnect(apierror.NotServed(namespace))
@@ -92,12 +92,12 @@ func (s *Services) checkServed(namespace string) error {
 // subscribeLocks subscribes to the lock events of a namespace that this cluster serves. A cursor from before
 // the namespace arrived is compacted, because the events in between are in another cluster (HF-30.11).
 func (s *Services) subscribeLocks(ctx context.Context, namespace, prefix, cursor string) (*watch.Subscription, error) {
-	state := s.Guard.AuthState()
+	state := s.Guard.AdmissionState()
 	if !state.Serves(namespace) { // It may have arrived so recently that this node has not applied that yet.
 		if err := s.WaitLinearizable(ctx); err != nil {
 			return nil, err
 		}
-		if state = s.Guard.AuthState(); !state.Serves(namespace) {
+		if state = s.Guard.AdmissionState(); !state.Serves(namespace) {
 			return nil, apierror.ToConnect(apierror.NotServed(namespace))
 		}
 	}

@@ -80,10 +80,10 @@ func (n *memberNode) View(read func(*locktable.Table)) {
 	read(n.table)
 }
 
-func (n *memberNode) state() (*locktable.AuthState, <-chan struct{}) {
+func (n *memberNode) state() (*locktable.AdmissionState, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.table.AuthState(), n.changed
+	return n.table.AdmissionState(), n.changed
 }
 
 func (n *memberNode) post(t *testing.T, principal, method, body string) string {

@@ -61,18 +61,18 @@ func TestCommitIsAnnouncedOnlyForRemoteOutcomes(t *testing.T) {
 }
 
 // HF-15.4
-func TestAuthStateIsPublishedAfterChangesAndRestores(t *testing.T) {
+func TestAdmissionStateIsPublishedAfterChangesAndRestores(t *testing.T) {
 	s := newUnopenedServer(func() {})
 	consumers := s.consumers()
 	for i, c := range []struct {
-		state    *locktable.AuthState
+		state    *locktable.AdmissionState
 		restored bool
-	}{{locktable.NewAuthState(), false}, {nil, false}, {locktable.NewAuthState(), true}} {
+	}{{locktable.NewAdmissionState(), false}, {nil, false}, {locktable.NewAdmissionState(), true}} {
 		before, replaced := s.authState.Watch()
 		if index := uint64(i + 1); c.restored {
-			consumers.Restored(journal.Snapshot{Index: index, Auth: c.state})
+			consumers.Restored(journal.Snapshot{Index: index, Admission: c.state})
 		} else {
-			consumers.Applied(&journal.Entry{Effects: locktable.Effects{Index: index, Auth: c.state}})
+			consumers.Applied(&journal.Entry{Effects: locktable.Effects{Index: index, Admission: c.state}})
 		}
 		select {
 		case <-replaced:

@@ -94,15 +94,15 @@ func arguments(command locktable.Command) model.Command {
 	case *locktable.EnableSharding:
 		return model.Command{Kind: "EnableSharding", Name: c.Name, Sharding: &model.ShardingArguments{IsDirectory: c.IsDirectory}}
 	case *locktable.AttachDirectory:
-		m := fencedCommand("AttachDirectory", c.Fence, 0)
+		m := guardedCommand("AttachDirectory", c.Guard, 0)
 		m.Sharding.Attach = model.Incarnation{ID: c.DirectoryID, Epoch: c.DirectoryEpoch}
 		return m
 	case *locktable.SetPlacement:
-		m := fencedCommand("SetPlacement", c.Fence, c.TokenFloor)
+		m := guardedCommand("SetPlacement", c.Guard, c.TokenFloor)
 		m.Namespace, m.Sharding.Placement = c.Placement.Namespace, model.Placement{Generation: c.Placement.Generation, State: c.Placement.State.String()}
 		return m
 	case *locktable.Reconcile:
-		return fencedCommand("Reconcile", c.Fence, c.TokenFloor)
+		return guardedCommand("Reconcile", c.Guard, c.TokenFloor)
 	case *locktable.UpdateDirectory, *locktable.SyncTokens: // not in the model
 	}
 	panic(fmt.Sprintf("unknown command %T", command))
@@ -151,7 +151,7 @@ var (
 		locktable.PolicyViolated: "POLICY_VIOLATED", locktable.NotFrozen: "NOT_FROZEN", locktable.NoSuchTombstone: "NO_SUCH_TOMBSTONE",
 		locktable.LockOrderViolated: "LOCK_ORDER_VIOLATED", locktable.DeclarationViolated: "DECLARATION_VIOLATED",
 		locktable.DeclarationLimit: "DECLARATION_LIMIT",
-		locktable.NotServed:        "NOT_SERVED", locktable.Fenced: "FENCED", locktable.PlacementRefused: "PLACEMENT_REFUSED",
+		locktable.NotServed:        "NOT_SERVED", locktable.WrongIncarnation: "FENCED", locktable.PlacementRefused: "PLACEMENT_REFUSED",
 	}
 	reasons = [...]string{
 		locktable.NotEnded: "", locktable.Released: "RELEASED", locktable.Closed: "CLOSED",
@@ -161,7 +161,7 @@ var (
 		locktable.Restored: "RESTORED", locktable.Moved: "MOVED",
 	}
 	blockerKinds = [...]string{locktable.Holder: "holder", locktable.Tombstone: "tombstone", locktable.Frozen: "freeze",
-		locktable.Rival: "declaration", locktable.WaiterAhead: "waiter", locktable.GracePeriod: "grace period"}
+		locktable.CompetingJob: "declaration", locktable.WaiterAhead: "waiter", locktable.GracePeriod: "grace period"}
 	eventKinds = [...]string{
 		locktable.EventQueued: "queued", locktable.EventOutcome: "outcome",
 		locktable.EventGranted: "granted", locktable.EventConverted: "converted",

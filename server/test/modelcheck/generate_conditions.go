@@ -49,10 +49,10 @@ func (g *generator) condition(root string, grants []knownGrant) (impose, lift []
 	case 3:
 		place := func(state locktable.PlacementState) locktable.Command {
 			m.generation++
-			return &locktable.SetPlacement{Fence: m.fence, Placement: locktable.Placement{Namespace: namespace, Generation: m.generation, State: state}}
+			return &locktable.SetPlacement{Guard: m.guard, Placement: locktable.Placement{Namespace: namespace, Generation: m.generation, State: state}}
 		}
 		return []locktable.Command{&locktable.EnableSharding{Name: "east", IsDirectory: true}, place(locktable.Draining)},
-			[]locktable.Command{place(locktable.Serving), &locktable.Reconcile{Fence: m.fence}}
+			[]locktable.Command{place(locktable.Serving), &locktable.Reconcile{Guard: m.guard}}
 	case 4:
 		for _, h := range grants {
 			impose = append(impose, &locktable.RequestRelease{Grant: h.id, Session: h.client.id, Reason: "deploy", RevokeAfter: pick(g, leases)})

@@ -13,7 +13,7 @@ import (
 // moves is the generator's state for the commands of HF-30.
 type moves struct {
 	percent    int // of all commands
-	fence      locktable.Fence
+	guard      locktable.IncarnationGuard
 	generation uint64
 	namespace  string
 	remaining  []locktable.PlacementState // of the current move
@@ -22,18 +22,18 @@ type moves struct {
 // move generates the next step of a move, which always ends with the namespace in service again.
 func (g *generator) move() locktable.Command {
 	m := &g.moves
-	fence, floor := m.fence, uint64(g.IntN(500))
+	guard, floor := m.guard, uint64(g.IntN(500))
 	if g.chance(5) {
-		fence.DirectoryEpoch++
+		guard.DirectoryEpoch++
 	}
 	switch n := g.IntN(100); {
 	case m.generation == 0 || n < 3:
 		m.generation++
 		return &locktable.EnableSharding{Name: "east", IsDirectory: g.chance(90)}
 	case n < 6:
-		return &locktable.AttachDirectory{Fence: fence, DirectoryID: "d", DirectoryEpoch: uint32(g.IntN(3))}
+		return &locktable.AttachDirectory{Guard: guard, DirectoryID: "d", DirectoryEpoch: uint32(g.IntN(3))}
 	case n < 15:
-		return &locktable.Reconcile{Fence: fence, TokenFloor: floor}
+		return &locktable.Reconcile{Guard: guard, TokenFloor: floor}
 	case len(m.remaining) == 0:
 		m.namespace = pick(g, []string{"default", "default", "other"})
 		for state := locktable.Draining; state <= locktable.Away; state++ {
@@ -50,20 +50,20 @@ func (g *generator) move() locktable.Command {
 		m.generation++
 		p.Generation++
 	}
-	return &locktable.SetPlacement{Fence: fence, Placement: p, TokenFloor: floor}
+	return &locktable.SetPlacement{Guard: guard, Placement: p, TokenFloor: floor}
 }
 
-// observe follows the table's fence.
+// observe follows the table's guard.
 func (m *moves) observe(command locktable.Command, outcome locktable.Outcome) {
 	if c, ok := command.(*locktable.Recover); ok && outcome == locktable.Done {
-		m.fence.Epoch = c.Epoch
+		m.guard.Epoch = c.Epoch
 	}
 	if c, ok := command.(*locktable.AttachDirectory); ok && outcome == locktable.Done {
-		m.fence.DirectoryID, m.fence.DirectoryEpoch = c.DirectoryID, c.DirectoryEpoch
+		m.guard.DirectoryID, m.guard.DirectoryEpoch = c.DirectoryID, c.DirectoryEpoch
 	}
 }
 
-func fencedCommand(kind string, f locktable.Fence, floor uint64) model.Command {
+func guardedCommand(kind string, f locktable.IncarnationGuard, floor uint64) model.Command {
 	return model.Command{Kind: kind, Sharding: &model.ShardingArguments{
 		Epoch: f.Epoch, Directory: model.Incarnation{ID: f.DirectoryID, Epoch: f.DirectoryEpoch}, TokenFloor: int64(floor),
 	}}

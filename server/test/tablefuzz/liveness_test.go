@@ -31,7 +31,7 @@ func (w *world) liftHolds() bool {
 		}
 		if p := w.table.Placement(namespace); p.State == locktable.Draining || p.State == locktable.Revoking {
 			p.Generation, p.State = p.Generation+1, locktable.Serving
-			w.propose(&locktable.SetPlacement{Fence: w.table.Fence(), Placement: p})
+			w.propose(&locktable.SetPlacement{Guard: w.table.Guard(), Placement: p})
 		}
 	}
 	return len(w.pending) > 0

@@ -22,7 +22,7 @@ type stepKind struct {
 // The options of a step. They mean the same in every step that has them.
 const (
 	optGroups      = 'a'
-	optBadFence    = 'b' // or another stale precondition, such as a revision
+	optBadGuard    = 'b' // or another stale precondition, such as a revision
 	optClaim       = 'c' // name (counted from the one after the step's), mode, and from 13: permits, take; repeatable
 	optLockDelay   = 'd'
 	optDeclaration = 'e' // job, then name and mode of each further declared claim

@@ -95,8 +95,8 @@ func (w *world) setPolicy(s step) {
 			}
 		}
 	}
-	revision := w.table.AuthState().Revision
-	request := &v1.SetPolicyRequest{Policy: document, ExpectedRevision: choose(s, optBadFence, nil, new(revision+1), &revision)}
+	revision := w.table.AdmissionState().Revision
+	request := &v1.SetPolicyRequest{Policy: document, ExpectedRevision: choose(s, optBadGuard, nil, new(revision+1), &revision)}
 	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_SetPolicy{SetPolicy: request}})
 }
 
@@ -158,26 +158,26 @@ func (w *world) recoverCluster(s step) {
 	w.commitIfPending()
 	epoch := w.table.MinNextEpoch()
 	w.propose(&locktable.Recover{
-		Epoch: choose(s, optBadFence, epoch, epoch-1, locktable.MaxEpoch+1), SessionKey: uint64(epoch)<<8 | 1,
+		Epoch: choose(s, optBadGuard, epoch, epoch-1, locktable.MaxEpoch+1), SessionKey: uint64(epoch)<<8 | 1,
 		Grace: pick[locktable.Millis](s.at(0), 1000, 0, 100, 2*longTTL.Milliseconds()), TokenOffset: uint32(s.at(1)),
 	})
 	w.commit()
 	if w.table.Sharding().Enabled() && !s.has(optFlag) {
-		w.propose(&locktable.Reconcile{Fence: w.table.Fence()})
+		w.propose(&locktable.Reconcile{Guard: w.table.Guard()})
 	}
 }
 
-func (w *world) fence(s step) locktable.Fence {
-	fence := w.table.Fence()
-	fence.DirectoryEpoch += choose[uint32](s, optBadFence, 0, 1)
-	return fence
+func (w *world) guard(s step) locktable.IncarnationGuard {
+	guard := w.table.Guard()
+	guard.DirectoryEpoch += choose[uint32](s, optBadGuard, 0, 1)
+	return guard
 }
 
 // enableSharding makes the table a directory cluster that serves every namespace, unless it is already sharded.
 func (w *world) enableSharding() {
 	if !w.table.Sharding().Enabled() {
 		w.propose(&locktable.EnableSharding{Name: "east", IsDirectory: true})
-		w.propose(&locktable.Reconcile{Fence: w.table.Fence()})
+		w.propose(&locktable.Reconcile{Guard: w.table.Guard()})
 	}
 }
 
@@ -191,18 +191,18 @@ func (w *world) shard(s step) {
 	case 0:
 		w.propose(&locktable.EnableSharding{Name: pick(argument, "east", "west"), IsDirectory: !s.has(optFlag)})
 	case 1:
-		w.propose(&locktable.Reconcile{Fence: w.fence(s), TokenFloor: w.table.TokenCounter() + uint64(argument)})
+		w.propose(&locktable.Reconcile{Guard: w.guard(s), TokenFloor: w.table.TokenCounter() + uint64(argument)})
 	case 2:
-		w.propose(&locktable.AttachDirectory{Fence: w.fence(s), DirectoryID: pick(argument, "d0", "d1"), DirectoryEpoch: uint32(s.at(2) % 3)})
+		w.propose(&locktable.AttachDirectory{Guard: w.guard(s), DirectoryID: pick(argument, "d0", "d1"), DirectoryEpoch: uint32(s.at(2) % 3)})
 	case 3:
 		w.propose(&locktable.UpdateDirectory{
-			ExpectedRevision: w.table.DirectoryRevision() + choose[uint64](s, optBadFence, 0, 1),
+			ExpectedRevision: w.table.DirectoryRevision() + choose[uint64](s, optBadGuard, 0, 1),
 			Records:          []locktable.DirectoryRecord{{Key: pick(argument, "k0", "k1"), Value: pick(s.at(2), []byte("v"), nil)}},
 		})
 	case 4:
-		w.propose(&locktable.SyncTokens{Fence: w.fence(s), Tokens: w.table.ExportTokens()})
+		w.propose(&locktable.SyncTokens{Guard: w.guard(s), Tokens: w.table.ExportTokens()})
 	case 5:
-		w.propose(&locktable.SyncTokens{Fence: w.fence(s), Tokens: pick(argument, directoryTokens()...)})
+		w.propose(&locktable.SyncTokens{Guard: w.guard(s), Tokens: pick(argument, directoryTokens()...)})
 	}
 }
 
@@ -214,11 +214,11 @@ func (w *world) move(s step) {
 	next := current
 	next.Home = "west"
 	next.State = pick(s.at(0), locktable.Draining, locktable.Serving, locktable.Revoking, locktable.Sealed, locktable.Away, locktable.Lapsed)
-	if next.State <= current.State && !choose(s, optBadFence, false, false, true) {
+	if next.State <= current.State && !choose(s, optBadGuard, false, false, true) {
 		next.Generation++
 	}
-	command := &locktable.SetPlacement{Fence: w.table.Fence(), Placement: next, TokenFloor: w.table.TokenCounter() + uint64(s.at(1))}
-	command.Fence.Epoch += choose[uint32](s, optBadFence, 0, 1, 0)
+	command := &locktable.SetPlacement{Guard: w.table.Guard(), Placement: next, TokenFloor: w.table.TokenCounter() + uint64(s.at(1))}
+	command.Guard.Epoch += choose[uint32](s, optBadGuard, 0, 1, 0)
 	if current.State < locktable.Away {
 		w.exported[next.Namespace] = w.table.ExportSettings(next.Namespace)
 	} else if next.State == locktable.Serving && !s.has(optFlag) {

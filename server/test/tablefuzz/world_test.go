@@ -168,7 +168,7 @@ func (w *world) validate(p *proposal) {
 		w.logf("  invalid: %s", invalid.GetMessage())
 		return
 	}
-	access := w.table.AuthState().Policy.For(sender.Principal, sender.Groups)
+	access := w.table.AdmissionState().Policy.For(sender.Principal, sender.Groups)
 	for _, c := range commands {
 		w.table.Classify(c, access)
 		c.Size()

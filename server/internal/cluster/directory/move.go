@@ -301,7 +301,7 @@ func (n *Node) lapseDrains(ctx context.Context, s state) error {
 	slices.SortFunc(due, func(a, b locktable.Placement) int { return cmp.Compare(a.Namespace, b.Namespace) })
 	for _, p := range due {
 		p.State = locktable.Lapsed
-		if err := n.submit(ctx, &locktable.SetPlacement{Fence: s.fence(), Placement: p}); err != nil {
+		if err := n.submit(ctx, &locktable.SetPlacement{Guard: s.guard(), Placement: p}); err != nil {
 			return err
 		}
 		n.Logger.Warn("stopped draining a namespace, because the directory did not act on the deadline", "namespace", p.Namespace)

@@ -177,8 +177,8 @@ func (n *Node) submit(ctx context.Context, command locktable.Command) error {
 		return err
 	case result.Rejection == locktable.RevisionMismatch:
 		return errConflict
-	case result.Rejection == locktable.Fenced:
-		return errFenced
+	case result.Rejection == locktable.WrongIncarnation:
+		return errWrongIncarnation
 	case result.Err != nil:
 		return refusef("%v", result.Err)
 	}
@@ -186,8 +186,8 @@ func (n *Node) submit(ctx context.Context, command locktable.Command) error {
 }
 
 var (
-	errConflict = refusef("the directory changed during the request; try again")
-	errFenced   = refusef("the change is from or for another incarnation")
+	errConflict         = refusef("the directory changed during the request; try again")
+	errWrongIncarnation = refusef("the change is from or for another incarnation")
 )
 
 // refusef returns the error for a request that the current state does not allow.

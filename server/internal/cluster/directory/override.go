@@ -155,5 +155,5 @@ func (n *Node) forceReconcile(ctx context.Context, req *v1.ForceReconcileRequest
 	if req.GetCluster() != s.Name {
 		return invalidf("cluster", "the request reached cluster %s, not %s", s.Name, req.GetCluster())
 	}
-	return n.submit(ctx, &locktable.Reconcile{Fence: s.fence(), TokenFloor: s.dir.GetTokenFloor()})
+	return n.submit(ctx, &locktable.Reconcile{Guard: s.guard(), TokenFloor: s.dir.GetTokenFloor()})
 }

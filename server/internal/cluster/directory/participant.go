@@ -88,14 +88,14 @@ func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest)
 	return report, nil
 }
 
-// apply makes one change. The lock table checks the fence at the command's position in the log.
+// apply makes one change. The lock table checks the guard at the command's position in the log.
 func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequest) error {
-	s, fence := n.load(), fenceOf(req.GetCluster(), req.GetDirectory())
+	s, guard := n.load(), guardOf(req.GetCluster(), req.GetDirectory())
 	if s.Name == "" {
 		return errNotSharded
 	}
 	if req.GetCluster().GetClusterId() != s.self.GetClusterId() {
-		return errFenced
+		return errWrongIncarnation
 	}
 	commit := func(action, target string, command locktable.Command) error {
 		return n.Local.Audit(ctx, principal, action, target, func() error { return n.submit(ctx, command) })
@@ -105,24 +105,24 @@ func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequ
 		if err := n.checkAttach(ctx, s, req); err != nil {
 			return err
 		}
-		return commit("sharding.attach", fmt.Sprintf("%s in epoch %d", fence.DirectoryID, fence.DirectoryEpoch),
-			&locktable.AttachDirectory{Fence: s.fence(), DirectoryID: fence.DirectoryID, DirectoryEpoch: fence.DirectoryEpoch})
+		return commit("sharding.attach", fmt.Sprintf("%s in epoch %d", guard.DirectoryID, guard.DirectoryEpoch),
+			&locktable.AttachDirectory{Guard: s.guard(), DirectoryID: guard.DirectoryID, DirectoryEpoch: guard.DirectoryEpoch})
 	case *dirv1.ApplyRequest_Place:
 		p := change.Place.GetPlacement()
 		next := locktable.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: tableStates[p.GetState()-serving], Home: p.GetHome()}
 		return commit("sharding.place", fmt.Sprintf("%s %v in generation %d", next.Namespace, next.State, next.Generation),
-			&locktable.SetPlacement{Fence: fence, Placement: next, TokenFloor: change.Place.GetTokenFloor(), Settings: change.Place.GetSettings()})
+			&locktable.SetPlacement{Guard: guard, Placement: next, TokenFloor: change.Place.GetTokenFloor(), Settings: change.Place.GetSettings()})
 	case *dirv1.ApplyRequest_Reconcile:
-		return commit("sharding.reconcile", s.Name, &locktable.Reconcile{Fence: fence, TokenFloor: change.Reconcile.GetTokenFloor()})
+		return commit("sharding.reconcile", s.Name, &locktable.Reconcile{Guard: guard, TokenFloor: change.Reconcile.GetTokenFloor()})
 	case *dirv1.ApplyRequest_Tokens:
 		tokens, err := decompress(change.Tokens)
 		if err != nil {
 			return invalidf("tokens", "%v", err)
 		}
-		return commit("sharding.sync_tokens", s.Name, &locktable.SyncTokens{Fence: fence, Tokens: tokens})
+		return commit("sharding.sync_tokens", s.Name, &locktable.SyncTokens{Guard: guard, Tokens: tokens})
 	case *dirv1.ApplyRequest_Copy:
-		if s.IsDirectory || fence != s.fence() {
-			return errFenced
+		if s.IsDirectory || guard != s.guard() {
+			return errWrongIncarnation
 		}
 		if isCurrent(s.dir, change.Copy) {
 			return nil
@@ -143,7 +143,7 @@ func (n *Node) checkAttach(ctx context.Context, s state, req *dirv1.ApplyRequest
 	sender := req.GetDirectory()
 	switch known := s.DirectoryID == sender.GetClusterId(); {
 	case !same(req.GetCluster(), s.self):
-		return errFenced
+		return errWrongIncarnation
 	case s.IsDirectory && same(sender, s.self):
 		return nil
 	case s.IsDirectory:

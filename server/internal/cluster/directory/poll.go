@@ -196,7 +196,7 @@ func (r *round) adoptTokenCounter(ctx context.Context) error {
 	case !r.state.Reconciled:
 		return errors.New("waiting for the directory cluster to be reconciled")
 	}
-	return r.node.submit(ctx, &locktable.Reconcile{Fence: r.state.fence(), TokenFloor: r.report.GetTokenCounter()})
+	return r.node.submit(ctx, &locktable.Reconcile{Guard: r.state.guard(), TokenFloor: r.report.GetTokenCounter()})
 }
 
 // placements returns the reported records, followed by the implicit ones of other listed namespaces.

@@ -55,7 +55,7 @@ func (s state) attachedTo() *dirv1.Incarnation {
 	return &dirv1.Incarnation{ClusterId: s.DirectoryID, Epoch: s.DirectoryEpoch}
 }
 
-func (s state) fence() locktable.Fence { return fenceOf(s.self, s.attachedTo()) }
+func (s state) guard() locktable.IncarnationGuard { return guardOf(s.self, s.attachedTo()) }
 
 // locate returns the address of another cluster, or nil.
 func (s state) locate(name string) *v1.NamespaceHome {
@@ -66,8 +66,8 @@ func (s state) locate(name string) *v1.NamespaceHome {
 	return &v1.NamespaceHome{Cluster: name, ClusterId: c.GetPinned().GetClusterId(), Epoch: c.GetPinned().GetEpoch(), Endpoints: c.GetEndpoints()}
 }
 
-func fenceOf(cluster, sender *dirv1.Incarnation) locktable.Fence {
-	return locktable.Fence{Epoch: cluster.GetEpoch(), DirectoryID: sender.GetClusterId(), DirectoryEpoch: sender.GetEpoch()}
+func guardOf(cluster, sender *dirv1.Incarnation) locktable.IncarnationGuard {
+	return locktable.IncarnationGuard{Epoch: cluster.GetEpoch(), DirectoryID: sender.GetClusterId(), DirectoryEpoch: sender.GetEpoch()}
 }
 
 func same(a, b *dirv1.Incarnation) bool {

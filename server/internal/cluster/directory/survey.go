@@ -24,7 +24,7 @@ func (n *Node) survey(ctx context.Context, s state) error {
 	}
 	all := reports{}
 	for _, name := range sortedKeys(first) {
-		if all[name], err = n.fenceCluster(ctx, s, name, first[name]); err != nil {
+		if all[name], err = n.attachCluster(ctx, s, name, first[name]); err != nil {
 			return fmt.Errorf("cluster %s: %w", name, err)
 		}
 	}
@@ -86,8 +86,8 @@ func (s state) hasAccepted(name string, report *dirv1.InspectResponse) bool {
 		report.GetCluster().GetClusterId() == s.dir.GetClusters()[name].GetPinned().GetClusterId()
 }
 
-// fenceCluster returns a report that no message of an earlier directory can invalidate.
-func (n *Node) fenceCluster(ctx context.Context, s state, name string, report *dirv1.InspectResponse) (*dirv1.InspectResponse, error) {
+// attachCluster returns a report that no message of an earlier directory can invalidate.
+func (n *Node) attachCluster(ctx context.Context, s state, name string, report *dirv1.InspectResponse) (*dirv1.InspectResponse, error) {
 	if same(report.GetDirectory(), s.self) {
 		return report, nil
 	}
@@ -96,7 +96,7 @@ func (n *Node) fenceCluster(ctx context.Context, s state, name string, report *d
 	}
 	report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{Name: name})
 	if err == nil && !same(report.GetDirectory(), s.self) {
-		err = errFenced
+		err = errWrongIncarnation
 	}
 	return report, err
 }

@@ -14,9 +14,9 @@ import (
 // limited to 1 MiB.
 const maxTokenBytes = 4 << 20
 
-// tokenExport is the compressed list of the API tokens in an immutable AuthState.
+// tokenExport is the compressed list of the API tokens in an immutable AdmissionState.
 type tokenExport struct {
-	auth            *locktable.AuthState
+	auth            *locktable.AdmissionState
 	raw, compressed []byte
 }
 
@@ -25,8 +25,8 @@ func (n *Node) exportTokens() []byte {
 	cached := cmp.Or(n.tokens.Load(), &tokenExport{})
 	export := *cached
 	n.Local.View(func(t *locktable.Table) {
-		if export.auth != t.AuthState() {
-			export.auth, export.raw = t.AuthState(), t.ExportTokens()
+		if export.auth != t.AdmissionState() {
+			export.auth, export.raw = t.AdmissionState(), t.ExportTokens()
 		}
 	})
 	if !bytes.Equal(export.raw, cached.raw) {

@@ -204,7 +204,7 @@ func TestEncodingMatchesStructTagsAndProto(t *testing.T) {
 func TestPlacementRecords(t *testing.T) {
 	s := newScript(t)
 	settings := s.table.ExportSettings("default")
-	s.apply(&lt.EnableSharding{Name: "east", IsDirectory: true}, &lt.UpdateDirectory{}, &lt.Reconcile{Fence: lt.Fence{Epoch: 9}}).
+	s.apply(&lt.EnableSharding{Name: "east", IsDirectory: true}, &lt.UpdateDirectory{}, &lt.Reconcile{Guard: lt.IncarnationGuard{Epoch: 9}}).
 		want("admin cluster.enable_sharding done east")
 	s.apply(setPolicy("other", workers))
 	s.apply(&lt.SetPlacement{Placement: lt.Placement{Namespace: "default", Generation: 1, Home: "east"}, Settings: settings},

@@ -71,7 +71,7 @@ var (
 		locktable.PolicyViolated:    "policy_violated",
 		locktable.NotFrozen:         "not_frozen",
 		locktable.NotServed:         "not_served",
-		locktable.Fenced:            "fenced",
+		locktable.WrongIncarnation:  "fenced",
 		locktable.PlacementRefused:  "placement_refused",
 		locktable.NoSuchTombstone:   "no_such_tombstone",
 

@@ -30,7 +30,7 @@ func (c consumer) Configured(entry journal.Configuration) {
 }
 
 func (c consumer) Restored(s journal.Snapshot) {
-	c.deriver.Restore(s.Auth.Policy)
+	c.deriver.Restore(s.Admission.Policy)
 	c.log.Skip(max(s.Index, s.ConfigurationIndex))
 }
 

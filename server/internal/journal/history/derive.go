@@ -106,7 +106,7 @@ func (l *Log) derive(e *locktable.Event, revoker string) {
 	r.Since, r.Arrival, r.result = l.at.Cluster, locktable.Index{}, ""
 	switch {
 	case e.Before != nil:
-		r.Tenure, r.result = *e.Before, converted
+		r.HoldRecord, r.result = *e.Before, converted
 		l.add(&r)
 		r.result = ""
 	case e.Kind == locktable.EventGrantEnded:

@@ -183,7 +183,7 @@ func TestEncryptionAndKeyRetirement(t *testing.T) {
 
 func TestDecodeRejectsTruncatedRecord(t *testing.T) {
 	e := encoder{sessions: map[lt.SessionID]int{}}
-	data := e.append(nil, &record{Tenure: lt.Tenure{Session: 1, Claims: []lt.Claim{{Name: "a", Mode: lt.X}}}})
+	data := e.append(nil, &record{HoldRecord: lt.HoldRecord{Session: 1, Claims: []lt.Claim{{Name: "a", Mode: lt.X}}}})
 	for size := 1; size <= len(data); size++ {
 		if err := decodeRecords(data[:size], func(*record) {}); (err == nil) != (size == len(data)) {
 			t.Errorf("%d of %d bytes: got error %v", size, len(data), err)

@@ -32,20 +32,20 @@ func (q *Query) Matches(c locktable.Claim) bool {
 // Live holds the grants and requests that exist at one log index.
 type Live struct {
 	Index     uint64
-	tenures   []locktable.Tenure
+	records   []locktable.HoldRecord
 	truncated bool
 	arrivedAt uint64 // index at which the namespace moved to this cluster, or 0
 }
 
 // Live copies what the query needs from the lock table.
 func (q *Query) Live(t *locktable.Table) Live {
-	tenures, truncated := t.Tenures(q.Namespace, q.Name, q.Subtree)
-	return Live{t.Index(), tenures, truncated, t.AuthState().ArrivedAt(q.Namespace)}
+	records, truncated := t.HoldRecords(q.Namespace, q.Name, q.Subtree)
+	return Live{t.Index(), records, truncated, t.AdmissionState().ArrivedAt(q.Namespace)}
 }
 
 // Interval is a hold or a wait. The fields are documented on holdfast.v1.HistoryInterval.
 type Interval struct {
-	locktable.Tenure
+	locktable.HoldRecord
 	Start, End                time.Time
 	StartEstimated            bool
 	Duration                  locktable.Millis
@@ -73,7 +73,7 @@ type key struct {
 	id    uint64 // the grant's ID, or the request's arrival with the top bit set
 }
 
-func keyOf(t *locktable.Tenure) key {
+func keyOf(t *locktable.HoldRecord) key {
 	if t.Arrival.Entry == 0 {
 		return key{t.Since, uint64(t.Grant)}
 	}

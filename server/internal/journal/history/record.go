@@ -26,7 +26,7 @@ type mark struct {
 // record is the start or the end of an interval. Each describes the interval in full, so that it is
 // still useful if the other is lost.
 type record struct {
-	locktable.Tenure
+	locktable.HoldRecord
 	at        mark
 	namespace string
 	result    string // empty in a start record

@@ -59,9 +59,9 @@ func (s *search) run(ctx context.Context) error {
 	defer s.reader.close()
 	s.setCeiling()
 	s.setExhaustiveFrom()
-	for _, t := range s.live.tenures {
-		if r := (&record{Tenure: t, namespace: s.query.Namespace, at: mark{Pos: endOfEntry(s.live.Index)}}); s.wants(r) {
-			s.ends[keyOf(&r.Tenure)] = r
+	for _, t := range s.live.records {
+		if r := (&record{HoldRecord: t, namespace: s.query.Namespace, at: mark{Pos: endOfEntry(s.live.Index)}}); s.wants(r) {
+			s.ends[keyOf(&r.HoldRecord)] = r
 		}
 	}
 	for _, b := range slices.Backward(s.blocks) {
@@ -143,7 +143,7 @@ func (s *search) latestWanted(b *block) locktable.Millis {
 }
 
 func (s *search) wants(r *record) bool {
-	k := keyOf(&r.Tenure)
+	k := keyOf(&r.HoldRecord)
 	return k.compare(s.floor.key) >= 0 && k.compare(s.ceiling.key) <= 0 &&
 		r.namespace == s.query.Namespace && slices.ContainsFunc(r.Claims, s.query.Matches)
 }
@@ -195,7 +195,7 @@ func (s *search) readRecords(b *block, latest locktable.Millis) ([]byte, error) 
 }
 
 func (s *search) visit(r *record) {
-	k := keyOf(&r.Tenure)
+	k := keyOf(&r.HoldRecord)
 	end, ended := s.ends[k]
 	delete(s.ends, k)
 	switch {
@@ -247,12 +247,12 @@ func (s *search) add(last *record, start mark, estimated bool) {
 			end, latestEnd, result = s.gaps[i].from, s.gaps[i].to.Wall, activity.Unknown
 		}
 	}
-	cursor := Cursor{keyOf(&last.Tenure), start.Pos}
+	cursor := Cursor{keyOf(&last.HoldRecord), start.Pos}
 	if start.Wall > s.until || latestEnd < s.since || cursor.compare(s.ceiling) >= 0 {
 		return
 	}
 	interval := &Interval{
-		Tenure: last.Tenure, Start: toTime(start.Wall), StartEstimated: estimated, Duration: max(0, end.Cluster-start.Cluster),
+		HoldRecord: last.HoldRecord, Start: toTime(start.Wall), StartEstimated: estimated, Duration: max(0, end.Cluster-start.Cluster),
 		Result: result, RevokedBy: last.revokedBy, Reason: last.reason, cursor: cursor, size: last.size(),
 	}
 	if result != "" {

@@ -118,7 +118,7 @@ func TestHistoryAheadOfTable(t *testing.T) {
 
 // HF-20.2
 func TestPagesAreBoundedAndLoseNothing(t *testing.T) {
-	const holds = 6000 // more than Table.Tenures returns
+	const holds = 6000 // more than Table.HoldRecords returns
 	n := newNode(t, func(c *Config) { c.blockBytes = 256 << 10 })
 	a := n.session("a")
 	n.acquireMany(a, holds, strings.Repeat("m", 900))
@@ -165,23 +165,23 @@ func TestSearchSkipsUnrelatedBlocks(t *testing.T) {
 var names = []string{"a", "a/b", "a/b/c", "a/d", "e"}
 
 // state returns the table's grants and requests, using a view that the history does not depend on.
-func (n *node) state() map[string]lt.Tenure {
-	state := map[string]lt.Tenure{}
+func (n *node) state() map[string]lt.HoldRecord {
+	state := map[string]lt.HoldRecord{}
 	for _, name := range names {
 		lock := n.table.Lock(namespace, name)
 		for _, h := range lock.Holders {
-			t := lt.Tenure{Session: h.Session, Owner: h.Owner, Metadata: h.Metadata, Grant: h.Grant.ID, Token: h.Grant.Token, Claims: h.Grant.Claims}
+			t := lt.HoldRecord{Session: h.Session, Owner: h.Owner, Metadata: h.Metadata, Grant: h.Grant.ID, Token: h.Grant.Token, Claims: h.Grant.Claims}
 			state[identify(&t)] = t
 		}
 		for _, w := range lock.Waiters {
-			t := lt.Tenure{Session: w.Session, Owner: w.Owner, Metadata: w.Metadata, Arrival: w.Arrival, Claims: w.Claims}
+			t := lt.HoldRecord{Session: w.Session, Owner: w.Owner, Metadata: w.Metadata, Arrival: w.Arrival, Claims: w.Claims}
 			state[identify(&t)] = t
 		}
 	}
 	return state
 }
 
-func identify(t *lt.Tenure) string {
+func identify(t *lt.HoldRecord) string {
 	return fmt.Sprintln(t.Session, t.Owner, t.Metadata, t.Token, t.Arrival, t.Claims)
 }
 
@@ -209,7 +209,7 @@ func TestCompleteAnswersMatchTable(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		n := newNode(t, func(c *Config) { c.MaxBytes, c.blockBytes = []int64{1 << 30, 1 << 30, 12 << 10}[seed%3], 600 })
 		callers := []lt.Caller{n.session("a"), n.session("b"), n.session("c")}
-		states := slices.Repeat([]map[string]lt.Tenure{nil}, len(n.entries)+1) // by log index
+		states := slices.Repeat([]map[string]lt.HoldRecord{nil}, len(n.entries)+1) // by log index
 		run := func(entries int) {
 			for range entries {
 				n.apply(n.randomCommand(rng, callers), n.randomCommand(rng, callers))
@@ -240,14 +240,14 @@ func TestCompleteAnswersMatchTable(t *testing.T) {
 }
 
 // matchesState checks an answer, unless it is incomplete.
-func (n *node) matchesState(q Query, state map[string]lt.Tenure, where string) (complete bool) {
+func (n *node) matchesState(q Query, state map[string]lt.HoldRecord, where string) (complete bool) {
 	page := n.all(q)
 	var got, want []string
 	for _, in := range page.Intervals {
-		got = append(got, identify(&in.Tenure))
+		got = append(got, identify(&in.HoldRecord))
 	}
-	for id, tenure := range state {
-		if slices.ContainsFunc(tenure.Claims, q.Matches) {
+	for id, record := range state {
+		if slices.ContainsFunc(record.Claims, q.Matches) {
 			want = append(want, id)
 		}
 	}

@@ -192,7 +192,7 @@ func (f *fsm) reportRestore(index uint64, table *locktable.Table) error {
 	if err != nil {
 		return err
 	}
-	restored := journal.Snapshot{Index: index, Time: table.Time(), Auth: table.AuthState(), ClusterID: table.ClusterID(), Epoch: table.Epoch()}
+	restored := journal.Snapshot{Index: index, Time: table.Time(), Admission: table.AdmissionState(), ClusterID: table.ClusterID(), Epoch: table.Epoch()}
 	for _, m := range metas {
 		restored.ConfigurationIndex = max(restored.ConfigurationIndex, m.ConfigurationIndex)
 	}

@@ -17,38 +17,38 @@ type Publisher struct {
 }
 
 type authVersion struct {
-	state    *locktable.AuthState
+	state    *locktable.AdmissionState
 	replaced chan struct{}
 }
 
 // Load returns the state as of the last entry that this node has applied. It is never nil.
-func (p *Publisher) Load() *locktable.AuthState { return p.version().state }
+func (p *Publisher) Load() *locktable.AdmissionState { return p.version().state }
 
 // Watch is like Load, and also returns a channel that is closed once that state has been replaced.
-func (p *Publisher) Watch() (*locktable.AuthState, <-chan struct{}) {
+func (p *Publisher) Watch() (*locktable.AdmissionState, <-chan struct{}) {
 	v := p.version()
 	return v.state, v.replaced
 }
 
 func (p *Publisher) version() *authVersion {
 	if p.current.Load() == nil {
-		p.current.CompareAndSwap(nil, &authVersion{locktable.NewAuthState(), make(chan struct{})})
+		p.current.CompareAndSwap(nil, &authVersion{locktable.NewAdmissionState(), make(chan struct{})})
 	}
 	return p.current.Load()
 }
 
 // Applied publishes the state if the entry changed it.
 func (p *Publisher) Applied(e *journal.Entry) {
-	if e.Effects.Auth != nil {
-		p.publish(e.Effects.Auth)
+	if e.Effects.Admission != nil {
+		p.publish(e.Effects.Admission)
 	}
 }
 
 // Restored publishes the state of the snapshot.
-func (p *Publisher) Restored(s journal.Snapshot) { p.publish(s.Auth) }
+func (p *Publisher) Restored(s journal.Snapshot) { p.publish(s.Admission) }
 
 // publish replaces the state and notifies watchers.
-func (p *Publisher) publish(state *locktable.AuthState) {
+func (p *Publisher) publish(state *locktable.AdmissionState) {
 	if old := p.current.Swap(&authVersion{state, make(chan struct{})}); old != nil {
 		close(old.replaced)
 	}

@@ -28,8 +28,8 @@ type Tracker struct {
 
 	arrivedAt uint64 // of need.Namespace when the call started
 
-	mu      sync.Mutex           // guards the fields below; never held together with Guard.mu
-	checked *locktable.AuthState // access and err are at least as recent as this state
+	mu      sync.Mutex                // guards the fields below; never held together with Guard.mu
+	checked *locktable.AdmissionState // access and err are at least as recent as this state
 	access  *policy.Access
 	err     *v1.Error // final once set
 	closed  bool

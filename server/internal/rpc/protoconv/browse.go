@@ -116,9 +116,9 @@ func QuotaUsage(t *locktable.Table, scope locktable.QuotaScope, name string) *v1
 	out := &v1.QuotaUsage{Sessions: uint64(u.Sessions), Grants: uint64(u.Grants), Waiters: uint64(u.Waiters), Bytes: uint64(u.Bytes)}
 	var q policy.Quota
 	if scope == locktable.NamespaceScope {
-		out.Namespace, q = name, t.AuthState().Policy.NamespaceQuota(name)
+		out.Namespace, q = name, t.AdmissionState().Policy.NamespaceQuota(name)
 	} else {
-		out.Principal, q = name, t.AuthState().Policy.PrincipalQuota(name)
+		out.Principal, q = name, t.AdmissionState().Policy.PrincipalQuota(name)
 	}
 	out.Quota = policyproto.QuotaToProto(q)
 	return out

@@ -122,7 +122,7 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 		return tooManyTokensError(a)
 	case locktable.NotServed:
 		return apierror.NotServed(a.Namespace)
-	case locktable.NoRejection, locktable.Fenced, locktable.PlacementRefused: // not results of a client's command
+	case locktable.NoRejection, locktable.WrongIncarnation, locktable.PlacementRefused: // not results of a client's command
 	}
 	return apierror.Unsupported("rejection", a.Rejection)
 }

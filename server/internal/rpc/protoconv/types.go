@@ -48,12 +48,12 @@ var (
 		locktable.SearchLimit:       v1.EndReason_END_REASON_UNSPECIFIED, // the detail explains it
 	}
 	blockerKinds = [...]v1.BlockerKind{
-		locktable.Holder:      v1.BlockerKind_BLOCKER_KIND_HOLDER,
-		locktable.Tombstone:   v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
-		locktable.Frozen:      v1.BlockerKind_BLOCKER_KIND_FREEZE,
-		locktable.WaiterAhead: v1.BlockerKind_BLOCKER_KIND_WAITER,
-		locktable.Rival:       v1.BlockerKind_BLOCKER_KIND_DECLARATION,
-		locktable.GracePeriod: v1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD,
+		locktable.Holder:       v1.BlockerKind_BLOCKER_KIND_HOLDER,
+		locktable.Tombstone:    v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
+		locktable.Frozen:       v1.BlockerKind_BLOCKER_KIND_FREEZE,
+		locktable.WaiterAhead:  v1.BlockerKind_BLOCKER_KIND_WAITER,
+		locktable.CompetingJob: v1.BlockerKind_BLOCKER_KIND_DECLARATION,
+		locktable.GracePeriod:  v1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD,
 	}
 )
 

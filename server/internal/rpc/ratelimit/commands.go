@@ -53,7 +53,7 @@ func (l *Limiter) Admit(commands []locktable.Command) Ticket {
 	call := &call{Limiter: l, quotas: p, principal: principal, Ticket: Ticket{Admitted: commands}}
 	l.view(func(t *locktable.Table) {
 		defer call.unlock()
-		access := t.AuthState().Policy.For(principal, groups)
+		access := t.AdmissionState().Policy.For(principal, groups)
 		for i, command := range commands {
 			call.record(commands, i, call.admit(command, t.Classify(command, access)))
 		}

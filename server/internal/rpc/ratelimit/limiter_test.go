@@ -37,7 +37,7 @@ func run(t *testing.T, test func(f *fixture), quotas ...policy.Quota) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, table: lt.New()}
-		f.Limiter = New(func() *policy.Policy { return f.table.AuthState().Policy }, func(read func(*lt.Table)) { read(f.table) })
+		f.Limiter = New(func() *policy.Policy { return f.table.AdmissionState().Policy }, func(read func(*lt.Table)) { read(f.table) })
 		f.setQuotas(quotas...)
 		f.session = f.apply(open(worker))[0].Session
 		test(f)

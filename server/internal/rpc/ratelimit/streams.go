@@ -77,7 +77,7 @@ func (l *Limiter) NamespaceOf(principal string, session locktable.SessionID) (na
 // this node does not know its session.
 func (l *Limiter) NamespaceOfCommand(command locktable.Command) (namespace string) {
 	l.view(func(t *locktable.Table) {
-		namespace = t.Classify(command, t.AuthState().Policy.For(command.Sender())).Namespace
+		namespace = t.Classify(command, t.AdmissionState().Policy.For(command.Sender())).Namespace
 	})
 	return namespace
 }

@@ -276,7 +276,7 @@ func TestFieldsMapToMatchingProtoFields(t *testing.T) {
 			new(encoder).command(&m, v.Interface().(locktable.Command))
 			message := m.ProtoReflect()
 			inner := message.Get(message.WhichOneof(message.Descriptor().Oneofs().Get(0))).Message()
-			if fence := inner.Descriptor().Fields().ByName("fence"); typ.Field(path[0]).Name == "Fence" {
+			if fence := inner.Descriptor().Fields().ByName("fence"); typ.Field(path[0]).Name == "Guard" {
 				inner = inner.Get(fence).Message()
 			} else if fence != nil && proto.Size(inner.Get(fence).Message().Interface()) == 0 {
 				inner.Clear(fence)

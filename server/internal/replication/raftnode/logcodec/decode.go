@@ -236,15 +236,15 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		return &locktable.EnableSharding{Name: d.str(c.EnableSharding.Name), IsDirectory: c.EnableSharding.IsDirectory}
 	case *logv1.Command_AttachDirectory:
 		m := c.AttachDirectory
-		return &locktable.AttachDirectory{Fence: d.fence(m.Fence), DirectoryID: d.str(m.DirectoryId), DirectoryEpoch: m.DirectoryEpoch}
+		return &locktable.AttachDirectory{Guard: d.guard(m.Fence), DirectoryID: d.str(m.DirectoryId), DirectoryEpoch: m.DirectoryEpoch}
 	case *logv1.Command_SetPlacement:
 		return d.setPlacement(c.SetPlacement)
 	case *logv1.Command_Reconcile:
-		return &locktable.Reconcile{Fence: d.fence(c.Reconcile.Fence), TokenFloor: c.Reconcile.TokenFloor}
+		return &locktable.Reconcile{Guard: d.guard(c.Reconcile.Fence), TokenFloor: c.Reconcile.TokenFloor}
 	case *logv1.Command_UpdateDirectory:
 		return d.updateDirectory(c.UpdateDirectory)
 	case *logv1.Command_SyncTokens:
-		return &locktable.SyncTokens{Fence: d.fence(c.SyncTokens.Fence), Tokens: c.SyncTokens.Tokens}
+		return &locktable.SyncTokens{Guard: d.guard(c.SyncTokens.Fence), Tokens: c.SyncTokens.Tokens}
 	default:
 		d.err = datadir.UnsupportedVersionf("entry has an unknown command")
 		return nil

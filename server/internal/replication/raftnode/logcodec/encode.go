@@ -197,16 +197,16 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		m.Command = &logv1.Command_EnableSharding{EnableSharding: &logv1.EnableSharding{Name: e.str(c.Name), IsDirectory: c.IsDirectory}}
 	case *locktable.AttachDirectory:
 		m.Command = &logv1.Command_AttachDirectory{AttachDirectory: &logv1.AttachDirectory{
-			Fence: e.fence(c.Fence), DirectoryId: e.str(c.DirectoryID), DirectoryEpoch: c.DirectoryEpoch,
+			Fence: e.guard(c.Guard), DirectoryId: e.str(c.DirectoryID), DirectoryEpoch: c.DirectoryEpoch,
 		}}
 	case *locktable.SetPlacement:
 		m.Command = &logv1.Command_SetPlacement{SetPlacement: e.setPlacement(c)}
 	case *locktable.Reconcile:
-		m.Command = &logv1.Command_Reconcile{Reconcile: &logv1.Reconcile{Fence: e.fence(c.Fence), TokenFloor: c.TokenFloor}}
+		m.Command = &logv1.Command_Reconcile{Reconcile: &logv1.Reconcile{Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor}}
 	case *locktable.UpdateDirectory:
 		m.Command = &logv1.Command_UpdateDirectory{UpdateDirectory: e.updateDirectory(c)}
 	case *locktable.SyncTokens:
-		m.Command = &logv1.Command_SyncTokens{SyncTokens: &logv1.SyncTokens{Fence: e.fence(c.Fence), Tokens: c.Tokens}}
+		m.Command = &logv1.Command_SyncTokens{SyncTokens: &logv1.SyncTokens{Fence: e.guard(c.Guard), Tokens: c.Tokens}}
 	default:
 		e.err = fmt.Errorf("unsupported command type %T", c)
 		return

@@ -5,25 +5,25 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-func (e *encoder) fence(f locktable.Fence) *logv1.Fence {
+func (e *encoder) guard(f locktable.IncarnationGuard) *logv1.Fence {
 	return &logv1.Fence{Epoch: f.Epoch, DirectoryId: e.str(f.DirectoryID), DirectoryEpoch: f.DirectoryEpoch}
 }
 
-func (d *Decoder) fence(m *logv1.Fence) locktable.Fence {
-	return locktable.Fence{Epoch: m.GetEpoch(), DirectoryID: d.str(m.GetDirectoryId()), DirectoryEpoch: m.GetDirectoryEpoch()}
+func (d *Decoder) guard(m *logv1.Fence) locktable.IncarnationGuard {
+	return locktable.IncarnationGuard{Epoch: m.GetEpoch(), DirectoryID: d.str(m.GetDirectoryId()), DirectoryEpoch: m.GetDirectoryEpoch()}
 }
 
 func (e *encoder) setPlacement(c *locktable.SetPlacement) *logv1.SetPlacement {
 	p := c.Placement
 	return &logv1.SetPlacement{
-		Fence: e.fence(c.Fence), TokenFloor: c.TokenFloor, Settings: c.Settings,
+		Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor, Settings: c.Settings,
 		Namespace: e.str(p.Namespace), Generation: p.Generation, State: uint32(p.State), Home: e.str(p.Home),
 	}
 }
 
 func (d *Decoder) setPlacement(m *logv1.SetPlacement) *locktable.SetPlacement {
 	return &locktable.SetPlacement{
-		Fence: d.fence(m.Fence), TokenFloor: m.TokenFloor, Settings: m.Settings,
+		Guard: d.guard(m.Fence), TokenFloor: m.TokenFloor, Settings: m.Settings,
 		Placement: locktable.Placement{
 			Namespace: d.str(m.Namespace), Generation: m.Generation, State: locktable.PlacementState(m.State), Home: d.str(m.Home),
 		},

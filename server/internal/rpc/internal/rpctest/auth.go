@@ -63,10 +63,10 @@ func (a *Auth) Authenticate(r *http.Request) (*auth.Identity, error) {
 
 func (a *Auth) Revalidate(r *http.Request) (*auth.Identity, error) { return a.Authenticate(r) }
 
-func (a *Auth) state() (*locktable.AuthState, <-chan struct{}) {
+func (a *Auth) state() (*locktable.AdmissionState, <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.Table.AuthState(), nil
+	return a.Table.AdmissionState(), nil
 }
 
 func (a *Auth) record(d guard.Denial) {

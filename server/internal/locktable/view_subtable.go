@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	// maxExcerptWork limits the entities, holds and queue entries that an excerpt visits.
-	maxExcerptWork = 20_000
-	// maxExcerptBytes limits the encoded size of an excerpt.
-	maxExcerptBytes = 4 << 20
+	// maxSubtableWork limits the entities, holds and queue entries that a subtable visits.
+	maxSubtableWork = 20_000
+	// maxSubtableBytes limits the encoded size of a subtable.
+	maxSubtableBytes = 4 << 20
 )
 
-// excerpt selects a part of the table that behaves as it does in the whole: some grants and requests,
+// subtable selects a part of the table that behaves as it does in the whole: some grants and requests,
 // and everything that is connected to them by a conflict, a waiting owner or nesting. Grants that merely
-// share an ancestor are not connected, so an excerpt is usually small. It does not modify the table.
-type excerpt struct {
+// share an ancestor are not connected, so a subtable is usually small. It does not modify the table.
+type subtable struct {
 	t        *Table
 	entities []entity
 	seen     map[any]bool // entities, owners and conflictSets
@@ -29,16 +29,16 @@ type conflictSet struct {
 	waiters bool
 }
 
-func newExcerpt(t *Table) *excerpt { return &excerpt{t: t, seen: map[any]bool{}} }
+func newSubtable(t *Table) *subtable { return &subtable{t: t, seen: map[any]bool{}} }
 
 // spend counts work before it is done, and reports whether it is within the limit.
-func (x *excerpt) spend(work int) bool {
+func (x *subtable) spend(work int) bool {
 	x.work += work
-	return x.work <= maxExcerptWork
+	return x.work <= maxSubtableWork
 }
 
 // visit reports whether key is new and the limit has not been reached.
-func (x *excerpt) visit(key any) bool {
+func (x *subtable) visit(key any) bool {
 	if !x.spend(1) || x.seen[key] {
 		return false
 	}
@@ -46,13 +46,13 @@ func (x *excerpt) visit(key any) bool {
 	return true
 }
 
-func (x *excerpt) add(e entity) {
+func (x *subtable) add(e entity) {
 	if x.visit(e) {
 		x.entities = append(x.entities, e)
 	}
 }
 
-func (x *excerpt) addWholeSession(s *session) {
+func (x *subtable) addWholeSession(s *session) {
 	if x.add(s); !x.spend(int(s.grants.Len) + s.waits.Len) {
 		return
 	}
@@ -68,10 +68,10 @@ func (x *excerpt) addWholeSession(s *session) {
 
 // snapshot adds everything that is connected and returns input for Restore, or nil if a limit is
 // exceeded.
-func (x *excerpt) snapshot() []byte {
+func (x *subtable) snapshot() []byte {
 	var requests []*request
 	data := appendRecord(nil, &x.t.globals)
-	for i := 0; i < len(x.entities) && x.spend(0) && len(data) <= maxExcerptBytes; i++ {
+	for i := 0; i < len(x.entities) && x.spend(0) && len(data) <= maxSubtableBytes; i++ {
 		switch e := x.entities[i].(type) {
 		case *request:
 			x.followRequest(e)
@@ -87,19 +87,19 @@ func (x *excerpt) snapshot() []byte {
 	}
 	slices.SortFunc(requests, func(a, b *request) int { return cmp.Compare(a.label, b.label) })
 	var relinked request
-	for i := 0; i < len(requests) && len(data) <= maxExcerptBytes; i++ {
+	for i := 0; i < len(requests) && len(data) <= maxSubtableBytes; i++ {
 		predecessor := relinked.arrival
 		relinked = *requests[i]
 		relinked.predecessor, relinked.reviewNext = predecessor, false
 		data = appendRecord(data, &relinked)
 	}
-	if len(data) > maxExcerptBytes {
+	if len(data) > maxSubtableBytes {
 		return nil
 	}
 	return append(data, 0) // end marker
 }
 
-func (x *excerpt) followGrant(g *grant) {
+func (x *subtable) followGrant(g *grant) {
 	x.followOwner(g.owner)
 	for child := range g.session().ns.childrenOf(g.id) {
 		x.add(child)
@@ -109,7 +109,7 @@ func (x *excerpt) followGrant(g *grant) {
 	}
 }
 
-func (x *excerpt) followRequest(r *request) {
+func (x *subtable) followRequest(r *request) {
 	x.followOwner(r.owner)
 	for parent := range x.t.liveGrants(r.parents) {
 		x.add(parent)
@@ -120,7 +120,7 @@ func (x *excerpt) followRequest(r *request) {
 	}
 }
 
-func (x *excerpt) followOwner(o *owner) {
+func (x *subtable) followOwner(o *owner) {
 	if b := &o.session.ns.banker; b.owners[o].job != nil {
 		x.addJobs(b)
 	}
@@ -137,7 +137,7 @@ func (x *excerpt) followOwner(o *owner) {
 	}
 }
 
-func (x *excerpt) addWaiters(l *lock, mode Mode) {
+func (x *subtable) addWaiters(l *lock, mode Mode) {
 	x.addSemaphore(l.semaphore)
 	if !x.visit(conflictSet{l, mode, true}) {
 		return
@@ -149,7 +149,7 @@ func (x *excerpt) addWaiters(l *lock, mode Mode) {
 	}
 }
 
-func (x *excerpt) addHolders(l *lock, mode Mode) {
+func (x *subtable) addHolders(l *lock, mode Mode) {
 	if !x.visit(conflictSet{l, mode, false}) {
 		return
 	}

@@ -37,12 +37,12 @@ func (s *jobSet) addConflicting(byMode *[modeCount]jobSet, mode Mode) {
 	}
 }
 
-// outlook summarizes the jobs of a namespace. It omits names that only one job declares, which always fit.
-type outlook struct {
+// safetySummary summarizes the jobs of a namespace. It omits names that only one job declares, which always fit.
+type safetySummary struct {
 	valid     bool
 	batch     uint64 // it is rebuilt in each batch, because that affects the step count
 	meter     *meter
-	jobs      []prospect   // by job.index
+	jobs      []jobNeeds   // by job.index
 	names     []sharedName // by resource.index
 	taken     []int32      // allocated permits, by resource.index
 	finishers jobSet       // the jobs that can finish
@@ -57,12 +57,12 @@ type sharedName struct {
 	permits        jobSet // the jobs that declare permits
 }
 
-// prospect is what must happen before the declared claims of a job fit.
-type prospect struct {
-	waitsFor jobSet // the other jobs that hold a conflicting mode
-	rivals   jobSet // the other jobs whose declared claims compete
-	permits  []permitNeed
-	cursor   int // during finish, the permits before this one are known to fit
+// jobNeeds is what must happen before the declared claims of a job fit.
+type jobNeeds struct {
+	waitsFor    jobSet // the other jobs that hold a conflicting mode
+	competitors jobSet // the other jobs whose declared claims compete
+	permits     []permitNeed
+	cursor      int // during finish, the permits before this one are known to fit
 }
 
 // permitNeed fits if at most limit permits of a name are allocated, including the held ones.
@@ -70,9 +70,9 @@ type permitNeed struct{ name, held, limit int32 }
 
 func (res *resource) isShared() bool { return len(res.needs) > 1 }
 
-// currentOutlook returns the outlook, and rebuilds it if a job has changed.
-func (b *banker) currentOutlook() *outlook {
-	o := &b.outlook
+// currentSummary returns the safety summary, and rebuilds it if a job has changed.
+func (b *banker) currentSummary() *safetySummary {
+	o := &b.summary
 	o.meter = b.t.meter
 	if o.valid && o.batch == b.t.at.Entry {
 		return o
@@ -91,7 +91,7 @@ func (b *banker) currentOutlook() *outlook {
 	}
 	o.jobs = slices.Grow(o.jobs[:0], len(b.jobs))[:len(b.jobs)]
 	for _, j := range b.jobs {
-		o.setProspect(j)
+		o.setNeeds(j)
 	}
 	o.remaining = append(o.remaining[:0], o.taken...)
 	o.finishers, o.order = o.finish(o.order)
@@ -99,7 +99,7 @@ func (b *banker) currentOutlook() *outlook {
 	return o
 }
 
-func (o *outlook) addClaims(j *job) {
+func (o *safetySummary) addClaims(j *job) {
 	for i := range j.needs {
 		if n := &j.needs[i]; n.resource.isShared() {
 			name := &o.names[n.resource.index]
@@ -112,26 +112,26 @@ func (o *outlook) addClaims(j *job) {
 	}
 }
 
-func (o *outlook) setProspect(j *job) {
+func (o *safetySummary) setNeeds(j *job) {
 	p := &o.jobs[j.index]
-	*p = prospect{permits: p.permits[:0]}
+	*p = jobNeeds{permits: p.permits[:0]}
 	for i := range j.needs {
 		if n := &j.needs[i]; n.resource.isShared() {
 			name := &o.names[n.resource.index]
 			p.waitsFor.addConflicting(&name.held, n.Mode)
-			p.rivals.addConflicting(&name.declared, n.Mode)
+			p.competitors.addConflicting(&name.declared, n.Mode)
 			if n.takesPermits() {
-				p.rivals.addAll(&name.permits)
+				p.competitors.addAll(&name.permits)
 				p.permits = append(p.permits, permitNeed{int32(n.resource.index), int32(n.held.Take), int32(n.Permits - n.Take + n.held.Take)})
 			}
 		}
 	}
 	p.waitsFor.remove(j.index)
-	p.rivals.remove(j.index)
+	p.competitors.remove(j.index)
 }
 
 // canFinishWith reports whether j could finish if the claims were added to its allocation.
-func (o *outlook) canFinishWith(j *job, expanded []Claim) bool {
+func (o *safetySummary) canFinishWith(j *job, expanded []Claim) bool {
 	var later jobSet // the jobs that could not finish before j
 	later.add(j.index)
 	o.remaining = append(o.remaining[:0], o.taken...)
@@ -155,7 +155,7 @@ func (o *outlook) canFinishWith(j *job, expanded []Claim) bool {
 // finish repeatedly removes the allocation of a candidate whose declared claims fit. It returns those jobs
 // as a set and in order, reusing candidates. A need that fits keeps fitting, so n jobs with k semaphores each
 // take O(n*k + n*n) steps.
-func (o *outlook) finish(candidates []int) (finished jobSet, order []int) {
+func (o *safetySummary) finish(candidates []int) (finished jobSet, order []int) {
 	for _, index := range candidates {
 		o.meter.add(len(o.jobs[index].permits) / 4)
 		o.jobs[index].cursor = 0
@@ -176,7 +176,7 @@ func (o *outlook) finish(candidates []int) (finished jobSet, order []int) {
 	return finished, candidates[:done]
 }
 
-func (o *outlook) fits(p *prospect, finished *jobSet) bool {
+func (o *safetySummary) fits(p *jobNeeds, finished *jobSet) bool {
 	for ; p.cursor < len(p.permits); p.cursor++ {
 		if n := p.permits[p.cursor]; o.remaining[n.name] > n.limit {
 			return false
@@ -185,7 +185,7 @@ func (o *outlook) fits(p *prospect, finished *jobSet) bool {
 	return finished.hasAll(&p.waitsFor)
 }
 
-func (o *outlook) release(permits []permitNeed) {
+func (o *safetySummary) release(permits []permitNeed) {
 	for _, n := range permits {
 		o.remaining[n.name] -= n.held
 	}

@@ -1,14 +1,14 @@
 package locktable
 
-// maxTenureWork bounds Table.Tenures. Examining a hold or queue entry costs one unit, and copying a
-// claim costs tenureClaimWork.
+// maxHoldRecordWork bounds Table.HoldRecords. Examining a hold or queue entry costs one unit, and copying a
+// claim costs holdRecordClaimWork.
 const (
-	maxTenureWork   = 50_000
-	tenureClaimWork = 9
+	maxHoldRecordWork   = 50_000
+	holdRecordClaimWork = 9
 )
 
-// Tenure describes a grant or a waiting request and whose it is, for the lock history (HF-20.1).
-type Tenure struct {
+// HoldRecord describes a grant or a waiting request and whose it is, for the lock history (HF-20.1).
+type HoldRecord struct {
 	Since   Millis  // when the grant was made or the request was queued
 	Arrival Index   // identifies a request; zero for a grant
 	Grant   GrantID // for a request, the grant that it converts
@@ -22,57 +22,57 @@ type Tenure struct {
 	Metadata        string
 }
 
-func (g *grant) tenure() Tenure {
+func (g *grant) holdRecord() HoldRecord {
 	s := g.session()
-	return Tenure{
+	return HoldRecord{
 		Since: g.grantedAt, Grant: g.id, Token: g.token(), Claims: g.namedClaims(nil),
 		Principal: s.principal, Session: s.id, SessionMetadata: s.metadata, Owner: g.owner.key, Metadata: g.Metadata,
 	}
 }
 
-func (r *request) tenure() Tenure {
+func (r *request) holdRecord() HoldRecord {
 	s := r.session
-	return Tenure{
+	return HoldRecord{
 		Since: r.arrivedAt, Arrival: r.arrival, Grant: r.converts, Claims: r.named,
 		Principal: s.principal, Session: s.id, SessionMetadata: s.metadata, Owner: r.ownerKey, Metadata: r.Metadata,
 	}
 }
 
-// Tenures returns at least the grants and requests that claim name, cover it from an ancestor or, with
+// HoldRecords returns at least the grants and requests that claim name, cover it from an ancestor or, with
 // subtree, claim one of its descendants. It may repeat one. truncated is true if it stopped early, which
 // it does after about 5,000 results or 50,000 holds.
-func (t *Table) Tenures(namespace, name string, subtree bool) (tenures []Tenure, truncated bool) {
+func (t *Table) HoldRecords(namespace, name string, subtree bool) (records []HoldRecord, truncated bool) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
 		return nil, false
 	}
-	var scan tenureScan
+	var scan holdRecordScan
 	for _, c := range expandClaims(nil, []Claim{{Name: name, Mode: X}}) {
 		if l := ns.find(c.Name); l != nil {
 			scan.addHolders(l, c.Mode, subtree)
 			scan.addWaiters(l, c.Mode)
 		}
 	}
-	return scan.tenures, scan.work > maxTenureWork
+	return scan.records, scan.work > maxHoldRecordWork
 }
 
-// tenureScan collects the grants and requests that conflict with the claims of an exclusive acquire.
-type tenureScan struct {
-	tenures []Tenure
+// holdRecordScan collects the grants and requests that conflict with the claims of an exclusive acquire.
+type holdRecordScan struct {
+	records []HoldRecord
 	work    int
 }
 
-func (s *tenureScan) add(t Tenure) {
-	s.tenures = append(s.tenures, t)
-	s.work += tenureClaimWork * len(t.Claims)
+func (s *holdRecordScan) add(t HoldRecord) {
+	s.records = append(s.records, t)
+	s.work += holdRecordClaimWork * len(t.Claims)
 }
 
-func (s *tenureScan) proceed() bool {
+func (s *holdRecordScan) proceed() bool {
 	s.work++
-	return s.work <= maxTenureWork
+	return s.work <= maxHoldRecordWork
 }
 
-func (s *tenureScan) addHolders(l *lock, mode Mode, implied bool) {
+func (s *holdRecordScan) addHolders(l *lock, mode Mode, implied bool) {
 	if l.conflictingHolds(mode) == 0 {
 		return
 	}
@@ -84,17 +84,17 @@ func (s *tenureScan) addHolders(l *lock, mode Mode, implied bool) {
 			continue
 		}
 		g := l.ns.t.grantOf(h)
-		s.add(g.tenure())
+		s.add(g.holdRecord())
 		if g.pendingConvert != nil { // an upgrade is queued only on the locks whose mode it changes
-			s.add(g.pendingConvert.tenure())
+			s.add(g.pendingConvert.holdRecord())
 		}
 	}
 }
 
-func (s *tenureScan) addWaiters(l *lock, mode Mode) {
+func (s *holdRecordScan) addWaiters(l *lock, mode Mode) {
 	for m := range modeCount {
 		for qe := l.firstOf[m]; qe != nil && !compatible[mode][m] && s.proceed(); qe = qe.nextInMode {
-			s.add(qe.request.tenure())
+			s.add(qe.request.holdRecord())
 		}
 	}
 }
