@@ -3,6 +3,7 @@
 //   - Markdown links to missing files or headings,
 //   - code snippets that differ from their source,
 //   - references to make targets, Go tests and clauses (HF-4.5) that do not exist,
+//   - clauses without an anchor, and citations in the guides that do not link to their clause,
 //   - documents that are missing from docs/README.md, which defines the site's navigation,
 //   - a README longer than 150 lines.
 //
@@ -26,7 +27,10 @@ import (
 	"strings"
 )
 
-const maxReadmeLines = 150
+const (
+	maxReadmeLines = 150
+	semantics      = "docs/reference/semantics.md"
+)
 
 var (
 	link     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
@@ -39,6 +43,10 @@ var (
 	testName = regexp.MustCompile(`(?:^|[^\w.])((?:Test|Fuzz|Benchmark)[A-Z]\w+)`)
 	mention  = regexp.MustCompile(`\bHF-(\d+(?:\.\d+[a-z]?)?)\b`)
 	clause   = regexp.MustCompile(`^(?:- |## )\*{0,2}(\d+(?:\.\d+[a-z]?)?)\*{0,2}[ .]`)
+	// citation matches a clause number, and the target if the number is the text of a link.
+	citation = regexp.MustCompile(`\bHF-(\d+\.\d+[a-z]?)\b(?:\]\(([^)\s]+)\))?`)
+	// guide matches the documents whose citations must be links.
+	guide = regexp.MustCompile(`^docs/(guides/.+|[^/]+|reference/glossary)\.md$`)
 )
 
 func main() {
@@ -69,7 +77,7 @@ type checker struct {
 
 func check(root fs.FS, files []string) ([]string, error) {
 	c := &checker{root: root, targets: map[string]bool{}, tests: map[string]bool{}, clauses: map[string]bool{}}
-	err := c.collect(c.clauses, "docs/reference/semantics.md", clause)
+	err := c.collect(c.clauses, semantics, clause)
 	for _, name := range files {
 		if isMakefile(name) {
 			err = errors.Join(err, c.collect(c.targets, name, target))
@@ -96,6 +104,12 @@ func check(root fs.FS, files []string) ([]string, error) {
 		c.checkTargets(name, lines)
 		c.checkLinks(name, lines)
 		c.checkListed(name)
+		if name == semantics {
+			c.checkClauseAnchors(lines)
+		}
+		if guide.MatchString(name) {
+			c.checkCitations(name, lines)
+		}
 		if err := c.checkSnippets(name, lines); err != nil {
 			return nil, err
 		}
@@ -142,6 +156,31 @@ func (c *checker) checkClauses(name string, lines []string) {
 		for _, m := range mention.FindAllStringSubmatch(line, -1) {
 			if !c.clauses[m[1]] {
 				c.report(name, i, "unknown clause HF-%s", m[1])
+			}
+		}
+	}
+}
+
+// checkClauseAnchors requires an explicit anchor on each clause, because clauses are list items and
+// only headings get one automatically.
+func (c *checker) checkClauseAnchors(lines []string) {
+	for i, line := range lines {
+		m := clause.FindStringSubmatch(line)
+		if m == nil || heading.MatchString(line) {
+			continue
+		}
+		if tag := anchorTag("hf-" + m[1]); !strings.Contains(line, tag) {
+			c.report(semantics, i, "clause %s needs the anchor %s", m[1], tag)
+		}
+	}
+}
+
+func (c *checker) checkCitations(name string, lines []string) {
+	for i, line := range lines {
+		for _, m := range citation.FindAllStringSubmatch(line, -1) {
+			want := semantics + "#hf-" + m[1]
+			if path.Join(path.Dir(name), m[2]) != want {
+				c.report(name, i, "HF-%s must be a link to %s", m[1], want)
 			}
 		}
 	}
@@ -209,8 +248,10 @@ func (c *checker) hasAnchor(page, anchor string) bool {
 			return true
 		}
 	}
-	return false
+	return strings.Contains(string(text), anchorTag(anchor))
 }
+
+func anchorTag(id string) string { return `<a id="` + id + `"></a>` }
 
 // slug returns the anchor that GitHub generates for a heading.
 func slug(heading string) string {
