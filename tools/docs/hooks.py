@@ -11,6 +11,7 @@ from pygments.lexers import find_lexer_class_for_filename
 
 ROOT = Path(__file__).resolve().parents[2]
 INDEX = "docs/README.md"
+CONTRIBUTORS = "\n## For contributors\n"  # The navigation ends before this section of the index.
 IMAGES = (".png", ".svg")
 
 
@@ -81,7 +82,7 @@ class Site:
         """Return a tab for each section of the index, with the documents that the section links to."""
         pages = [{"Overview": "README.md"}, {"All documents": INDEX}]
         tabs, seen = [{"Get started": pages}], {"README.md", INDEX}
-        index = (ROOT / INDEX).read_text("utf-8")
+        index = (ROOT / INDEX).read_text("utf-8").partition(CONTRIBUTORS)[0]
         for heading, label, target in re.findall(
             r"^## (.+)|\[([^]]+)\]\(([^):#]+)[^):]*\)", index, re.MULTILINE
         ):

@@ -160,3 +160,10 @@ def test_navigation_leads_to_source_files(page):
     page.locator(".md-sidebar--primary").get_by_role("link", name="Load balancers").click()
     page.get_by_role("link", name="nginx.conf").first.click()
     expect(page.locator("article pre")).to_contain_text("upstream holdfast {")
+
+
+def test_navigation_omits_documents_for_contributors():
+    html = (SITE / "index.html").read_text("utf-8")
+    links = re.findall(r'<a href="([^"]*)" class="md-(?:nav|tabs)__link', html)
+    assert "docs/guides/backup.html" in links
+    assert [link for link in links if link.startswith(("docs/adr/", "docs/design/"))] == []
