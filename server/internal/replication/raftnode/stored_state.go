@@ -154,7 +154,10 @@ func WriteState(dir *datadir.Dir, in datadir.Incarnation, table *locktable.Table
 	if err != nil {
 		return err
 	}
-	image := fsmSnapshot{header: snapshot.Header{Index: index}, table: table.Snapshot(), lock: new(sync.RWMutex), pause: new(maxDuration)}
+	image := fsmSnapshot{
+		header: snapshot.Header{Index: index}, table: table.Snapshot(), lock: new(sync.RWMutex), pause: new(maxDuration),
+		sync: func() error { return nil }, // there are no consumers
+	}
 	if err := image.Persist(sink); err != nil {
 		return err
 	}
