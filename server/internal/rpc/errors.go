@@ -11,28 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
-// InvalidFieldError returns the error with which Members rejects a request field. limit describes
-// the accepted values or the remedy, and may be empty.
-func InvalidFieldError(field, problem, limit string) error {
-	return apierror.Wrap(apierror.Invalid(field, problem, limit))
-}
-
-// ChangeNotStartedError returns the error for a membership change that timed out before it started.
-func ChangeNotStartedError() error {
-	detail := router.NoQuorumError()
-	detail.Message = "the leader could not start the membership change in time"
-	detail.Hint = "the request had no effect; another change may be in progress: check `holdfast cluster status`"
-	return apierror.Wrap(detail)
-}
-
-// NotLeaderError returns the error for a membership change on a node that is not the leader.
-func NotLeaderError(nodeID string) error {
-	return apierror.Wrap(apierror.New(apierror.NotLeader, nodeID))
-}
-
-// OutcomeUnknownError returns the error for a membership change that may have committed.
-func OutcomeUnknownError(cause error) error { return apierror.Wrap(router.OutcomeUnknownError(cause)) }
-
 // WriteNoCluster rejects a client request, in the protocol it uses, on a node that has no cluster
 // yet. The reason may name other nodes, so only an authenticated caller receives it.
 func WriteNoCluster(w http.ResponseWriter, r *http.Request, g *guard.Guard, reason string) {

@@ -35,8 +35,8 @@ func (t tokenStore) Token(id string) (authn.StoredToken, bool) {
 }
 
 func (t tokenStore) Sync(ctx context.Context) error {
-	if state := t.server.discovery.Load(); state != nil {
-		return state.waitingFor
+	if err := t.server.waitingForCluster(); err != nil {
+		return err
 	}
 	select {
 	case <-t.server.openedSignal:

@@ -32,7 +32,7 @@ func TestKindIsKnownWhileMemberIsDown(t *testing.T) {
 	for _, kind := range []datadir.Kind{datadir.Standby, datadir.Gateway} {
 		s := startJoining(t, leader, Config{Kind: kind, Name: "a.b-c"})
 		waitFor(t, "the node is ready", s.Ready)
-		if err := (members{leader}).Promote(t.Context(), s.NodeID()); err == nil || !strings.Contains(err.Error(), "never votes") {
+		if err := leader.members.Promote(t.Context(), s.NodeID()); err == nil || !strings.Contains(err.Error(), "never votes") {
 			t.Errorf("promote a %s: got %v, want a refusal", kind, err)
 		}
 		s.Kill()
@@ -43,8 +43,10 @@ func TestKindIsKnownWhileMemberIsDown(t *testing.T) {
 	config.Autopilot = autopilot.Config{FailureTimeout: time.Millisecond, CleanupAfter: time.Millisecond}
 	leader = startNode(t, config)
 	waitFor(t, "the gateway is removed", func() bool { return leader.Ready() && !leader.node.Has(others[1].NodeID()) })
-	got := leader.node.Members()
-	if len(got) != 2 || (members{leader}).memberStatus(got[1]).GetKind() != v1.MemberKind_MEMBER_KIND_STANDBY || got[1].Name() != "a.b-c" {
+	status := &v1.GetStatusResponse{Stamp: &v1.Stamp{}}
+	leader.members.Status(t.Context(), status)
+	got := status.GetMembers()
+	if len(got) != 2 || got[1].GetKind() != v1.MemberKind_MEMBER_KIND_STANDBY || got[1].GetName() != "a.b-c" {
 		t.Errorf("members = %v, want the leader and the standby", got)
 	}
 }
@@ -57,7 +59,7 @@ func TestLearnerIsNotReadyUntilPromoted(t *testing.T) {
 	})
 	learner := startJoining(t, leader, Config{})
 	waitFor(t, "the learner waits", func() bool { return learner.notReadyReason() == "waiting to be confirmed as a voter or spare" })
-	waitFor(t, "an operator promotes it", func() bool { return members{leader}.Promote(t.Context(), learner.NodeID()) == nil })
+	waitFor(t, "an operator promotes it", func() bool { return leader.members.Promote(t.Context(), learner.NodeID()) == nil })
 	waitFor(t, "the voter is ready", learner.Ready)
 }
 
@@ -69,19 +71,8 @@ func TestSpareIsReadyAndCannotBePromoted(t *testing.T) {
 	})
 	spare := startJoining(t, leader, Config{Timing: patient})
 	waitFor(t, "the spare is ready", spare.Ready)
-	if err := (members{leader}).Promote(t.Context(), spare.NodeID()); err == nil || !strings.Contains(err.Error(), "is a spare") {
+	if err := leader.members.Promote(t.Context(), spare.NodeID()); err == nil || !strings.Contains(err.Error(), "is a spare") {
 		t.Errorf("got %v, want a refusal", err)
-	}
-}
-
-// HF-26.2: with two of four voters down, the cluster would have no quorum.
-func TestReplacementIsNotSettledUntilTheDeadVoterIsDemoted(t *testing.T) {
-	m, observed := newMembershipState(), []autopilot.Member{{ID: "new", Voter: true}}
-	for _, action := range []autopilot.Action{autopilot.Demote, autopilot.Remove} {
-		m.publish(observed, autopilot.Plan{Action: action, Member: "dead"})
-		if got, want := slices.Contains(*m.settled.Load(), "new"), action == autopilot.Remove; got != want {
-			t.Errorf("settled while the plan is to %s: got %v, want %v", action, got, want)
-		}
 	}
 }
 
@@ -92,8 +83,8 @@ var patient = raftnode.Timing{Heartbeat: 3 * time.Second, Election: 3 * time.Sec
 func TestConcurrentRemovalsPreserveQuorum(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 4, patient)
-	leader := members{nodes[0]}
-	waitFor(t, "four voters", func() bool { return (members{nodes[3]}).countVoters() == 4 })
+	leader := nodes[0].members
+	waitFor(t, "four voters", func() bool { return nodes[3].members.CountVoters() == 4 })
 	nodes[3].Kill()
 	errs := make([]error, 2)
 	var wg sync.WaitGroup
@@ -102,8 +93,8 @@ func TestConcurrentRemovalsPreserveQuorum(t *testing.T) {
 	}
 	wg.Wait()
 	refused := slices.ContainsFunc(errs, func(err error) bool { return err != nil && strings.Contains(err.Error(), "would lose quorum") })
-	if !refused || leader.countVoters() != 3 {
-		t.Errorf("got %v and %d voters, want one refusal and 3 voters", errs, leader.countVoters())
+	if !refused || leader.CountVoters() != 3 {
+		t.Errorf("got %v and %d voters, want one refusal and 3 voters", errs, leader.CountVoters())
 	}
 }
 

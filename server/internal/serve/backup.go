@@ -5,7 +5,6 @@ import (
 	"io"
 	"time"
 
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
@@ -57,18 +56,4 @@ func (s *Server) runBackups(ctx context.Context) {
 	case <-time.After(operationTimeout):
 		s.log.Warn("the backup store does not respond; stopping without it")
 	}
-}
-
-// backupStatus returns what a member last reported, or nil.
-func (s *Server) backupStatus(nodeID string) *v1.BackupStatus {
-	switch {
-	case nodeID != s.node.ID():
-		if known, ok := s.peers.get(nodeID); ok && known.reachable {
-			return known.GetBackup()
-		}
-		return nil
-	case s.backups == nil:
-		return &v1.BackupStatus{}
-	}
-	return s.backups.Status()
 }

@@ -1,9 +1,6 @@
 package serve
 
 import (
-	"context"
-	"errors"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,7 +8,6 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
@@ -121,20 +117,6 @@ func TestBackupsPreventBootstrapUntilRecovery(t *testing.T) {
 		if old, _ := filepath.Glob(filepath.Join(n.Audit.Dir, "replaced-for-"+n.server.Load().NodeID(), "*.jsonl")); len(old) == 0 {
 			t.Errorf("%s did not keep the old audit files", n.PeerAddr)
 		}
-	}
-}
-
-// HF-24.5
-func TestHungStoreDoesNotPreventBootstrap(t *testing.T) {
-	t.Parallel()
-	s := &Server{config: newTestNodes(t, 1)[0].Config}
-	s.log, s.config.Backup.URL = s.config.Logger, "s3://backups"
-	s.config.OpenS3 = func(context.Context, *url.URL) (store.Store, error) {
-		<-t.Context().Done()
-		return nil, errors.New("the test has ended")
-	}
-	if err := s.checkStoreUnused(t.Context()); err != nil {
-		t.Fatal(err)
 	}
 }
 

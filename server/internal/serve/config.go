@@ -246,13 +246,5 @@ func (c Config) advertisedURL(bound string) (string, error) {
 	return strings.TrimRight(configured, "/"), nil
 }
 
-// Intervals and timeouts of background tasks.
-const (
-	pollInterval       = time.Second            // between polls of the other members
-	pollTimeout        = 500 * time.Millisecond // for one member's response
-	hashCheckInterval  = 5 * time.Second        // between state hash comparisons
-	initialJoinBackoff = 100 * time.Millisecond // between discovery rounds and join attempts
-	maxJoinBackoff     = 2 * time.Second
-	probeTimeout       = 3 * time.Second // to dial a node and call Describe
-	operationTimeout   = 3 * time.Second // for leadership transfers and the node's own commands
-)
+// operationTimeout bounds leadership transfers and the node's own commands.
+const operationTimeout = 3 * time.Second

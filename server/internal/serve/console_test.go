@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 )
 
@@ -85,12 +84,5 @@ func TestOIDCSignIn(t *testing.T) {
 		if got := c.oidcSignIn(); fmt.Sprintf("%s %s %t", got.GetClientId(), got.GetScopes(), got.GetUseAccessToken()) != want {
 			t.Errorf("got %v, want %s", got, want)
 		}
-	}
-}
-
-func TestSetLag(t *testing.T) {
-	m := []*v1.Member{{Reachable: true, AppliedIndex: 7}, {Reachable: true, AppliedIndex: 10}, {}}
-	if setLag(m); m[0].GetLag() != 3 || m[1].GetLag() != 0 || m[2].GetLag() != 0 {
-		t.Errorf("got %v, want lags of 3, 0 and 0", m)
 	}
 }

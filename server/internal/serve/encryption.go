@@ -19,6 +19,8 @@ import (
 const (
 	// rotateTimeout lets a member report a KMS failure within the CLI's default timeout of 10s.
 	rotateTimeout = 5 * time.Second
+	// callTimeout is the additional time for reaching a member.
+	callTimeout = 3 * time.Second
 
 	initialRetireBackoff = time.Second
 	maxRetireBackoff     = time.Minute
@@ -28,7 +30,7 @@ const (
 type encryptionKeys struct{ *Server }
 
 func (s encryptionKeys) Cluster(ctx context.Context, rotate bool) *v1.EncryptionStatus {
-	ctx, cancel := context.WithTimeout(ctx, rotateTimeout+probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout+callTimeout)
 	defer cancel()
 	// A stale configuration could omit a new member that still needs an old key.
 	staleErr := s.confirmMembers(ctx)
@@ -71,7 +73,7 @@ func (s encryptionKeys) member(ctx context.Context, m raftnode.Member, rotate bo
 	if m.ID == s.node.ID() {
 		return s.Local(ctx, rotate)
 	}
-	client := s.peers.Client(s.port.AddressOf(m.ID, m.Address))
+	client := s.peers.MemberClient(m)
 	resp, err := client.EncryptionKeys(ctx, &peerv1.EncryptionKeysRequest{NodeId: m.ID, Rotate: rotate})
 	if err != nil {
 		return &v1.MemberEncryption{NodeId: m.ID, Error: "unreachable: " + err.Error()}

@@ -9,8 +9,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 )
+
+const usageInterval = time.Second
 
 // resourceUsage is sampled in the background, so that a hanging disk does not block Describe.
 type resourceUsage struct {
@@ -19,14 +22,28 @@ type resourceUsage struct {
 }
 
 func (s *Server) sampleUsage(ctx context.Context) {
-	for ok := true; ok; ok = sleep(ctx, pollInterval) {
+	for {
 		usage := resourceUsage{memory: s.config.MemoryInUse()}
 		var fs syscall.Statfs_t
 		if syscall.Statfs(s.config.Dir, &fs) == nil {
 			usage.diskSize, usage.diskAvailable = fs.Blocks*uint64(fs.Bsize), fs.Bavail*uint64(fs.Bsize)
 		}
 		s.usage.Store(&usage)
+		select {
+		case <-time.After(usageInterval):
+		case <-ctx.Done():
+			return
+		}
 	}
+}
+
+// report implements membership.Config.Report.
+func (s *Server) report() membership.Report {
+	report := membership.Report{Health: s.health(), Backup: &v1.BackupStatus{}, Standby: s.standbyStatus()}
+	if s.backups != nil {
+		report.Backup = s.backups.Status()
+	}
+	return report
 }
 
 // health returns this node's report for `holdfast cluster doctor` (HF-26.9).

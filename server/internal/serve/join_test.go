@@ -57,7 +57,7 @@ func TestJoinRetriesUncommittedAddition(t *testing.T) {
 	timeout := 3 * time.Second // keeps the leader in office after it loses quorum
 	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout})
 	old, others := nodes[0], nodes[1:]
-	waitFor(t, "three voters", func() bool { return (members{others[0]}).countVoters() == 3 && (members{others[1]}).countVoters() == 3 })
+	waitFor(t, "three voters", func() bool { return others[0].members.CountVoters() == 3 && others[1].members.CountVoters() == 3 })
 	var wg sync.WaitGroup
 	for _, s := range others {
 		wg.Go(s.Kill)
@@ -103,28 +103,6 @@ func beginAddition(t *testing.T, leader *Server) (dir, peerAddr string) {
 	return path, port.Addr()
 }
 
-// The join loop keeps running between a node's removal and its shutdown.
-func TestRemovedNodeDoesNotRejoin(t *testing.T) {
-	t.Parallel()
-	nodes := startNodes(t, 3, raftnode.LAN)
-	leader, removed := nodes[0], nodes[2]
-	waitFor(t, "three voters", func() bool { return (members{removed}).countVoters() == 3 })
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for j := (joiner{Server: removed}); removed.background.Err() == nil; {
-			_, _ = j.nextStep(removed.background)
-		}
-	}()
-	if err := (members{leader}).Remove(t.Context(), removed.NodeID()); err != nil {
-		t.Fatal(err)
-	}
-	<-done
-	if got := leader.node.Members(); len(got) != 2 {
-		t.Errorf("members after the removal: %v", got)
-	}
-}
-
 // The leader does not contact a removed node, so the node must detect its removal on its own.
 func TestNodeRemovedWhileOfflineStops(t *testing.T) {
 	t.Parallel()
@@ -136,9 +114,9 @@ func TestNodeRemovedWhileOfflineStops(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodes := startNodes(t, 3, raftnode.LAN)
 			leader, removed := nodes[0], nodes[2]
-			waitFor(t, "three voters", func() bool { return (members{removed}).countVoters() == 3 && removed.node.Added() })
+			waitFor(t, "three voters", func() bool { return removed.members.CountVoters() == 3 && removed.node.Added() })
 			removed.Kill()
-			if err := (members{leader}).Remove(t.Context(), removed.NodeID()); err != nil {
+			if err := leader.members.Remove(t.Context(), removed.NodeID()); err != nil {
 				t.Fatal(err)
 			}
 			config := Config{Dir: removed.config.Dir, PeerAddr: address(removed)}
@@ -165,7 +143,7 @@ func TestWrongMemberAddressIsCorrected(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, offline := nodes[0], nodes[2]
-	waitFor(t, "three voters", func() bool { return (members{offline}).countVoters() == 3 })
+	waitFor(t, "three voters", func() bool { return offline.members.CountVoters() == 3 })
 	offline.Kill()
 	if err := leader.node.Move(t.Context(), offline.NodeID(), "127.0.0.1:1"); err != nil {
 		t.Fatal(err)
@@ -182,7 +160,7 @@ func TestUncommittedRemovalIsNotReported(t *testing.T) {
 	timeout := 5 * time.Second // keeps the leader in office after it loses quorum
 	nodes := startNodes(t, 3, raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout})
 	leader, removed := nodes[0], nodes[2]
-	waitFor(t, "three voters", func() bool { return (members{nodes[1]}).countVoters() == 3 && (members{removed}).countVoters() == 3 })
+	waitFor(t, "three voters", func() bool { return nodes[1].members.CountVoters() == 3 && removed.members.CountVoters() == 3 })
 	ask := func() (*peerv1.RemovedResponse, error) {
 		return removed.peers.Client(leader.PeerAddr()).Removed(t.Context(), &peerv1.RemovedRequest{NodeId: removed.NodeID()})
 	}
@@ -221,19 +199,20 @@ func TestDisplacedMemberReturnsAtNewAddress(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, raftnode.LAN)
 	leader, dead := nodes[0], nodes[2]
-	waitFor(t, "three voters", func() bool { return (members{dead}).countVoters() == 3 })
+	waitFor(t, "three voters", func() bool { return dead.members.CountVoters() == 3 })
 	dead.Kill()
 	next := startNode(t, Config{Dir: t.TempDir(), PeerAddr: dead.PeerAddr(), Join: []string{leader.PeerAddr()}})
 	waitFor(t, "the new node is ready", next.Ready)
 	// A transfer to the dead member is rejected up front, because each attempt would block
 	// commands.
-	if _, err := (members{leader}).Transfer(t.Context(), dead.NodeID()); err == nil || !strings.Contains(err.Error(), "is unreachable") {
+	if _, err := leader.members.Transfer(t.Context(), dead.NodeID()); err == nil || !strings.Contains(err.Error(), "is unreachable") {
 		t.Errorf("transfer: %v", err)
 	}
 	returned := startNode(t, Config{Dir: dead.config.Dir, PeerAddr: ports.For(t)})
 	waitFor(t, "the member votes at its new address", func() bool {
-		self, _ := returned.self()
-		return self.Voter && self.Address == returned.PeerAddr()
+		return slices.ContainsFunc(returned.node.Members(), func(m raftnode.Member) bool {
+			return m.ID == returned.NodeID() && m.Voter && m.Address == returned.PeerAddr()
+		})
 	})
 }
 

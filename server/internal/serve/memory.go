@@ -23,7 +23,10 @@ const (
 // events alone can fill most of a busy node's heap, so only the capacity limits the table.
 const minFlaggedLimit = 200 << 20
 
-const memoryCheckInterval = 100 * time.Millisecond
+const (
+	memoryCheckInterval = 100 * time.Millisecond
+	fullCheckInterval   = time.Second
+)
 
 // watchMemory maintains the capacity and the memory-full flag. It checks less often while the flag is set, because
 // each check then forces a garbage collection.
@@ -37,7 +40,7 @@ func (s *Server) watchMemory(ctx context.Context) {
 		}
 		interval = memoryCheckInterval
 		if w.check(ctx) {
-			interval = pollInterval
+			interval = fullCheckInterval
 		}
 	}
 }

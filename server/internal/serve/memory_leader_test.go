@@ -23,7 +23,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	old := startNode(t, config)
 	config.Dir, config.Bootstrap, config.Join = t.TempDir(), false, []string{old.PeerAddr()}
 	next := startNode(t, config)
-	waitFor(t, "two voters", func() bool { return old.IsLeader() && (members{next}).countVoters() == 2 })
+	waitFor(t, "two voters", func() bool { return old.IsLeader() && next.members.CountVoters() == 2 })
 	if err := old.submit(t.Context(), &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 600_000}); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	if err := old.submit(t.Context(), &locktable.RevokeSession{Session: sessions[0].ID}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (members{old}).Transfer(t.Context(), next.NodeID()); err != nil {
+	if _, err := old.members.Transfer(t.Context(), next.NodeID()); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "the follower becomes leader", next.IsLeader)

@@ -3,9 +3,6 @@ package serve
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -124,10 +121,4 @@ func (s *Server) joinPromoted(ctx context.Context, p *promotion, opts datadir.Op
 		s.log.Info("joining the promoted standby", "epoch", p.join.Epoch, "address", p.address, "old_files", movedTo)
 	}
 	return err
-}
-
-// joinAddresses returns Config.Join, preceded by any addresses that joinPromoted saved.
-func (s *Server) joinAddresses() []string {
-	saved, _ := os.ReadFile(filepath.Join(s.config.Dir, datadir.PromotionPeersFile)) // exists only on a former standby
-	return slices.Concat(strings.Fields(string(saved)), s.config.Join)
 }

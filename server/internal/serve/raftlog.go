@@ -42,12 +42,12 @@ type leadership struct{ *Server }
 func (s leadership) Leading(term uint64) {
 	s.proposer.Leading(term)
 	s.log.Info("became leader")
-	s.pollSoon()
+	s.peers.PollSoon()
 }
 
 func (s leadership) Following() {
 	s.proposer.Following()
 	s.waiters.Following()
 	s.log.Info("no longer leader")
-	s.pollSoon()
+	s.peers.PollSoon()
 }

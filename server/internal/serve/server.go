@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
@@ -59,13 +60,13 @@ type Server struct {
 	stats                         *stats.Recorder     // nil if statistics are disabled
 	lockOrder                     *lockorder.Recorder // nil if statistics are disabled
 	history                       *history.Log        // nil if disabled
-	peers                         *peers
+	peers                         *membership.Peers
 	budget                        *admission.Budget
 	services                      *rpc.Services
 	audit                         atomic.Pointer[audit.Log] // nil until Raft opens, or if disabled
 
-	membership *membershipState
-	usage      atomic.Pointer[resourceUsage] // nil until the first sample
+	members *membership.Manager
+	usage   atomic.Pointer[resourceUsage] // nil until the first sample
 
 	standby        *standbyNode // nil unless this node is a standby
 	promotionError string       // see completePromotion
@@ -87,15 +88,13 @@ type Server struct {
 	healthHTTP                      *http.Server // nil if disabled
 	serving                         sync.WaitGroup
 	opened                          atomic.Bool // handlers may use node and services only once this is set
-	caughtUp                        atomic.Bool // the node has been ready at least once
 
-	openedSignal chan struct{}                  // closed after opened is set
-	discovery    atomic.Pointer[discoveryState] // nil unless the node is waiting for a cluster
+	openedSignal chan struct{}                        // closed after opened is set
+	discovery    atomic.Pointer[membership.Discovery] // nil if the node did not need it
 
 	background       context.Context // context of background tasks; cancelled when shutdown begins
 	cancelBackground context.CancelFunc
 	tasks            sync.WaitGroup
-	pollNow          chan struct{}
 	keysRotated      chan struct{} // wakes retireKeys
 
 	stopOnce   sync.Once
@@ -118,11 +117,9 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		log:     config.Logger,
 		started: time.Now(),
 		budget:  admission.NewBudget(config.MemoryLimit),
-		pollNow: make(chan struct{}, 1),
 		stopped: make(chan struct{}),
 		failed:  make(chan error, 1),
 
-		membership:   newMembershipState(),
 		openedSignal: make(chan struct{}),
 		keysRotated:  make(chan struct{}, 1),
 	}
@@ -168,7 +165,8 @@ func (s *Server) open(ctx context.Context) error {
 	if err = s.completePromotion(ctx); err != nil {
 		return err
 	}
-	dir, err := s.openDir(ctx, datadir.Options{Name: s.config.Name, Kind: s.config.Kind, Key: s.config.EncryptionKey})
+	opts := datadir.Options{Name: s.config.Name, Kind: s.config.Kind, Key: s.config.EncryptionKey}
+	dir, err := membership.OpenDir(ctx, s.config.Dir, opts, s.config.Rejoin, s.log)
 	if err != nil {
 		return err
 	}
@@ -181,7 +179,7 @@ func (s *Server) open(ctx context.Context) error {
 	if err := s.openTracing(dir.NodeID()); err != nil {
 		return errors.Join(err, dir.Close())
 	}
-	s.peers = newPeers(s.port)
+	s.peers = membership.NewPeers(s.port)
 	restarted := dir.ClusterID() != ""
 	if err := s.findCluster(ctx, dir); err != nil {
 		return errors.Join(err, dir.Close())
@@ -189,13 +187,7 @@ func (s *Server) open(ctx context.Context) error {
 	if err := s.openNode(dir); err != nil {
 		return err
 	}
-	if err := s.checkNotClone(ctx); err != nil || !restarted {
-		return err
-	}
-	if err := s.checkNotSuperseded(ctx); err != nil {
-		return err
-	}
-	return s.checkCluster(ctx, dir)
+	return s.members.CheckIdentity(ctx, restarted, s.failed)
 }
 
 func (s *Server) openPeerPort(dir *datadir.Dir) error {
@@ -251,6 +243,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		return err // Open has closed the directory
 	}
 	s.node, s.announcer.announce = node, node.Announce
+	s.members = s.newMembers(dir)
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
 	s.proposer.Start(raftLog{node})
@@ -262,7 +255,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Waiters:  s.waiters,
 		Watch:    s.hub,
 		Peers:    s.peers,
-		Members:  members{s},
+		Members:  s.members,
 		Observer: s.metrics,
 		Logger:   s.log,
 		Budget:   s.budget,
@@ -388,16 +381,15 @@ func (s *Server) ClusterID() string { return s.node.ClusterID() }
 func (s *Server) IsLeader() bool { return s.proposer.IsLeader() }
 
 // IsVoter reports whether the given node ID is a voter in this node's Raft configuration.
-func (s *Server) IsVoter(node string) bool { return members{s}.isVoter(node) }
+func (s *Server) IsVoter(node string) bool { return s.members.IsVoter(node) }
 
-// Ready reports whether the cluster has a working leader and this node has caught up with it; see
-// maxReadyLag.
+// Ready reports whether the cluster has a working leader and this node has caught up with it.
 func (s *Server) Ready() bool { return s.notReadyReason() == "" }
 
 // notReadyReason returns the body of a failing /readyz response, or "" if the node is ready.
 func (s *Server) notReadyReason() string {
-	if state := s.discovery.Load(); state != nil {
-		return "waiting for a cluster: " + state.waitingFor.Error()
+	if err := s.waitingForCluster(); err != nil {
+		return "waiting for a cluster: " + err.Error()
 	}
 	switch {
 	case s.background.Err() != nil:
@@ -405,30 +397,7 @@ func (s *Server) notReadyReason() string {
 	case !s.opened.Load():
 		return "node is starting"
 	}
-	leader, _ := s.node.Leader()
-	switch {
-	case leader == "":
-		return "no known leader"
-	case leader == s.node.ID():
-		if !s.proposer.IsLeader() {
-			return "leader is applying entries from earlier terms"
-		}
-		s.caughtUp.Store(true)
-		return ""
-	}
-	maxLag := int64(0)
-	if s.caughtUp.Load() {
-		maxLag = maxReadyLag
-	}
-	known, _ := s.peers.get(leader)
-	reason := known.notReadyReason(s.node.AppliedIndex(), maxLag)
-	if reason == "" && !s.caughtUp.Load() && s.awaitsPromotion(known) {
-		return "waiting to be confirmed as a voter or spare"
-	}
-	if reason == "" {
-		s.caughtUp.Store(true)
-	}
-	return reason
+	return s.members.NotReadyReason()
 }
 
 // metricsState samples the node's state for a metrics scrape.
@@ -453,7 +422,9 @@ func (s *Server) metricsState() metrics.State {
 		ProposerRateLimited: p.RateLimited,
 		RequestsShed:        s.budget.Stats().Shed,
 	}
-	s.sampleCluster(&out)
+	out.ClusterID, out.Ready = s.node.ClusterID(), s.Ready()
+	out.CommitIndex, _ = s.node.LogIndexes()
+	s.members.Sample(&out)
 	s.sampleResources(&out)
 	out.DataKeys, out.DataKeyAge = s.encryptionMetrics()
 	s.node.View(func(t *locktable.Table) {

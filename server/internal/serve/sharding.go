@@ -52,7 +52,7 @@ func (s *sharding) Audit(ctx context.Context, principal, action, target string, 
 }
 
 func (s *sharding) Leader(addr string) directoryv1connect.LeaderServiceClient {
-	return directoryv1connect.NewLeaderServiceClient(s.server.peers.pooled, "http://"+addr)
+	return directoryv1connect.NewLeaderServiceClient(s.server.peers.PooledHTTP(), "http://"+addr)
 }
 
 // clientProposer returns the proposer for the commands and read barriers of clients.

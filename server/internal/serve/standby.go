@@ -13,6 +13,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -54,7 +55,7 @@ func (s *Server) measureLag(ctx context.Context) {
 	for s.standby != nil {
 		if id, address := s.node.Leader(); id != "" {
 			start := time.Now()
-			leader, err := s.describePeer(ctx, s.peers.Client(s.port.AddressOf(id, address)))
+			leader, err := s.members.DescribeMember(ctx, raftnode.Member{ID: id, Address: address})
 			leads := err == nil && leader.GetLeaderId() == leader.GetNodeId() && !leader.GetTakingOver()
 			if leads && s.node.WaitApplied(ctx, leader.GetAppliedIndex()) == nil {
 				s.standby.currentAt.Store(&start)
@@ -91,7 +92,7 @@ func (s *Server) standbyLagSeconds() float64 {
 func (n *standbyNode) Promote(ctx context.Context, req *v1.PromoteStandbyRequest, principal string) (*v1.PromoteStandbyResponse, error) {
 	for i, node := range req.GetExclude() {
 		// The ID of a former member is valid too, because a standby may still have a vote for it.
-		id, err := resolveNode(n.Standbys(), node)
+		id, err := membership.ResolveNode(n.Standbys(), node)
 		if err != nil || datadir.KindOf(id) != datadir.Standby {
 			return nil, standby.Refuse("`holdfast cluster status` lists the node IDs", "exclude: %s does not identify one standby", node)
 		}
@@ -105,7 +106,7 @@ func (n *standbyNode) Standbys() []raftnode.Member {
 }
 
 func (n *standbyNode) Client(m raftnode.Member) peerv1connect.PromotionServiceClient {
-	return peerv1connect.NewPromotionServiceClient(n.server.peers.unpooled, "http://"+n.server.port.AddressOf(m.ID, m.Address),
+	return peerv1connect.NewPromotionServiceClient(n.server.peers.UnpooledHTTP(), "http://"+n.server.port.AddressOf(m.ID, m.Address),
 		connect.WithAcceptCompression("gzip", nil, nil))
 }
 
@@ -115,10 +116,9 @@ func (n *standbyNode) LastIndex() uint64 {
 }
 
 func (n *standbyNode) PrimaryAlive(ctx context.Context) bool {
-	n.server.poll(ctx)
-	reachable, voters := members{n.server}.countReachable("", 0)
+	quorum := n.server.members.QuorumResponds(ctx)
 	leader, _ := n.server.node.Leader()
-	return leader != "" || 2*reachable > voters
+	return leader != "" || quorum
 }
 
 func (n *standbyNode) Preview() *v1.PromoteStandbyResponse {

@@ -33,7 +33,7 @@ func (s *Server) stop(ctx context.Context, cause error) {
 
 // transferLeadership does nothing unless this node is the leader and there is another voter.
 func (s *Server) transferLeadership(ctx context.Context) {
-	if !s.proposer.IsLeader() || (members{s}).countVoters() < 2 {
+	if !s.proposer.IsLeader() || s.members.CountVoters() < 2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
@@ -115,7 +115,7 @@ func (s *Server) close(err error) {
 	s.serving.Wait()
 	s.tasks.Wait()
 	if s.peers != nil {
-		s.peers.close()
+		s.peers.Close()
 	}
 	err = cmp.Or(err, s.closeConsumers())
 	s.closeTracing()

@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"internal/cluster/doctor"},
 	{"internal/serve"},
 	{"internal/config", "console"},
-	{"internal/cluster/directory"},
+	{"internal/cluster/directory", "internal/cluster/membership"},
 	{"internal/rpc"},
 	{"internal/cluster/backup"},
 	{"internal/telemetry/tracing"},

@@ -243,19 +243,6 @@ func (r *Repository) timelines(ctx context.Context) ([]Timeline, error) {
 	return found, err
 }
 
-// FindCluster returns the ID of a cluster that has a base backup in the store at location, or "".
-func FindCluster(ctx context.Context, location store.Location, openS3 store.OpenS3) (string, error) {
-	s, err := location.Open(ctx, openS3)
-	if err != nil {
-		return "", err
-	}
-	found, err := (&Repository{store: s, root: location}).findTimelines(ctx)
-	if len(found) == 0 {
-		return "", err
-	}
-	return found[0].ClusterID, nil
-}
-
 // List describes a store from the names of its objects. It returns an error if there is no backup.
 func (r *Repository) List(ctx context.Context) ([]Timeline, error) {
 	timelines, err := r.timelines(ctx)

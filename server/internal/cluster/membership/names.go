@@ -1,16 +1,15 @@
-package serve
+package membership
 
 import (
 	"fmt"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 )
 
-// resolveNode returns the ID of the member with the given ID or name. Anything else is returned
+// ResolveNode returns the ID of the member with the given ID or name. Anything else is returned
 // unchanged, for the caller to reject.
-func resolveNode(members []raftnode.Member, node string) (string, error) {
+func ResolveNode(members []raftnode.Member, node string) (string, error) {
 	var named []string
 	for _, m := range members {
 		if m.ID == node {
@@ -26,6 +25,6 @@ func resolveNode(members []raftnode.Member, node string) (string, error) {
 	case 1:
 		return named[0], nil
 	}
-	return "", rpc.InvalidFieldError("node_id", fmt.Sprintf("%d members are named %s", len(named), node),
+	return "", invalidFieldError("node_id", fmt.Sprintf("%d members are named %s", len(named), node),
 		"use one of their IDs: "+strings.Join(named, ", "))
 }

@@ -1,4 +1,4 @@
-package serve
+package membership
 
 import (
 	"context"
@@ -23,47 +23,29 @@ func incarnationOf(node *peerv1.DescribeResponse) datadir.Incarnation {
 	return datadir.Incarnation{ClusterID: node.GetClusterId(), Epoch: node.GetEpoch(), RecoveryID: node.GetRecoveryId()}
 }
 
-// onForeignPeer is called when this node has dialed a node of another cluster or incarnation.
-func (s *Server) onForeignPeer(dir *datadir.Dir, peer *peerport.HandshakeError) {
+// CheckIncarnation must be called when this node has dialed a node of another cluster or incarnation. If
+// that incarnation supersedes this one, it marks dir and returns the error with which the node must stop.
+func CheckIncarnation(dir *datadir.Dir, peer *peerport.HandshakeError) error {
 	ours, theirs := datadir.ParseIncarnation(peer.Ours), datadir.ParseIncarnation(peer.Theirs)
 	if !theirs.Supersedes(ours) {
-		return
-	}
-	if datadir.KindOf(dir.NodeID()) == datadir.Standby && theirs.IsPromotionOf(ours) {
-		s.fail(&promotion{join: theirs, address: peer.Addr})
-		return
+		return nil
 	}
 	evidence := fmt.Sprintf("node %s at %s is in epoch %d, and this node is in epoch %d", peer.Node, peer.Addr, theirs.Epoch, ours.Epoch)
 	if theirs.Epoch == ours.Epoch {
 		evidence = fmt.Sprintf("node %s at %s comes from a separate recovery to epoch %d", peer.Node, peer.Addr, theirs.Epoch)
 	}
-	s.fail(dir.MarkSuperseded(evidence))
+	return dir.MarkSuperseded(evidence)
 }
 
 // checkNotSuperseded looks for a later incarnation before a restarted node serves clients.
-func (s *Server) checkNotSuperseded(ctx context.Context) error {
-	accepted := s.greet(ctx, slices.Concat(s.config.Join, s.memberAddresses()))
+func (m *Manager) checkNotSuperseded(ctx context.Context, fatal <-chan error) error {
+	accepted := m.greet(ctx, slices.Concat(m.config.Join, m.memberAddresses()))
 	select {
-	case err := <-s.failed:
+	case err := <-fatal:
 		return err
 	default:
-		return s.checkNoCopies(ctx, accepted)
+		return m.checkNoCopies(ctx, accepted)
 	}
-}
-
-// checkNoCopies fails if this node is the only member, and a copy of it runs at one of the addresses. Copies
-// of a recovered directory each record their own address, so checkNotClone does not find them. The calls
-// are sequential, because one that reaches this node would hide the result of another.
-func (s *Server) checkNoCopies(ctx context.Context, addresses []string) error {
-	if len(s.memberAddresses()) > 0 {
-		return nil
-	}
-	for _, address := range addresses {
-		if s.port.HasCloneAt(ctx, address) {
-			return s.cloneError(address)
-		}
-	}
-	return nil
 }
 
 // watchIncarnations keeps looking for a later incarnation in Config.Join while this node is the only
@@ -72,25 +54,24 @@ func (s *Server) checkNoCopies(ctx context.Context, addresses []string) error {
 //
 // A promoted standby keeps dialing while it has its old flags. Config.Join then lists the old primary,
 // whose nodes must not bootstrap if they return without their data; see bootstrapGuard.
-func (s *Server) watchIncarnations(ctx context.Context) {
-	promoted := s.config.Kind == datadir.Standby && s.Kind() == datadir.Regular
+func (m *Manager) watchIncarnations(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return
 		}
-		if promoted || len(s.memberAddresses()) == 0 {
-			if err := s.checkNoCopies(ctx, s.greet(ctx, s.config.Join)); err != nil {
-				s.fail(err)
+		if m.config.Promoted || len(m.memberAddresses()) == 0 {
+			if err := m.checkNoCopies(ctx, m.greet(ctx, m.config.Join)); err != nil {
+				m.config.OnFatal(err)
 			}
 		}
 	}
 }
 
 // greet performs a handshake with every address, for at most pollTimeout, and returns those that accept it.
-// The port reports mismatches to onForeignPeer.
-func (s *Server) greet(ctx context.Context, addresses []string) (accepted []string) {
+// The port reports mismatches; see CheckIncarnation.
+func (m *Manager) greet(ctx context.Context, addresses []string) (accepted []string) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -99,7 +80,7 @@ func (s *Server) greet(ctx context.Context, addresses []string) (accepted []stri
 		wg.Go(func() {
 			for _, address := range resolve(ctx, entry) {
 				wg.Go(func() {
-					if conn, err := s.port.DialContext(ctx, "tcp", address); err == nil {
+					if conn, err := m.port.DialContext(ctx, "tcp", address); err == nil {
 						_ = conn.Close()
 						mu.Lock()
 						defer mu.Unlock()

@@ -1,4 +1,4 @@
-package serve
+package membership
 
 import (
 	"testing"
@@ -9,11 +9,11 @@ import (
 func TestResolveNode(t *testing.T) {
 	members := []raftnode.Member{{ID: "db-1-aa"}, {ID: "twin-bb"}, {ID: "twin-cc"}, {ID: "plain"}}
 	for node, want := range map[string]string{"db-1": "db-1-aa", "twin-cc": "twin-cc", "db": "db", "": ""} {
-		if got, err := resolveNode(members, node); got != want || err != nil {
+		if got, err := ResolveNode(members, node); got != want || err != nil {
 			t.Errorf("%q: got %q, %v; want %q", node, got, err, want)
 		}
 	}
-	if got, err := resolveNode(members, "twin"); err == nil {
+	if got, err := ResolveNode(members, "twin"); err == nil {
 		t.Errorf("an ambiguous name resolved to %q", got)
 	}
 }

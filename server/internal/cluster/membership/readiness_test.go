@@ -1,12 +1,9 @@
-package serve
+package membership
 
 import (
-	"context"
 	"testing"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
 // After a full restart, the new leader can take seconds to apply its log. Its followers must not
@@ -31,36 +28,6 @@ func TestFollowerReadiness(t *testing.T) {
 	} {
 		if reason := test.leader.notReadyReason(applied, test.maxLag); reason != test.reason {
 			t.Errorf("%s: %q, want %q", name, reason, test.reason)
-		}
-	}
-}
-
-// Otherwise a client could make a healthy follower fail /readyz by cancelling GetStatus.
-func TestCancelledPollKeepsMembersReachable(t *testing.T) {
-	t.Parallel()
-	nodes := startNodes(t, 2, raftnode.LAN)
-	leader, follower := nodes[0].NodeID(), nodes[1]
-	waitFor(t, "the follower is ready", follower.Ready)
-	follower.cancelBackground() // stop background polls
-	follower.tasks.Wait()
-	follower.peers.recordPoll(leader, &peerv1.DescribeResponse{NodeId: leader}, nil)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	members{follower}.Status(ctx, &v1.GetStatusResponse{Stamp: &v1.Stamp{}})
-	if known, _ := follower.peers.get(leader); !known.reachable {
-		t.Error("leader was marked unreachable")
-	}
-}
-
-// HF-10.5: a diverged node that also responds at another member's address could otherwise outvote a
-// correct node.
-func TestFetchHashesRejectsWrongNode(t *testing.T) {
-	t.Parallel()
-	nodes := startNodes(t, 2, raftnode.LAN)
-	for id, wantOK := range map[string]bool{nodes[1].NodeID(): true, "n-elsewhere": false} {
-		_, err := nodes[0].fetchHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].PeerAddr()})
-		if (err == nil) != wantOK {
-			t.Errorf("%s: %v", id, err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package serve
+package membership
 
 import (
 	"context"
@@ -14,14 +14,17 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
-// peers holds RPC clients for other nodes and the results of polling them. It is safe for
+// Peers holds RPC clients for other nodes and the results of polling them. It is safe for
 // concurrent use.
-type peers struct {
+type Peers struct {
+	port     *peerport.Port
 	pooled   *http.Client
 	unpooled *http.Client
+	pollNow  chan struct{} // wakes Manager.pollMembers
 
 	mu         sync.RWMutex
 	clients    map[string]peerv1connect.PeerServiceClient // by peer address
@@ -35,22 +38,8 @@ type peer struct {
 	reachable bool // the last poll succeeded
 }
 
-// notReadyReason returns why a follower of leader p is not ready, or "" if it is. The follower's
-// applied index may be at most maxLag entries behind the leader's.
-func (p peer) notReadyReason(applied uint64, maxLag int64) string {
-	behind := int64(p.GetAppliedIndex()) - int64(applied)
-	switch {
-	case !p.reachable:
-		return "leader is not responding"
-	case p.GetTakingOver():
-		return "leader is applying entries from earlier terms"
-	case behind > maxLag:
-		return fmt.Sprintf("applied index is %d behind the leader", behind)
-	}
-	return ""
-}
-
-func newPeers(port *peerport.Port) *peers {
+// NewPeers returns Peers whose clients dial through port.
+func NewPeers(port *peerport.Port) *Peers {
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{
@@ -72,16 +61,18 @@ func newPeers(port *peerport.Port) *peers {
 	}
 	noKeepAlive := transport.Clone()
 	noKeepAlive.DisableKeepAlives = true
-	return &peers{
+	return &Peers{
+		port:     port,
 		pooled:   &http.Client{Transport: transport},
 		unpooled: &http.Client{Transport: noKeepAlive},
+		pollNow:  make(chan struct{}, 1),
 		clients:  make(map[string]peerv1connect.PeerServiceClient),
 		known:    make(map[string]peer),
 	}
 }
 
 // Client returns a pooled client for the peer service at addr.
-func (p *peers) Client(addr string) peerv1connect.PeerServiceClient {
+func (p *Peers) Client(addr string) peerv1connect.PeerServiceClient {
 	p.mu.RLock()
 	c := p.clients[addr]
 	p.mu.RUnlock()
@@ -97,15 +88,40 @@ func (p *peers) Client(addr string) peerv1connect.PeerServiceClient {
 	return p.clients[addr]
 }
 
+// MemberClient returns a pooled client for the peer service of a member, at its last known address.
+func (p *Peers) MemberClient(member raftnode.Member) peerv1connect.PeerServiceClient {
+	return p.Client(p.Address(member))
+}
+
+// Address returns the last known address of a member, which may be newer than the configured one.
+func (p *Peers) Address(member raftnode.Member) string {
+	return p.port.AddressOf(member.ID, member.Address)
+}
+
+// PooledHTTP returns the HTTP client behind Client, for the other services on the peer port.
+func (p *Peers) PooledHTTP() connect.HTTPClient { return p.pooled }
+
+// UnpooledHTTP is like PooledHTTP, but its client dials for every call.
+func (p *Peers) UnpooledHTTP() connect.HTTPClient { return p.unpooled }
+
+// PollSoon makes the Manager poll the members without waiting for its interval. It does not block, and
+// may be called before the Manager exists.
+func (p *Peers) PollSoon() {
+	select {
+	case p.pollNow <- struct{}{}:
+	default:
+	}
+}
+
 // ClientURL returns a node's advertised client URL, or "" if it is unknown.
-func (p *peers) ClientURL(nodeID string) string {
+func (p *Peers) ClientURL(nodeID string) string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.known[nodeID].GetClientUrl()
 }
 
 // get returns the result of the last poll of a member.
-func (p *peers) get(nodeID string) (peer, bool) {
+func (p *Peers) get(nodeID string) (peer, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	known, ok := p.known[nodeID]
@@ -114,7 +130,7 @@ func (p *peers) get(nodeID string) (peer, bool) {
 
 // unpooledClient returns a client that dials for every call. A pooled connection would keep
 // reaching the same node after the address has started to route to another.
-func (p *peers) unpooledClient(addr string) peerv1connect.PeerServiceClient {
+func (p *Peers) unpooledClient(addr string) peerv1connect.PeerServiceClient {
 	return peerv1connect.NewPeerServiceClient(p.unpooled, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
 }
 
@@ -129,7 +145,7 @@ const maxNonMembers = 8
 
 // addNonMember records the address of a node that is not in the local Raft configuration. Describe
 // passes it on, so that members can find each other through a node whose configuration is stale.
-func (p *peers) addNonMember(addr string) {
+func (p *Peers) addNonMember(addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !slices.Contains(p.nonMembers, addr) {
@@ -137,14 +153,14 @@ func (p *peers) addNonMember(addr string) {
 	}
 }
 
-func (p *peers) nonMemberAddresses() []string {
+func (p *Peers) nonMemberAddresses() []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return slices.Clone(p.nonMembers)
 }
 
 // recordPoll stores a poll result. After a failure, it keeps the previous response.
-func (p *peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, err error) {
+func (p *Peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil || resp.GetNodeId() != nodeID {
@@ -157,7 +173,7 @@ func (p *peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, err err
 }
 
 // prune deletes the poll results and clients of former members.
-func (p *peers) prune(isMember func(nodeID string) bool) {
+func (p *Peers) prune(isMember func(nodeID string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id := range p.known {
@@ -168,4 +184,16 @@ func (p *peers) prune(isMember func(nodeID string) bool) {
 	}
 }
 
-func (p *peers) close() { p.pooled.CloseIdleConnections() }
+// Close closes the idle connections.
+func (p *Peers) Close() { p.pooled.CloseIdleConnections() }
+
+// probe checks, over a new connection, that the given node responds at peerAddr.
+func (p *Peers) probe(ctx context.Context, nodeID, peerAddr string) (*peerv1.DescribeResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	resp, err := p.unpooledClient(peerAddr).Describe(ctx, &peerv1.DescribeRequest{})
+	if err == nil && resp.GetNodeId() != nodeID {
+		return nil, fmt.Errorf("address belongs to node %s", resp.GetNodeId())
+	}
+	return resp, err
+}

@@ -1,23 +1,30 @@
-package serve
+package membership
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // A node without state finds its cluster by discovery (HF-10.9, ADR 38). In each round, it calls
-// Describe on every address in Config.Join. If any node belongs to a cluster, this node joins that
+// Describe on every address in --join. If any node belongs to a cluster, this node joins that
 // cluster. Otherwise, with BootstrapExpect = N, the node with the lowest ID bootstraps a cluster of
 // N voters once all N report that they have no state and see the same N nodes.
 
@@ -27,6 +34,76 @@ const (
 	resolveTimeout       = 10 * time.Second
 )
 
+// DiscoveryConfig holds the dependencies and settings of a node that has not opened Raft yet. Only the
+// bootstrap settings are optional.
+type DiscoveryConfig struct {
+	Dir   *datadir.Dir
+	Port  *peerport.Port
+	Peers *Peers
+	// Join lists the host:port peer addresses in --join, and LookupHost resolves their names.
+	Join       []string
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// BootstrapExpect is the number of nodes that create a cluster together, or 0 to only join one.
+	BootstrapExpect int
+	// BootstrapWait is how long the node listens for an existing cluster before it creates one.
+	BootstrapWait time.Duration
+	// CheckStoreUnused returns an error if the backup store has backups of an earlier cluster.
+	CheckStoreUnused func(context.Context) error
+	Logger           *slog.Logger
+}
+
+// Discovery finds or bootstraps the cluster of a node without state. It is also the peer service of
+// that node, of which it implements only Describe. It is safe for concurrent use.
+type Discovery struct {
+	peerv1connect.UnimplementedPeerServiceHandler
+
+	config DiscoveryConfig
+	nodeID string
+	state  atomic.Pointer[discoveryState] // nil once the node has chosen a cluster
+}
+
+// discoveryState is the outcome of the last round. It is immutable once published.
+type discoveryState struct {
+	candidates []string // see survey.candidates
+	waitingFor error
+}
+
+// NewDiscovery returns a Discovery that contacts no node until Run is called. The caller must serve it on
+// the peer port first, because the other nodes ask for this one's confirmation.
+func NewDiscovery(config DiscoveryConfig) *Discovery {
+	d := &Discovery{config: config, nodeID: config.Dir.NodeID()}
+	d.state.Store(&discoveryState{waitingFor: errors.New("contacting the nodes in --join")})
+	return d
+}
+
+// WaitingFor returns the reason why the node has no cluster, or nil once it has chosen one.
+func (d *Discovery) WaitingFor() error {
+	if state := d.state.Load(); state != nil {
+		return state.waitingFor
+	}
+	return nil
+}
+
+// Describe implements PeerService. It reports that this node has no state.
+func (d *Discovery) Describe(context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
+	state := d.state.Load()
+	if state == nil {
+		return nil, connect.NewError(connect.CodeUnavailable, errors.New("node is starting"))
+	}
+	return d.describe(state), nil
+}
+
+func (d *Discovery) describe(state *discoveryState) *peerv1.DescribeResponse {
+	return &peerv1.DescribeResponse{
+		NodeId:          d.nodeID,
+		PeerAddress:     d.config.Port.Addr(),
+		BootstrapExpect: uint32(d.config.BootstrapExpect),
+		CandidateIds:    state.candidates,
+
+		SemanticsVersionMax: locktable.MaxSemanticsVersion,
+	}
+}
+
 // survey is the result of one round of discovery.
 type survey struct {
 	nodes       map[string]*peerv1.DescribeResponse // by node ID, including this node
@@ -34,35 +111,32 @@ type survey struct {
 	objection   error                               // see bootstrapGuard
 }
 
-// discover blocks until dir belongs to a cluster or ctx is done.
-func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
-	state := discoveryState{nodeID: dir.NodeID(), waitingFor: errors.New("contacting the nodes in --join")}
-	s.discovery.Store(new(state))
-	s.serveDuringDiscovery()
-	guard := bootstrapGuard{contactedBy: s.port.ContactedBy(), listenUntil: time.Now().Add(s.config.BootstrapWait)}
-	checkStore := sync.OnceValue(func() error { return s.checkStoreUnused(ctx) })
+// Run blocks until the data directory belongs to a cluster or ctx is done. It must be called only once.
+func (d *Discovery) Run(ctx context.Context) error {
+	started := time.Now()
+	guard := bootstrapGuard{contactedBy: d.config.Port.ContactedBy(), listenUntil: started.Add(d.config.BootstrapWait)}
+	checkStore := sync.OnceValue(func() error { return d.config.CheckStoreUnused(ctx) })
 	logged := ""
 	for interval := initialJoinBackoff; ; interval = min(2*interval, maxDiscoveryInterval) {
-		found := s.survey(ctx, s.describeStateless(&state))
+		found := d.survey(ctx, d.describe(d.state.Load()))
 		if ctx.Err() != nil {
-			return &JoinError{state.waitingFor}
+			return &JoinError{d.WaitingFor()}
 		}
 		found.objection = guard.objection()
-		persist, err := s.decide(ctx, dir, found, checkStore)
+		persist, err := d.decide(ctx, found, checkStore)
 		if err == nil {
-			s.discovery.Store(nil) // stop reporting "no state" before writing state
+			d.state.Store(nil) // stop reporting "no state" before writing state
 			if err := persist(); err != nil {
 				return err
 			}
-			s.port.SetClusterID(dir.Incarnation().String())
+			d.config.Port.SetClusterID(d.config.Dir.Incarnation().String())
 			return nil
 		}
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; ")) // errors.Join separates with newlines
-		state.waitingFor, state.candidates = err, found.candidates()
-		s.discovery.Store(new(state))
-		if time.Since(s.started) > discoveryWarnAfter && err.Error() != logged {
+		d.state.Store(&discoveryState{candidates: found.candidates(), waitingFor: err})
+		if time.Since(started) > discoveryWarnAfter && err.Error() != logged {
 			logged = err.Error()
-			s.log.Warn("waiting for a cluster", "reason", err)
+			d.config.Logger.Warn("waiting for a cluster", "reason", err)
 		}
 		select {
 		case <-time.After(interval):
@@ -73,22 +147,23 @@ func (s *Server) discover(ctx context.Context, dir *datadir.Dir) error {
 }
 
 // decide returns a function that persists this node's cluster, or the reason to keep waiting.
-func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey, checkStore func() error) (persist func() error, waitReason error) {
+func (d *Discovery) decide(ctx context.Context, found survey, checkStore func() error) (persist func() error, waitReason error) {
+	dir := d.config.Dir
 	clusterID, initial, err := found.existingCluster()
 	if err != nil {
 		return nil, err
 	}
 	if clusterID != "" {
-		s.log.Info("joining cluster", "cluster", clusterID)
+		d.config.Logger.Info("joining cluster", "cluster", clusterID)
 		if slices.ContainsFunc(initial, func(f datadir.InitialMember) bool { return f.ID == dir.NodeID() }) {
 			return func() error { return dir.BootstrapWith(clusterID, initial) }, nil
 		}
 		return func() error { return dir.Join(clusterID) }, nil
 	}
-	if s.config.BootstrapExpect == 0 {
+	if d.config.BootstrapExpect == 0 {
 		return nil, errors.Join(errors.New("no cluster member is reachable at the addresses in --join"), found.unreachable)
 	}
-	if initial, err = found.initialMembers(s.config.BootstrapExpect); err != nil {
+	if initial, err = found.initialMembers(d.config.BootstrapExpect); err != nil {
 		return nil, err
 	}
 	if first := initial[0]; first.ID != dir.NodeID() {
@@ -98,12 +173,12 @@ func (s *Server) decide(ctx context.Context, dir *datadir.Dir, found survey, che
 		return nil, fmt.Errorf("%w; %s", err, usedStoreHint)
 	}
 	for _, f := range initial[1:] {
-		if _, err := (members{s}).probe(ctx, f.ID, f.Address); err != nil {
+		if _, err := d.config.Peers.probe(ctx, f.ID, f.Address); err != nil {
 			return nil, fmt.Errorf("node %s is not reachable at %s; check its --advertise: %w", f.ID, f.Address, err)
 		}
 	}
 	clusterID = datadir.NewClusterID()
-	s.log.Info("bootstrapping cluster", "cluster", clusterID, "voters", initial)
+	d.config.Logger.Info("bootstrapping cluster", "cluster", clusterID, "voters", initial)
 	return func() error { return dir.BootstrapWith(clusterID, initial) }, nil
 }
 
@@ -173,13 +248,13 @@ func (v survey) initialMembers(expect int) ([]datadir.InitialMember, error) {
 	return initial, nil
 }
 
-// survey calls Describe on all addresses in Config.Join concurrently.
-func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) survey {
-	nodes := make([][]*peerv1.DescribeResponse, len(s.config.Join))
-	errs := make([]error, len(s.config.Join))
+// survey calls Describe on all addresses in --join concurrently.
+func (d *Discovery) survey(ctx context.Context, self *peerv1.DescribeResponse) survey {
+	nodes := make([][]*peerv1.DescribeResponse, len(d.config.Join))
+	errs := make([]error, len(d.config.Join))
 	var wg sync.WaitGroup
-	for i, address := range s.config.Join {
-		wg.Go(func() { nodes[i], errs[i] = s.describeAll(ctx, address) })
+	for i, address := range d.config.Join {
+		wg.Go(func() { nodes[i], errs[i] = d.describeAll(ctx, address) })
 	}
 	wg.Wait()
 	found := survey{nodes: map[string]*peerv1.DescribeResponse{self.GetNodeId(): self}, unreachable: errors.Join(errs...)}
@@ -198,11 +273,11 @@ func (s *Server) survey(ctx context.Context, self *peerv1.DescribeResponse) surv
 // describeAll calls Describe on every IP address of host:port. Failed calls leave a nil response.
 // It returns an error unless all IPv4 or all IPv6 addresses responded, since nodes often listen on
 // only one address family.
-func (s *Server) describeAll(ctx context.Context, address string) ([]*peerv1.DescribeResponse, error) {
-	host, port, _ := net.SplitHostPort(address) // checked by Config.validate
+func (d *Discovery) describeAll(ctx context.Context, address string) ([]*peerv1.DescribeResponse, error) {
+	host, port, _ := net.SplitHostPort(address) // the caller has validated it
 	lookup, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	ips, err := s.config.lookupHost(lookup, host)
+	ips, err := d.config.LookupHost(lookup, host)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +289,7 @@ func (s *Server) describeAll(ctx context.Context, address string) ([]*peerv1.Des
 	for i, ip := range ips {
 		wg.Go(func() {
 			// A pooled connection would outlive the handshake's check of the cluster ID.
-			nodes[i], errs[i] = s.peers.unpooledClient(net.JoinHostPort(ip, port)).Describe(ctx, &peerv1.DescribeRequest{})
+			nodes[i], errs[i] = d.config.Peers.unpooledClient(net.JoinHostPort(ip, port)).Describe(ctx, &peerv1.DescribeRequest{})
 		})
 	}
 	wg.Wait()

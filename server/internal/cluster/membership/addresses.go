@@ -1,8 +1,7 @@
-package serve
+package membership
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -19,68 +18,49 @@ import (
 // their current addresses in every Describe call, and dial those in preference to the configured
 // ones (HF-10.8, ADR 25).
 
-// checkNotClone fails if another process with this node's ID is running at its address in the Raft
-// configuration. The two would share one vote, and each would lack entries that the other
-// acknowledged. The check also runs if the address is unchanged, because a cloned machine may
-// advertise the original's address.
-func (s *Server) checkNotClone(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	self, isMember := s.self()
-	if !isMember || !s.port.HasCloneAt(ctx, self.Address) {
-		return nil
-	}
-	return s.cloneError(self.Address)
-}
-
-func (s *Server) cloneError(address string) error {
-	return &ConfigError{fmt.Sprintf("data directory %s is a copy: node %s is already running at %s", s.config.Dir, s.node.ID(), address),
-		"to add a node, start it with an empty data directory and --join"}
-}
-
 // describePeer calls Describe on a node and records the address that it reports.
-func (s *Server) describePeer(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
-	resp, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: s.node.ID(), PeerAddress: s.port.Addr()})
-	s.learnAddress(resp.GetNodeId(), resp.GetPeerAddress())
+func (m *Manager) describePeer(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
+	resp, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: m.node.ID(), PeerAddress: m.port.Addr()})
+	m.learnAddress(resp.GetNodeId(), resp.GetPeerAddress())
 	return resp, err
 }
 
 // learnAddress records the address that a node reported for itself.
-func (s *Server) learnAddress(nodeID, address string) {
-	if address == "" || nodeID == s.node.ID() {
+func (m *Manager) learnAddress(nodeID, address string) {
+	if address == "" || nodeID == m.node.ID() {
 		return
 	}
-	known, _ := s.peers.get(nodeID)
-	members := s.node.Members()
-	switch i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == nodeID }); {
+	known, _ := m.peers.get(nodeID)
+	members := m.node.Members()
+	switch i := slices.IndexFunc(members, func(member raftnode.Member) bool { return member.ID == nodeID }); {
 	case i < 0: // the node may have joined while this one was offline
-		s.peers.addNonMember(address)
+		m.peers.addNonMember(address)
 	case known.reachable: // possibly a clone; keep the old address until a poll fails
-	case address != s.port.AddressOf(nodeID, members[i].Address):
-		s.log.Info("member address changed", "member", nodeID, "address", address)
-		s.port.SetAddress(nodeID, address)
-		s.pollSoon()
+	case address != m.port.AddressOf(nodeID, members[i].Address):
+		m.log.Info("member address changed", "member", nodeID, "address", address)
+		m.port.SetAddress(nodeID, address)
+		m.peers.PollSoon()
 	}
 }
 
 // memberAddresses returns the last known addresses of the other members.
-func (s *Server) memberAddresses() (addrs []string) {
-	for _, m := range s.node.Members() {
-		if m.ID != s.node.ID() {
-			addrs = append(addrs, s.port.AddressOf(m.ID, m.Address))
+func (m *Manager) memberAddresses() (addrs []string) {
+	for _, member := range m.node.Members() {
+		if member.ID != m.node.ID() {
+			addrs = append(addrs, m.peers.Address(member))
 		}
 	}
 	return addrs
 }
 
 // searchMembers periodically looks for unreachable members at other addresses.
-func (s *Server) searchMembers(ctx context.Context) {
+func (m *Manager) searchMembers(ctx context.Context) {
 	for {
 		var wg sync.WaitGroup
-		for _, candidate := range s.searchAddresses() {
+		for _, candidate := range m.searchAddresses() {
 			wg.Go(func() {
 				for _, address := range resolve(ctx, candidate) {
-					wg.Go(func() { _, _ = s.describePeer(ctx, s.peers.unpooledClient(address)) }) // records the address
+					wg.Go(func() { _, _ = m.describePeer(ctx, m.peers.unpooledClient(address)) }) // records the address
 				}
 			})
 		}
@@ -96,20 +76,20 @@ func (s *Server) searchMembers(ctx context.Context) {
 // searchAddresses returns the addresses at which an unreachable member might be found: those in
 // Config.Join, in the Raft configuration and known to other members, minus those that poll covers.
 // It returns nil if all members are reachable.
-func (s *Server) searchAddresses() []string {
-	candidates, missing := slices.Clone(s.config.Join), false
-	for _, m := range s.node.Members() {
-		candidates = append(candidates, m.Address) // including our old address, which another node may have now
-		if known, _ := s.peers.get(m.ID); known.reachable {
+func (m *Manager) searchAddresses() []string {
+	candidates, missing := slices.Clone(m.config.Join), false
+	for _, member := range m.node.Members() {
+		candidates = append(candidates, member.Address) // including our old address, which another node may have now
+		if known, _ := m.peers.get(member.ID); known.reachable {
 			candidates = append(candidates, known.GetMemberAddresses()...)
-		} else if m.ID != s.node.ID() {
+		} else if member.ID != m.node.ID() {
 			missing = true
 		}
 	}
 	if !missing {
 		return nil
 	}
-	polled := append(s.memberAddresses(), s.port.Addr())
+	polled := append(m.memberAddresses(), m.port.Addr())
 	candidates = slices.DeleteFunc(candidates, peerport.IsPlaceholder)
 	slices.Sort(candidates)
 	return slices.DeleteFunc(slices.Compact(candidates), func(candidate string) bool { return slices.Contains(polled, candidate) })
