@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -121,7 +122,7 @@ type Config struct {
 	Logger *slog.Logger
 
 	// promotion is set by Promoted.
-	promotion *promotion
+	promotion *standby.Promotion
 	// network carries the traffic of all ports; tests replace it.
 	network peerport.Network
 	// lookupHost resolves the names in Join during discovery; tests replace it.

@@ -39,7 +39,7 @@ func (s *Server) sampleUsage(ctx context.Context) {
 
 // report implements membership.Config.Report.
 func (s *Server) report() membership.Report {
-	report := membership.Report{Health: s.health(), Backup: &v1.BackupStatus{}, Standby: s.standbyStatus()}
+	report := membership.Report{Health: s.health(), Backup: &v1.BackupStatus{}, Standby: s.standby.Status()}
 	if s.backups != nil {
 		report.Backup = s.backups.Status()
 	}

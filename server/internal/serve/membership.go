@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
@@ -100,9 +101,8 @@ func (s *Server) newMembers(dir *datadir.Dir) *membership.Manager {
 
 // onForeignPeer is called when this node has dialed a node of another cluster or incarnation.
 func (s *Server) onForeignPeer(dir *datadir.Dir, peer *peerport.HandshakeError) {
-	ours, theirs := datadir.ParseIncarnation(peer.Ours), datadir.ParseIncarnation(peer.Theirs)
-	if datadir.KindOf(dir.NodeID()) == datadir.Standby && theirs.IsPromotionOf(ours) {
-		s.fail(&promotion{join: theirs, address: peer.Addr})
+	if p := standby.FollowPromotion(dir.NodeID(), peer); p != nil {
+		s.fail(p)
 	} else if err := membership.CheckIncarnation(dir, peer); err != nil {
 		s.fail(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
@@ -68,8 +69,8 @@ type Server struct {
 	members *membership.Manager
 	usage   atomic.Pointer[resourceUsage] // nil until the first sample
 
-	standby        *standbyNode // nil unless this node is a standby
-	promotionError string       // see completePromotion
+	standby          *standby.Standby // nil unless this node is a standby
+	promotionFailure string           // see standby.Config.Failure
 
 	tracer *tracing.Tracer // nil if tracing is off
 
@@ -162,8 +163,11 @@ func (s *Server) open(ctx context.Context) error {
 	if s.clientURL, err = s.config.advertisedURL(s.clientListener.Addr().String()); err != nil {
 		return err
 	}
-	if err = s.completePromotion(ctx); err != nil {
-		return err
+	if p := s.config.promotion; p != nil {
+		s.promotionFailure, err = p.Complete(ctx, s.config.Dir, s.config.EncryptionKey, s.log)
+		if err != nil {
+			return err
+		}
 	}
 	opts := datadir.Options{Name: s.config.Name, Kind: s.config.Kind, Key: s.config.EncryptionKey}
 	dir, err := membership.OpenDir(ctx, s.config.Dir, opts, s.config.Rejoin, s.log)
@@ -276,7 +280,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Audit:         s.audit.Load(),
 		RecordActions: s.audit.Load() != nil || s.config.Authenticate, // other nodes may have a log
 	})
-	s.metrics.Registry().MustRegister(s.services.LimitMetrics())
+	s.metrics.Registry().MustRegister(s.services.LimitMetrics(), standby.LagCollector(s.standby, s.started))
 	s.metrics.Registry().MustRegister(s.sharding.Collectors()...)
 	return s.openBackups()
 }

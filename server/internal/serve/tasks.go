@@ -17,13 +17,15 @@ const abortTimeout = 10 * time.Second
 func (s *Server) startTasks() {
 	s.tasks.Go(func() { s.members.Run(s.background) })
 	s.tasks.Go(func() { s.sampleUsage(s.background) })
-	s.tasks.Go(func() { s.measureLag(s.background) })
 	s.tasks.Go(func() { s.watchMemory(s.background) })
 	s.tasks.Go(func() { s.retireKeys(s.background) })
 	s.tasks.Go(func() { s.runBackups(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
 	s.tasks.Go(func() { s.sharding.run(s.background) })
 	s.tasks.Go(func() { s.guard.Run(s.background) })
+	if s.standby != nil {
+		s.tasks.Go(func() { s.standby.Run(s.background) })
+	}
 	go s.supervise() // not in s.tasks, because shutdown waits for those
 }
 

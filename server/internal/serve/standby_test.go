@@ -39,7 +39,7 @@ func TestFailedPromotionLeavesStandby(t *testing.T) {
 		t.Fatalf("the standby stopped with %v, want a promotion", before.Wait())
 	}
 	after := start(next)
-	status := after.standbyStatus()
+	status := after.standby.Status()
 	if after.NodeID() != before.NodeID() || status.GetPromoting() || !strings.Contains(status.GetPromotionError(), "--grace") {
 		t.Errorf("node %s reports %v, want node %s and the cause of the failure", after.NodeID(), status, before.NodeID())
 	}

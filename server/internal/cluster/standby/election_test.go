@@ -19,7 +19,7 @@ import (
 type group struct {
 	t           *testing.T
 	members     []raftnode.Member
-	elections   map[string]*Election
+	elections   map[string]*election
 	down        string // IDs of the unreachable standbys
 	seesPrimary string
 
@@ -28,17 +28,17 @@ type group struct {
 }
 
 func newGroup(t *testing.T, ids string) *group {
-	g := &group{t: t, elections: map[string]*Election{}}
+	g := &group{t: t, elections: map[string]*election{}}
 	for id := range strings.SplitSeq(ids, "") {
 		g.members = append(g.members, raftnode.Member{ID: id})
-		g.elections[id] = New(id, t.TempDir(), fakeNode{g, id})
+		g.elections[id] = newElection(id, t.TempDir(), fakeNode{g, id})
 	}
 	return g
 }
 
 func (g *group) restart(ids string) {
 	for id := range strings.SplitSeq(ids, "") {
-		g.elections[id] = New(id, g.elections[id].dir, fakeNode{g, id})
+		g.elections[id] = newElection(id, g.elections[id].dir, fakeNode{g, id})
 	}
 }
 

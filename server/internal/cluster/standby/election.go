@@ -1,5 +1,10 @@
-// Package standby lets the standbys of a cluster agree on the one that is promoted (HF-25.5, ADR 57).
-// They do not vote in Raft, and the voters are gone, so they hold an election of their own.
+// Package standby measures the lag of a standby and promotes it to a regular node (HF-25, ADR 57).
+//
+// A running standby has a [Standby]. To be promoted, the node stops with a [Promotion], which the next
+// start in the same process completes by replacing the data directory.
+//
+// The standbys must first agree on the one that is promoted (HF-25.5). They do not vote in Raft, and the
+// voters are gone, so they hold an election of their own.
 //
 // For example, the operator sends the command to A, and B has the longest log:
 //
@@ -41,8 +46,8 @@ const (
 	voteTimeout    = 2 * inspectTimeout // a vote can include an inspection
 )
 
-// Node is the local standby. Its methods are called concurrently.
-type Node interface {
+// localNode is the local standby as its election sees it. Its methods are called concurrently.
+type localNode interface {
 	// Standbys returns the standbys in the latest known configuration, including this one.
 	Standbys() []raftnode.Member
 	// Client returns a client for another standby. Its calls fail if that node is in another incarnation.
@@ -57,24 +62,26 @@ type Node interface {
 	Commit(*peerv1.CampaignRequest)
 }
 
-// Election is one standby's part in promotions, and implements holdfast.peer.v1.PromotionService. It is
+// election is one standby's part in promotions, and implements holdfast.peer.v1.PromotionService. It is
 // safe for concurrent use. Its errors are Connect errors with a holdfast.v1.Error.
-type Election struct {
+type election struct {
 	id, dir string
-	node    Node
+	node    localNode
 
 	promoting atomic.Bool // never saved: a restart abandons the campaign
 	voteMu    sync.Mutex  // held from reading the previous vote until the next one is saved
 }
 
-// New returns the Election of the standby with the given node ID and data directory.
-func New(id, dir string, node Node) *Election { return &Election{id: id, dir: dir, node: node} }
+// newElection returns the election of the standby with the given node ID and data directory.
+func newElection(id, dir string, node localNode) *election {
+	return &election{id: id, dir: dir, node: node}
+}
 
 // Promoting reports whether this standby is campaigning or has won.
-func (e *Election) Promoting() bool { return e.promoting.Load() }
+func (e *election) Promoting() bool { return e.promoting.Load() }
 
 // Inspect implements PromotionService.
-func (e *Election) Inspect(ctx context.Context, req *peerv1.InspectRequest) (*peerv1.InspectResponse, error) {
+func (e *election) Inspect(ctx context.Context, req *peerv1.InspectRequest) (*peerv1.InspectResponse, error) {
 	if err := e.checkRecipient(req.GetNodeId()); err != nil {
 		return nil, err
 	}
@@ -83,7 +90,7 @@ func (e *Election) Inspect(ctx context.Context, req *peerv1.InspectRequest) (*pe
 }
 
 // Campaign implements PromotionService.
-func (e *Election) Campaign(ctx context.Context, req *peerv1.CampaignRequest) (*peerv1.CampaignResponse, error) {
+func (e *election) Campaign(ctx context.Context, req *peerv1.CampaignRequest) (*peerv1.CampaignResponse, error) {
 	if err := e.checkRecipient(req.GetNodeId()); err != nil {
 		return nil, err
 	}
@@ -107,7 +114,7 @@ func (e *Election) Campaign(ctx context.Context, req *peerv1.CampaignRequest) (*
 }
 
 // Vote implements PromotionService.
-func (e *Election) Vote(ctx context.Context, req *peerv1.VoteRequest) (*peerv1.VoteResponse, error) {
+func (e *election) Vote(ctx context.Context, req *peerv1.VoteRequest) (*peerv1.VoteResponse, error) {
 	if err := e.checkRecipient(req.GetNodeId()); err != nil {
 		return nil, err
 	}
@@ -115,7 +122,7 @@ func (e *Election) Vote(ctx context.Context, req *peerv1.VoteRequest) (*peerv1.V
 	defer e.voteMu.Unlock()
 	saved, err := os.ReadFile(filepath.Join(e.dir, datadir.PromotionVoteFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, Refuse("check its data directory", "%s cannot read its vote: %v", e.id, err)
+		return nil, refuse("check its data directory", "%s cannot read its vote: %v", e.id, err)
 	}
 	if previous := strings.TrimSpace(string(saved)); previous != req.GetCandidateId() && !slices.Contains(req.GetExcludedIds(), previous) {
 		if err := e.checkAbandoned(ctx, previous); err != nil {
@@ -123,13 +130,13 @@ func (e *Election) Vote(ctx context.Context, req *peerv1.VoteRequest) (*peerv1.V
 		}
 	}
 	if err := fsutil.WriteFileAtomic(e.dir, datadir.PromotionVoteFile, []byte(req.GetCandidateId()+"\n")); err != nil {
-		return nil, Refuse("check its data directory", "%s cannot save its vote: %v", e.id, err)
+		return nil, refuse("check its data directory", "%s cannot save its vote: %v", e.id, err)
 	}
 	return &peerv1.VoteResponse{}, nil
 }
 
 // checkAbandoned returns nil if an earlier vote for candidate, which may be empty, can no longer count.
-func (e *Election) checkAbandoned(ctx context.Context, candidate string) error {
+func (e *election) checkAbandoned(ctx context.Context, candidate string) error {
 	if candidate == "" {
 		return nil
 	}
@@ -146,29 +153,29 @@ func (e *Election) checkAbandoned(ctx context.Context, candidate string) error {
 			return nil
 		}
 	}
-	return Refuse("wait for that node or restart it; if it will never run again, pass --exclude "+candidate,
+	return refuse("wait for that node or restart it; if it will never run again, pass --exclude "+candidate,
 		"an earlier promotion chose %s, which does not respond and may have been promoted", candidate)
 }
 
-func (e *Election) client(m raftnode.Member) peerv1connect.PromotionServiceClient {
+func (e *election) client(m raftnode.Member) peerv1connect.PromotionServiceClient {
 	if m.ID == e.id {
 		return e
 	}
 	return e.node.Client(m)
 }
 
-func (e *Election) checkRecipient(id string) error {
+func (e *election) checkRecipient(id string) error {
 	if id != e.id {
-		return Refuse("check the peer addresses", "found node %s at the address of %s", e.id, id)
+		return refuse("check the peer addresses", "found node %s at the address of %s", e.id, id)
 	}
 	return nil
 }
 
-// Refuse returns the error for a promotion that did not start.
-func Refuse(hint, format string, args ...any) error {
+// refuse returns the error for a promotion that did not start.
+func refuse(hint, format string, args ...any) error {
 	return apierror.ToConnect(&v1.Error{Reason: apierror.InvalidArgument, Message: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 func inProgress(candidate string) error {
-	return Refuse("run the command again to see its result", "a promotion of %s is already in progress", candidate)
+	return refuse("run the command again to see its result", "a promotion of %s is already in progress", candidate)
 }

@@ -16,13 +16,13 @@ import (
 
 // Promote starts the promotion of the most advanced reachable standby (HF-25.4). The caller has
 // authorized req, and has replaced the names in it with node IDs.
-func (e *Election) Promote(ctx context.Context, req *v1.PromoteStandbyRequest, principal string) (*v1.PromoteStandbyResponse, error) {
+func (e *election) Promote(ctx context.Context, req *v1.PromoteStandbyRequest, principal string) (*v1.PromoteStandbyResponse, error) {
 	standbys := e.node.Standbys()
 	states, failures := callAll(ctx, standbys, inspectTimeout, func(ctx context.Context, m raftnode.Member) (*peerv1.InspectResponse, error) {
 		return e.client(m).Inspect(ctx, &peerv1.InspectRequest{NodeId: m.ID, CheckPrimary: !req.GetForce()})
 	})
 	if states[e.id] == nil {
-		return nil, Refuse("use another standby, or restore a backup", "%s has not received the cluster's state yet", e.id)
+		return nil, refuse("use another standby, or restore a backup", "%s has not received the cluster's state yet", e.id)
 	}
 	var best raftnode.Member
 	for _, m := range standbys { // all nodes have the same order, so concurrent commands break a tie alike
@@ -31,10 +31,10 @@ func (e *Election) Promote(ctx context.Context, req *v1.PromoteStandbyRequest, p
 		case state.GetPromoting():
 			return nil, inProgress(m.ID)
 		case state.GetPrimaryAlive():
-			return nil, Refuse("stop the primary's nodes first, or pass --force; a promotion ends all sessions and locks",
+			return nil, refuse("stop the primary's nodes first, or pass --force; a promotion ends all sessions and locks",
 				"the primary is still running: %s is in contact with its leader or a majority of its voters", m.ID)
 		case slices.Contains(req.GetExclude(), m.ID):
-			return nil, Refuse("exclude only standbys that are permanently lost", "%s is excluded, but it is running", m.ID)
+			return nil, refuse("exclude only standbys that are permanently lost", "%s is excluded, but it is running", m.ID)
 		case best.ID == "" || state.GetLastIndex() > states[best.ID].GetLastIndex():
 			best = m
 		}
@@ -69,7 +69,7 @@ func checkQuorum(standbys []raftnode.Member, failures map[string]error, excluded
 			return apierror.ToConnect(detail)
 		}
 	}
-	return Refuse("start the others; if they will never run again, pass --exclude "+strings.Join(missing, ","),
+	return refuse("start the others; if they will never run again, pass --exclude "+strings.Join(missing, ","),
 		"only %d of %d standbys respond, and a promotion needs a majority", len(standbys)-len(failures), len(standbys))
 }
 
