@@ -1,6 +1,5 @@
-// Package serve assembles a Holdfast node from the Raft node, the proposer and the RPC services. It
-// serves the client, peer and admin ports, and manages startup, cluster membership and shutdown.
-// See DESIGN.md.
+// Package serve assembles a Holdfast node from its components. It owns the listeners, the health checks,
+// and the order of startup and shutdown. See DESIGN.md.
 package serve
 
 import (

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"context"
 	"path/filepath"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
@@ -11,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 // consumers returns everything that receives the log, in call order. Package journal explains how to
@@ -70,13 +68,6 @@ func (s *Server) closeConsumers() error {
 		return log.Close()
 	}
 	return nil
-}
-
-func (s *Server) reencryptHistory(ctx context.Context, primary encryption.KeyID) error {
-	if s.history == nil {
-		return nil
-	}
-	return s.history.Reencrypt(ctx, primary)
 }
 
 // announcer tells the followers of a commit at once if a client is probably waiting for it there. They

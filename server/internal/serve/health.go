@@ -74,3 +74,20 @@ func earliest(a *timestamppb.Timestamp, b time.Time) *timestamppb.Timestamp {
 	}
 	return timestamppb.New(b)
 }
+
+// Ready reports whether the cluster has a working leader and this node has caught up with it.
+func (s *Server) Ready() bool { return s.notReadyReason() == "" }
+
+// notReadyReason returns the body of a failing /readyz response, or "" if the node is ready.
+func (s *Server) notReadyReason() string {
+	if err := s.waitingForCluster(); err != nil {
+		return "waiting for a cluster: " + err.Error()
+	}
+	switch {
+	case s.background.Err() != nil:
+		return "node is shutting down"
+	case !s.opened.Load():
+		return "node is starting"
+	}
+	return s.members.NotReadyReason()
+}

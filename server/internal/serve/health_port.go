@@ -26,7 +26,7 @@ func (s *Server) openHealthPort() error {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
-	s.healthHTTP = s.startHTTPServer(s.config.withHostCheck(s.config.HealthAddr, mux), listener,
+	s.startHTTPServer(s.config.withHostCheck(s.config.HealthAddr, mux), listener,
 		admission.NewConnectionLimit("health", func() int64 { return maxHealthConnections }, admission.NewBudget(adminMemory), s.log))
 	return nil
 }

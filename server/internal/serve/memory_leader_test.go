@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/capacity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
@@ -30,7 +31,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	percent.Store(90)
 	waitFor(t, "memory is full", next.MemoryFull)
 	since := next.ClusterTime()
-	waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*memoryCheckInterval })
+	waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*capacity.CheckInterval })
 
 	var sessions []locktable.SessionView
 	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(locktable.DefaultNamespace, 0, 1) })
@@ -67,4 +68,24 @@ func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
 			t.Errorf("limits = %+v, want %+v", got, want)
 		}
 	})
+}
+
+// HF-16.11: the capacity follows the free memory, even on a small node.
+func TestLeaderReplicatesCapacity(t *testing.T) {
+	t.Parallel()
+	const limit = 64 << 20
+	var percent atomic.Int32
+	s := startNode(t, Config{
+		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
+		MemoryLimit: limit, MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
+	})
+	status := func() (status locktable.Status) {
+		s.node.View(func(table *locktable.Table) { status = table.Status() })
+		return status
+	}
+	waitFor(t, "a capacity", func() bool { return status().Capacity.Bytes > limit/3 })
+	percent.Store(95)
+	waitFor(t, "the lowest capacity", func() bool { return status().Capacity.Bytes == limit/8 })
+	percent.Store(0)
+	waitFor(t, "a higher capacity", func() bool { return status().Capacity.Bytes > limit/3 })
 }

@@ -1,6 +1,9 @@
 package serve
 
 import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 )
@@ -20,4 +23,42 @@ func (s *Server) sampleResources(out *metrics.State) {
 	out.Connections, out.MaxConnections = stats.Open, admission.MaxClientConnections()
 	out.ConnectionAttempts, out.ConnectionsRejected, out.HandshakeFailures = stats.Attempts, stats.Rejected, stats.HandshakeFailures
 	out.MemoryUsage = s.config.MemoryInUse()
+}
+
+// metricsState samples the node's state for a metrics scrape.
+func (s *Server) metricsState() metrics.State {
+	if s.node == nil {
+		return metrics.State{}
+	}
+	p := s.proposer.Stats()
+	leader, _ := s.node.Leader()
+	out := metrics.State{
+		Leader:              p.IsLeader,
+		HasLeader:           leader != "",
+		Term:                s.node.Term(),
+		AppliedIndex:        s.node.AppliedIndex(),
+		SnapshotPause:       s.node.SnapshotPause(),
+		ProposerQueued:      p.QueuedCommands,
+		ProposerQueuedBytes: p.QueuedBytes,
+		ProposerInFlight:    p.EntriesInFlight,
+		ProposerEntries:     p.Entries,
+		ProposerTicks:       p.Ticks,
+		ProposerStalls:      p.Stalls,
+		ProposerRateLimited: p.RateLimited,
+		RequestsShed:        s.budget.Stats().Shed,
+	}
+	out.ClusterID, out.Ready = s.node.ClusterID(), s.Ready()
+	out.CommitIndex, _ = s.node.LogIndexes()
+	s.members.Sample(&out)
+	s.sampleResources(&out)
+	out.DataKeys, out.DataKeyAge = s.rotator.DataKeys()
+	s.node.View(func(t *locktable.Table) {
+		status := t.Status()
+		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)
+		out.MemoryFull, out.Freezes = status.MemoryFull, status.Freezes
+		out.Epoch, out.GraceRemaining = s.node.Incarnation().Epoch, time.Duration(status.GraceRemaining)*time.Millisecond
+		out.SemanticsVersion = t.SemanticsVersion()
+		out.ClusterTime = time.Duration(t.Time()) * time.Millisecond
+	})
+	return out
 }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"errors"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -50,4 +51,12 @@ func (s leadership) Following() {
 	s.waiters.Following()
 	s.log.Info("no longer leader")
 	s.peers.PollSoon()
+}
+
+// submit proposes a command on the node's own behalf and waits until it is applied.
+func (s *Server) submit(ctx context.Context, command locktable.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	_, err := s.proposer.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
+	return err
 }

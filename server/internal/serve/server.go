@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/keyrotation"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
@@ -22,7 +21,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -44,65 +42,60 @@ const adminMemory = 32 << 20
 
 // Server is a running node. It is safe for concurrent use.
 type Server struct {
-	config    Config
-	log       *slog.Logger
-	started   time.Time
-	clientURL string
+	config  Config
+	log     *slog.Logger
+	started time.Time
 
+	// Listeners and access control.
+	clientURL                     string
 	clientListener, adminListener net.Listener // adminListener is nil if disabled
 	port                          *peerport.Port
-	node                          *raftnode.Node
-	proposer                      *proposer.Proposer
-	waiters                       *waiters.Waiters
-	hub                           *watch.Hub
-	metrics                       *metrics.Metrics
-	announcer                     announcer
-	authState                     guard.Publisher
-	stats                         *stats.Recorder     // nil if statistics are disabled
-	lockOrder                     *lockorder.Recorder // nil if statistics are disabled
-	history                       *history.Log        // nil if disabled
-	peers                         *membership.Peers
+	clientTLS, peerTLS            *certstore.Store // nil without TLS
+	clientTraffic, peerTraffic    metrics.Traffic
+	httpServers                   []*http.Server // one for each enabled port
 	budget                        *admission.Budget
-	services                      *rpc.Services
-	audit                         atomic.Pointer[audit.Log] // nil until Raft opens, or if disabled
+	authenticator                 *authn.Authenticator // nil without authentication
+	guard                         *guard.Guard
 
-	members *membership.Manager
-	usage   atomic.Pointer[resourceUsage] // nil until the first sample
+	// The path of a request.
+	services *rpc.Services
+	proposer *proposer.Proposer
+	node     *raftnode.Node
 
+	// Consumers of the log; see consumers.go.
+	audit     atomic.Pointer[audit.Log] // nil until Raft opens, or if disabled
+	authState guard.Publisher
+	tracer    *tracing.Tracer // nil if tracing is off
+	waiters   *waiters.Waiters
+	hub       *watch.Hub
+	announcer announcer
+	stats     *stats.Recorder     // nil if statistics are disabled
+	lockOrder *lockorder.Recorder // nil if statistics are disabled
+	metrics   *metrics.Metrics
+	history   *history.Log // nil if disabled
+
+	// Cluster management.
+	peers            *membership.Peers
+	discovery        atomic.Pointer[membership.Discovery] // nil if the node did not need it
+	members          *membership.Manager
 	standby          *standby.Standby // nil unless this node is a standby
 	promotionFailure string           // see standby.Config.Failure
+	rotator          *keyrotation.Rotator
+	backups          *backup.Scheduler // nil without a backup store
+	sharding         *sharding
+	usage            atomic.Pointer[resourceUsage] // nil until the first sample
 
-	tracer *tracing.Tracer // nil if tracing is off
-
-	backups *backup.Scheduler // nil without a backup store
-
-	sharding *sharding
-
-	clientTLS, peerTLS *certstore.Store // nil without TLS
-
-	clientTraffic, peerTraffic metrics.Traffic
-
-	authenticator *authn.Authenticator // nil without authentication
-	guard         *guard.Guard
-
-	clientHTTP, peerHTTP, adminHTTP *http.Server
-	healthHTTP                      *http.Server // nil if disabled
-	serving                         sync.WaitGroup
-	opened                          atomic.Bool // handlers may use node and services only once this is set
-
-	openedSignal chan struct{}                        // closed after opened is set
-	discovery    atomic.Pointer[membership.Discovery] // nil if the node did not need it
-
+	// Lifecycle.
+	opened           atomic.Bool     // handlers may use node and services only once this is set
+	openedSignal     chan struct{}   // closed after opened is set
 	background       context.Context // context of background tasks; cancelled when shutdown begins
 	cancelBackground context.CancelFunc
-	tasks            sync.WaitGroup
-	keysRotated      chan struct{} // wakes retireKeys
-
-	stopOnce   sync.Once
-	finishOnce sync.Once
-	stopped    chan struct{} // closed after shutdown, once stopErr is set
-	stopErr    error
-	failed     chan error // receives the first fatal error
+	tasks            sync.WaitGroup // background tasks and accept loops
+	failed           chan error     // receives the first fatal error
+	stopOnce         sync.Once
+	finishOnce       sync.Once
+	stopped          chan struct{} // closed after shutdown, once stopErr is set
+	stopErr          error
 }
 
 // Start starts a node and returns once it accepts requests. It may not have a leader yet; see
@@ -122,7 +115,6 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		failed:  make(chan error, 1),
 
 		openedSignal: make(chan struct{}),
-		keysRotated:  make(chan struct{}, 1),
 	}
 	if config.runsInsecure() {
 		s.log.Warn("running with --insecure: anyone who can reach this node can control the cluster")
@@ -154,7 +146,7 @@ func (s *Server) open(ctx context.Context) error {
 		if s.adminListener, err = s.listen("admin", s.config.AdminAddr); err != nil {
 			return err
 		}
-		s.adminHTTP = s.startHTTPServer(s.config.withHostCheck(s.config.AdminAddr, s.adminHandler()), s.withTLS(s.adminListener),
+		s.startHTTPServer(s.config.withHostCheck(s.config.AdminAddr, s.adminHandler()), s.withTLS(s.adminListener),
 			admission.NewConnectionLimit("admin", func() int64 { return maxAdminConnections }, admission.NewBudget(adminMemory), s.log))
 	}
 	if err = s.openHealthPort(); err != nil {
@@ -247,7 +239,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		return err // Open has closed the directory
 	}
 	s.node, s.announcer.announce = node, node.Announce
-	s.members = s.newMembers(dir)
+	s.members, s.rotator = s.newMembers(dir), s.newRotator()
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
 	s.proposer.Start(raftLog{node})
@@ -267,7 +259,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Cluster:  func() (string, uint32) { return node.ClusterID(), node.Incarnation().Epoch },
 		Ready:    s.Ready,
 
-		Encryption: encryptionKeys{s},
+		Encryption: s.rotator,
 		Directory:  s.sharding,
 		Locate:     s.sharding.Locate,
 		Standby:    s.openStandby(),
@@ -283,68 +275,6 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.metrics.Registry().MustRegister(s.services.LimitMetrics(), standby.LagCollector(s.standby, s.started))
 	s.metrics.Registry().MustRegister(s.sharding.Collectors()...)
 	return s.openBackups()
-}
-
-// ListenError reports a failure to bind the client or admin port.
-type ListenError struct {
-	Port, Addr string
-	InUse      bool
-	Err        error
-}
-
-func (e *ListenError) Error() string {
-	if e.InUse {
-		return fmt.Sprintf("%s port %s is already in use", e.Port, e.Addr)
-	}
-	return fmt.Sprintf("cannot listen on %s port %s: %v", e.Port, e.Addr, e.Err)
-}
-
-func (e *ListenError) Unwrap() error { return e.Err }
-
-// Hint suggests a fix to the operator.
-func (e *ListenError) Hint() string {
-	if e.InUse {
-		return "stop the other process (is this node running already?) or choose another port"
-	}
-	return "check the address"
-}
-
-func (s *Server) listen(port, addr string) (net.Listener, error) {
-	l, err := s.config.network.Listen("tcp", addr)
-	if err != nil {
-		return nil, &ListenError{Port: port, Addr: addr, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
-	}
-	return l, nil
-}
-
-// serve starts handling client and peer requests.
-func (s *Server) serve() {
-	s.opened.Store(true)
-	close(s.openedSignal)
-	if s.clientHTTP == nil { // otherwise discovery has started the servers
-		s.serveHTTP(s.services.Handler(), s.services.PeerHandler())
-	}
-}
-
-func (s *Server) serveHTTP(clients, peers http.Handler) {
-	clients = s.config.withHostCheck(s.config.ClientAddr, s.withConsole(withCORS(s.config.AllowOrigins, clients)))
-	s.clientHTTP = s.startHTTPServer(clients, s.withTLS(admission.ThrottledListener(s.clientTraffic.Listener(s.clientListener))),
-		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
-	s.peerHTTP = s.startHTTPServer(peers, s.peerListener(), nil)
-}
-
-func (s *Server) startHTTPServer(handler http.Handler, listener net.Listener, limit *admission.ConnectionLimit) *http.Server {
-	server := rpc.NewHTTPServer(handler)
-	if limit != nil {
-		listener = limit.Install(server, listener)
-	}
-	server.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // mostly broken connections
-	s.serving.Go(func() {
-		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			s.fail(fmt.Errorf("serve %s: %w", listener.Addr(), err))
-		}
-	})
-	return server
 }
 
 // fail reports a fatal error, which stops the node (HF-10.4). It does not block.
@@ -386,58 +316,3 @@ func (s *Server) IsLeader() bool { return s.proposer.IsLeader() }
 
 // IsVoter reports whether the given node ID is a voter in this node's Raft configuration.
 func (s *Server) IsVoter(node string) bool { return s.members.IsVoter(node) }
-
-// Ready reports whether the cluster has a working leader and this node has caught up with it.
-func (s *Server) Ready() bool { return s.notReadyReason() == "" }
-
-// notReadyReason returns the body of a failing /readyz response, or "" if the node is ready.
-func (s *Server) notReadyReason() string {
-	if err := s.waitingForCluster(); err != nil {
-		return "waiting for a cluster: " + err.Error()
-	}
-	switch {
-	case s.background.Err() != nil:
-		return "node is shutting down"
-	case !s.opened.Load():
-		return "node is starting"
-	}
-	return s.members.NotReadyReason()
-}
-
-// metricsState samples the node's state for a metrics scrape.
-func (s *Server) metricsState() metrics.State {
-	if s.node == nil {
-		return metrics.State{}
-	}
-	p := s.proposer.Stats()
-	leader, _ := s.node.Leader()
-	out := metrics.State{
-		Leader:              p.IsLeader,
-		HasLeader:           leader != "",
-		Term:                s.node.Term(),
-		AppliedIndex:        s.node.AppliedIndex(),
-		SnapshotPause:       s.node.SnapshotPause(),
-		ProposerQueued:      p.QueuedCommands,
-		ProposerQueuedBytes: p.QueuedBytes,
-		ProposerInFlight:    p.EntriesInFlight,
-		ProposerEntries:     p.Entries,
-		ProposerTicks:       p.Ticks,
-		ProposerStalls:      p.Stalls,
-		ProposerRateLimited: p.RateLimited,
-		RequestsShed:        s.budget.Stats().Shed,
-	}
-	out.ClusterID, out.Ready = s.node.ClusterID(), s.Ready()
-	out.CommitIndex, _ = s.node.LogIndexes()
-	s.members.Sample(&out)
-	s.sampleResources(&out)
-	out.DataKeys, out.DataKeyAge = s.encryptionMetrics()
-	s.node.View(func(t *locktable.Table) {
-		status := t.Status()
-		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)
-		out.MemoryFull, out.Freezes = status.MemoryFull, status.Freezes
-		out.Epoch, out.GraceRemaining = s.node.Incarnation().Epoch, time.Duration(status.GraceRemaining)*time.Millisecond
-		out.SemanticsVersion = t.SemanticsVersion()
-		out.ClusterTime = time.Duration(t.Time()) * time.Millisecond
-	})
-	return out
-}

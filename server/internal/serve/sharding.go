@@ -60,29 +60,5 @@ func (s *Server) clientProposer() router.Proposer {
 	if s.config.Sharding.Name == "" {
 		return s.tracedProposer()
 	}
-	return shardedProposer{s.tracedProposer(), s.sharding.Node}
-}
-
-// shardedProposer proposes nothing until the lock table knows what it may serve (HF-31.2, HF-31.10).
-// Audit records are exempt, because the changes that it waits for are audited.
-type shardedProposer struct {
-	router.Proposer
-	node *directory.Node
-}
-
-func (p shardedProposer) Submit(ctx context.Context, batch proposer.Batch) (proposer.Response, error) {
-	if !isAuditRecord(batch) {
-		if err := p.node.Admit(ctx); err != nil {
-			return proposer.Response{}, err
-		}
-	}
-	return p.Proposer.Submit(ctx, batch)
-}
-
-func isAuditRecord(batch proposer.Batch) bool {
-	if len(batch.Commands) != 1 {
-		return false
-	}
-	_, ok := batch.Commands[0].(*locktable.RecordAction)
-	return ok
+	return s.sharding.Gate(s.tracedProposer())
 }

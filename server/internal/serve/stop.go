@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"sync"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -46,7 +45,7 @@ func (s *Server) transferLeadership(ctx context.Context) {
 // drainHTTP shuts down the HTTP servers, waiting for in-flight requests until ctx ends.
 func (s *Server) drainHTTP(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, server := range s.httpServers() {
+	for _, server := range s.httpServers {
 		wg.Go(func() {
 			if server.Shutdown(ctx) != nil {
 				_ = server.Close()
@@ -54,16 +53,6 @@ func (s *Server) drainHTTP(ctx context.Context) {
 		})
 	}
 	wg.Wait()
-}
-
-func (s *Server) httpServers() []*http.Server {
-	var out []*http.Server
-	for _, server := range []*http.Server{s.clientHTTP, s.peerHTTP, s.adminHTTP, s.healthHTTP} {
-		if server != nil {
-			out = append(out, server)
-		}
-	}
-	return out
 }
 
 // Kill stops the node without draining or transferring leadership. Tests use it to simulate a
@@ -87,7 +76,7 @@ func (s *Server) abort(err error) {
 			s.waiters.Close(expired)
 			s.proposer.Close(expired)
 		}
-		for _, server := range s.httpServers() {
+		for _, server := range s.httpServers {
 			_ = server.Close()
 		}
 		s.close(err)
@@ -112,7 +101,6 @@ func (s *Server) close(err error) {
 	if s.port != nil {
 		_ = s.port.Close()
 	}
-	s.serving.Wait()
 	s.tasks.Wait()
 	if s.peers != nil {
 		s.peers.Close()

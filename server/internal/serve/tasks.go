@@ -5,8 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/capacity"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -17,8 +16,13 @@ const abortTimeout = 10 * time.Second
 func (s *Server) startTasks() {
 	s.tasks.Go(func() { s.members.Run(s.background) })
 	s.tasks.Go(func() { s.sampleUsage(s.background) })
-	s.tasks.Go(func() { s.watchMemory(s.background) })
-	s.tasks.Go(func() { s.retireKeys(s.background) })
+	s.tasks.Go(func() {
+		capacity.Run(s.background, capacity.Config{
+			MemoryLimit: s.config.MemoryLimit, MemoryInUse: s.config.MemoryInUse,
+			View: s.node.View, IsLeader: s.proposer.IsLeader, Submit: s.submit, Logger: s.log,
+		})
+	})
+	s.tasks.Go(func() { s.rotator.Run(s.background) })
 	s.tasks.Go(func() { s.runBackups(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
 	s.tasks.Go(func() { s.sharding.run(s.background) })
@@ -53,12 +57,4 @@ func (s *Server) supervise() {
 		defer time.AfterFunc(abortTimeout, func() { s.finish(err) }).Stop()
 		s.abort(err)
 	}
-}
-
-// submit proposes a command on the node's own behalf and waits until it is applied.
-func (s *Server) submit(ctx context.Context, command locktable.Command) error {
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
-	defer cancel()
-	_, err := s.proposer.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
-	return err
 }

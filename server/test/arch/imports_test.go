@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"internal/cluster/doctor"},
 	{"internal/serve"},
 	{"internal/config", "console"},
-	{"internal/cluster/standby"},
+	{"internal/cluster/standby", "internal/cluster/keyrotation", "internal/cluster/capacity"},
 	{"internal/cluster/directory", "internal/cluster/membership"},
 	{"internal/rpc"},
 	{"internal/cluster/backup"},

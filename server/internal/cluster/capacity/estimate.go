@@ -1,4 +1,4 @@
-package serve
+package capacity
 
 import (
 	"context"
@@ -23,8 +23,8 @@ const (
 	minShareDivisor    = 1024
 )
 
-// capacityMonitor holds the state of updateCapacity.
-type capacityMonitor struct {
+// estimator holds the state of updateCapacity.
+type estimator struct {
 	inUse    float64               // Config.MemoryInUse as of the last garbage collection
 	measured locktable.MemoryUsage // the table at the time of that collection
 	previous locktable.MemoryUsage // the table at the last check
@@ -33,7 +33,7 @@ type capacityMonitor struct {
 
 // estimate returns the capacity of a node with the given memory limit. inUse changes only with a garbage
 // collection, so the table's growth since then is not part of it.
-func (m *capacityMonitor) estimate(limit int64, inUse float64, now locktable.MemoryUsage) locktable.Capacity {
+func (m *estimator) estimate(limit int64, inUse float64, now locktable.MemoryUsage) locktable.Capacity {
 	if inUse != m.inUse {
 		m.inUse, m.measured = inUse, m.previous
 	}
@@ -49,7 +49,7 @@ func (m *capacityMonitor) estimate(limit int64, inUse float64, now locktable.Mem
 
 // isStale reports whether the table has changed so much that it must be measured again. Otherwise, requests
 // could be rejected while there is memory for them, and would allocate too little to trigger a collection.
-func (m *capacityMonitor) isStale(c locktable.Capacity) bool {
+func (m *estimator) isStale(c locktable.Capacity) bool {
 	used := m.previous.Bytes
 	room := int64(c.Bytes) - used - used/locktable.ShareFactor // for a single principal
 	hasGrown := used-m.measured.Bytes > max(room/3, used/100)
@@ -64,17 +64,17 @@ func needsUpdate(current, want locktable.Capacity, used int64) bool {
 }
 
 // updateCapacity replicates the capacity if this node is the leader. A follower only tracks its usage.
-func (w *memoryMonitor) updateCapacity(ctx context.Context, status *locktable.Status) {
+func (w *monitor) updateCapacity(ctx context.Context, status *locktable.Status) {
 	var want locktable.Capacity
-	if limit := w.config.MemoryLimit; limit > 0 && limit < math.MaxInt64 {
-		want = w.capacity.estimate(limit, w.config.MemoryInUse(), status.Memory)
+	if limit := w.MemoryLimit; limit > 0 && limit < math.MaxInt64 {
+		want = w.capacity.estimate(limit, w.MemoryInUse(), status.Memory)
 	}
-	if !w.proposer.IsLeader() {
+	if !w.IsLeader() {
 		return
 	}
 	if needsUpdate(status.Capacity, want, status.Memory.Bytes) {
-		if err := w.submit(ctx, &locktable.SetCapacity{Capacity: want}); err != nil {
-			w.log.Debug("failed to update the capacity", "error", err)
+		if err := w.Submit(ctx, &locktable.SetCapacity{Capacity: want}); err != nil {
+			w.Logger.Debug("failed to update the capacity", "error", err)
 		}
 	}
 	if want.Bytes > 0 && w.capacity.isStale(want) {
@@ -83,8 +83,8 @@ func (w *memoryMonitor) updateCapacity(ctx context.Context, status *locktable.St
 	}
 	var principal string
 	wasAtShare := w.capacity.atShare
-	w.node.View(func(t *locktable.Table) { principal, w.capacity.atShare = t.LargestPrincipal() })
+	w.View(func(t *locktable.Table) { principal, w.capacity.atShare = t.LargestPrincipal() })
 	if w.capacity.atShare && !wasAtShare {
-		w.log.Warn("a principal has reached its share of memory; rejecting its new sessions, grants and waiters", "principal", principal)
+		w.Logger.Warn("a principal has reached its share of memory; rejecting its new sessions, grants and waiters", "principal", principal)
 	}
 }

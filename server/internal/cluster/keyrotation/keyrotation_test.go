@@ -1,4 +1,4 @@
-package serve
+package keyrotation
 
 import (
 	"slices"

@@ -1,7 +1,6 @@
-package serve
+package capacity
 
 import (
-	"sync/atomic"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -9,7 +8,7 @@ import (
 
 func TestCapacityEstimate(t *testing.T) {
 	const limit, unit = 1000 << 20, 1 << 20
-	var m capacityMonitor
+	var m estimator
 	for _, step := range []struct {
 		name                  string
 		inUse                 float64
@@ -33,7 +32,7 @@ func TestCapacityEstimate(t *testing.T) {
 // Small locks count for much more than they use, so a principal would reach its share between two collections.
 func TestGrowingTableIsMeasuredBeforeItIsRefused(t *testing.T) {
 	const limit = 800 << 20
-	var m capacityMonitor
+	var m estimator
 	inUse := 0.25
 	for used := int64(0); used < 1300<<20; used += 10 << 20 {
 		c := m.estimate(limit, inUse, locktable.MemoryUsage{Bytes: used})
@@ -44,24 +43,4 @@ func TestGrowingTableIsMeasuredBeforeItIsRefused(t *testing.T) {
 			inUse = 0.25 + float64(used)/5/limit
 		}
 	}
-}
-
-// HF-16.11: the capacity follows the free memory, even on a small node.
-func TestLeaderReplicatesCapacity(t *testing.T) {
-	t.Parallel()
-	const limit = 64 << 20
-	var percent atomic.Int32
-	s := startNode(t, Config{
-		Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true,
-		MemoryLimit: limit, MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
-	})
-	status := func() (status locktable.Status) {
-		s.node.View(func(table *locktable.Table) { status = table.Status() })
-		return status
-	}
-	waitFor(t, "a capacity", func() bool { return status().Capacity.Bytes > limit/3 })
-	percent.Store(95)
-	waitFor(t, "the lowest capacity", func() bool { return status().Capacity.Bytes == limit/minCapacityDivisor })
-	percent.Store(0)
-	waitFor(t, "a higher capacity", func() bool { return status().Capacity.Bytes > limit/3 })
 }
