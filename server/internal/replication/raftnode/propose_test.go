@@ -70,8 +70,10 @@ func testProposalWithoutQuorumFailsPromptly(t *testing.T) {
 	if err := members[0].propose(2); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("unexpected error value: %v", err)
 	}
-	if leaderless := members[0].Leaderless(); leaderless <= 0 || leaderless > time.Since(start) {
-		t.Errorf("Leaderless = %v, want within (0, %v]", leaderless, time.Since(start))
+	const idle = 100 * time.Millisecond // virtual time may not have advanced since the leader stepped down
+	time.Sleep(idle)
+	if leaderless := members[0].Leaderless(); leaderless < idle || leaderless > time.Since(start) {
+		t.Errorf("Leaderless = %v, want within [%v, %v]", leaderless, idle, time.Since(start))
 	}
 	members[1].mustStart(false)
 	eventually(t, "both know a leader", func() bool {
