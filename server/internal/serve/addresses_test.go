@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
@@ -52,8 +53,13 @@ func startInDirs(t *testing.T, dirs, addresses []string) (nodes []*serve.Server)
 // addresses.
 func waitForVoters(t *testing.T, nodes ...*serve.Server) {
 	t.Helper()
+	waitForVotersOn(t, peerport.SystemNetwork{}, nodes...)
+}
+
+func waitForVotersOn(t *testing.T, network peerport.Network, nodes ...*serve.Server) {
+	t.Helper()
 	for _, node := range nodes {
-		c := newClient(t, node.ClientURL())
+		c := newClientOn(t, network, node.ClientURL())
 		waitFor(t, "all voters at their addresses", func() bool {
 			status, _ := c.cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
 			return node.Ready() && !slices.ContainsFunc(nodes, func(other *serve.Server) bool {

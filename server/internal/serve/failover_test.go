@@ -92,7 +92,7 @@ func startClusterOn(t *testing.T, network *memnet.Network) (nodes []*serve.Serve
 		nodes = append(nodes, node)
 		join = []string{nodes[0].PeerAddr()}
 	}
-	waitForVoters(t, nodes...)
+	waitForVotersOn(t, network, nodes...)
 	if !nodes[0].IsLeader() {
 		t.Fatal("the first node is not the leader")
 	}
