@@ -41,7 +41,7 @@ export const CLIENT_REASONS = ["UNAVAILABLE", "CIRCUIT_OPEN", "FORKED", "REDIREC
 /**
  * The machine-readable cause of a failed call.
  *
- * Server errors are listed in the [error reference](../../docs/reference/errors.md). `HELD`,
+ * Server errors are listed in docs/reference/errors.md in the repository. `HELD`,
  * `WAIT_LIMIT_REACHED`, `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a request that
  * was not granted. The remaining reasons originate in the client:
  *

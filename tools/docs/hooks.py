@@ -14,6 +14,17 @@ INDEX = "docs/README.md"
 CONTRIBUTORS = "\n## For contributors\n"  # The navigation ends before this section of the index.
 IMAGES = (".png", ".svg")
 
+# `make api-docs` writes the API references to .cache/api.
+API = ROOT / ".cache/api"
+API_NAVIGATION = [
+    {"Go": "api/go/index.md"},
+    {"Go: credentials": "api/go/credentials.md"},
+    {"Go: fence": "api/go/fence.md"},
+    {"Python": "api/python/holdfast.html"},
+    {"Java": "api/java/index.html"},
+    {"TypeScript": "api/ts/index.html"},
+]
+
 
 def resolve(page: str, target: str) -> str:
     return posixpath.normpath(posixpath.join(posixpath.dirname(page), target))
@@ -78,6 +89,11 @@ class Site:
         header = "---\nsearch: {exclude: true}\nhide: [navigation, toc]\n---\n"
         return self.add(f"source/{path}.md", content=f"{header}# {path}\n\n{body}\n")
 
+    def add_api_references(self) -> None:
+        for path in sorted(API.rglob("*")):
+            if path.is_file():
+                self.add(f"api/{path.relative_to(API).as_posix()}", abs_src_path=str(path))
+
     def navigation(self) -> list:
         """Return a tab for each section of the index, with the documents that the section links to."""
         pages = [{"Overview": "README.md"}, {"All documents": INDEX}]
@@ -86,6 +102,8 @@ class Site:
         for heading, label, target in re.findall(
             r"^## (.+)|\[([^]]+)\]\(([^):#]+)[^):]*\)", index, re.MULTILINE
         ):
+            if heading == "Reference":
+                tabs.append({"SDK APIs": API_NAVIGATION})
             if heading:
                 pages = []
                 tabs.append({heading: pages})
@@ -101,14 +119,15 @@ def on_files(files, config):
     for path in site.paths:
         if path.endswith(".md"):
             site.add_document(path)
+    site.add_api_references()
     config.nav = site.navigation()
     return files
 
 
 def on_page_markdown(markdown, page, **_):
-    """Rank documents for users above those for contributors in search results."""
+    """Rank guides above the Go API and the documents for contributors in search results."""
     if re.match(
-        r"docs/(adr|design)/|conformance/|server/(?!deploy/)|tools/|.*DESIGN", page.file.src_uri
+        r"api/|docs/(adr|design)/|conformance/|server/(?!deploy/)|tools/|.*DESIGN", page.file.src_uri
     ):
         page.meta.setdefault("search", {"boost": 0.3})
     return markdown

@@ -65,10 +65,12 @@ def test_links_resolve_and_resources_are_local():
     pages = set(SITE.rglob("*.html")) - {SITE / "404.html"}
     assert len(pages) > len(DOCUMENTS)
     for page in pages:
-        for tag, target in re.findall(
-            r'<(\w+)[^<>]* (?:href|src)="([^"]*)"', page.read_text("utf-8")
-        ):
+        # The code in a script element can contain templates of links.
+        html = re.sub(r"(?s)(<script[^>]*>).*?</script>", r"\1", page.read_text("utf-8"))
+        for tag, target in re.findall(r'<(\w+)[^<>]* (?:href|src)="([^"]*)"', html):
             url = urlsplit(target)
+            if url.scheme == "data":
+                continue
             if url.scheme or url.netloc:
                 assert tag == "a", f"{page} loads {target}"
             else:
@@ -167,3 +169,29 @@ def test_navigation_omits_documents_for_contributors():
     links = re.findall(r'<a href="([^"]*)" class="md-(?:nav|tabs)__link', html)
     assert "docs/guides/backup.html" in links
     assert [link for link in links if link.startswith(("docs/adr/", "docs/design/"))] == []
+
+
+@pytest.mark.parametrize(
+    ("language", "text"),
+    [
+        ("Go", "func Lock.Acquire"),
+        ("Python", "AsyncClient"),
+        ("Java", "dev.holdfast"),
+        ("TypeScript", "web_locks"),
+    ],
+)
+def test_navigation_leads_to_api_reference(page, language, text):
+    page.goto("index.html")
+    page.locator(".md-tabs").get_by_role("link", name="SDK APIs").click()
+    sidebar = page.locator(".md-sidebar--primary")
+    sidebar.get_by_role("link", name=language, exact=True).locator("visible=true").last.click()
+    expect(page.locator("body")).to_contain_text(text)
+    assert "/api/" in page.url
+
+
+def test_citation_leads_to_its_clause(page):
+    page.goto("docs/guides/scopes.html")
+    page.get_by_role("link", name="HF-11.5").click()
+    clause = page.locator("li:has(:target)")
+    expect(clause).to_contain_text(re.compile(r"^\s*11\.5 "))
+    expect(clause).to_be_in_viewport()
