@@ -1,18 +1,19 @@
 // Package otlp exports spans to an OpenTelemetry collector. Only package cli imports it, so that users
-// of holdfasttest do not compile the exporters and gRPC.
+// of holdfasttest do not compile the exporter.
+//
+// The OpenTelemetry SDK batches and converts the spans, and this package sends them. The official
+// clients for HTTP and gRPC both link grpc-go, which would be a second RPC stack.
 package otlp
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"golang.org/x/time/rate"
@@ -20,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
-// Config describes the collector. The SDK reads everything else from the OTEL_* variables.
+// Config describes the collector. Everything else comes from the OTEL_* variables.
 type Config struct {
 	Endpoint string // base URL; if empty, the environment decides
 	GRPC     bool   // use gRPC instead of HTTP
@@ -45,24 +46,15 @@ func (c Config) Open(nodeID string) (tracing.Provider, error) {
 	if err != nil {
 		c.Logger.Warn("ignoring invalid resource attributes", "error", err)
 	}
-	exporter, err := c.newExporter(ctx)
+	s, err := c.settings()
+	if err != nil {
+		return nil, fmt.Errorf("create the OTLP exporter: %w", err)
+	}
+	exporter, err := otlptrace.New(ctx, newClient(s))
 	if err != nil {
 		return nil, fmt.Errorf("create the OTLP exporter: %w", err)
 	}
 	return sdktrace.NewTracerProvider(
 		sdktrace.WithResource(node), sdktrace.WithSampler(sdktrace.AlwaysSample()), sdktrace.WithBatcher(exporter),
 	), nil
-}
-
-func (c Config) newExporter(ctx context.Context) (sdktrace.SpanExporter, error) {
-	switch {
-	case c.GRPC && c.Endpoint != "":
-		return otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(c.Endpoint))
-	case c.GRPC:
-		return otlptracegrpc.New(ctx)
-	case c.Endpoint != "":
-		return otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(strings.TrimRight(c.Endpoint, "/")+"/v1/traces"))
-	default:
-		return otlptracehttp.New(ctx)
-	}
 }
