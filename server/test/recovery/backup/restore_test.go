@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +32,7 @@ quotas:
 func TestS3(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
-	t.Run("store", func(t *testing.T) { testStore(t, s3.open(t, "contract")) })
+	t.Run("store", func(t *testing.T) { testStore(t, s3.open(t, "contract/a b+c=ü")) }) // the signature covers the escaping
 	t.Run("point-in-time recovery", func(t *testing.T) { testPointInTimeRecovery(t, s3) })
 }
 
@@ -44,7 +45,8 @@ func TestDirectoryStore(t *testing.T) {
 func testStore(t *testing.T, s store.Store) {
 	ctx := t.Context()
 	for key, size := range map[string]int{"d/small": 10, "d/multipart": 20 << 20} {
-		data := bytes.Repeat([]byte("a"), size)
+		data := make([]byte, size)
+		_, _ = rand.Read(data) // so that the order of the parts matters
 		if err := s.Put(ctx, key, content(data, io.ErrNoProgress)); !errors.Is(err, io.ErrNoProgress) {
 			t.Fatalf("aborting %s: got %v", key, err)
 		}

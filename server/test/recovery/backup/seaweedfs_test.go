@@ -2,17 +2,20 @@ package backup
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"runtime"
 	"syscall"
 	"testing"
+	"time"
 
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
@@ -40,6 +43,16 @@ func (s s3Server) open(t *testing.T, prefix string) store.Store {
 	bucket, err := s3store.Open(t.Context(), u)
 	check(t, err)
 	return bucket
+}
+
+func (s s3Server) createBucket(t *testing.T) bool {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.endpoint+"/backups", nil)
+	check(t, err)
+	admin, hash := aws.Credentials{AccessKeyID: "test", SecretAccessKey: "test"}, fmt.Sprintf("%x", sha256.Sum256(nil))
+	req.Header.Set("X-Amz-Content-Sha256", hash)
+	check(t, v4.NewSigner().SignHTTP(t.Context(), admin, req, hash, "s3", "us-east-1", time.Now()))
+	resp, err := http.DefaultClient.Do(req)
+	return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 }
 
 // startS3 starts SeaweedFS on loopback, with the bucket "backups".
@@ -77,13 +90,7 @@ func startS3(t *testing.T) s3Server {
 		runtime.UnlockOSThread()
 	})
 
-	cfg, err := config.LoadDefaultConfig(t.Context(),
-		config.WithRegion("us-east-1"), config.WithBaseEndpoint(s.endpoint), config.WithRetryMaxAttempts(1))
-	check(t, err)
-	eventually(t, "SeaweedFS creates the bucket", func() bool {
-		_, err := s3.NewFromConfig(cfg).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("backups")})
-		return err == nil
-	})
+	eventually(t, "SeaweedFS creates the bucket", func() bool { return s.createBucket(t) })
 	eventually(t, "SeaweedFS has a volume", func() bool { return s.open(t, "").Put(t.Context(), "ready", content([]byte("x"), nil)) == nil })
 	return s
 }

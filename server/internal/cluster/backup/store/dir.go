@@ -21,8 +21,7 @@ const PartialInfix = ".partial-"
 // syncBytes is how much is written between syncs, because one large sync would delay a Raft log on the same disk.
 const syncBytes = 1 << 20
 
-// Dir is a Store in a directory, which it creates when needed. Only the owner can read its files. It
-// replaces gocloud.dev/blob/fileblob, which does not sync.
+// Dir is a Store in a directory, which it creates when needed. Only the owner can read its files.
 type Dir string
 
 // Put implements Store.

@@ -1,177 +1,161 @@
 // Package s3store implements store.Store for S3 and compatible servers. Only the CLI imports it, which
 // keeps the AWS SDK out of programs that embed a node.
+//
+// The SDK supplies the configuration, the credentials, the signature and the retry policy. Its generated
+// S3 client is larger than the rest of the server, so this package builds the requests itself (ADR 64).
 package s3store
 
 import (
 	"context"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"iter"
+	"net/http"
 	"net/url"
-	"path"
+	"slices"
 	"strings"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go/logging"
-	"gocloud.dev/blob"
-	"gocloud.dev/blob/s3blob"
-	"gocloud.dev/gcerrors"
+	"github.com/aws/smithy-go/encoding/httpbinding"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
-// stallTimeout ends a transfer that makes no progress. The AWS SDK would wait forever.
-const stallTimeout = time.Minute
-
-var errStalled = fmt.Errorf("the transfer made no progress for %v", stallTimeout)
-
 type bucket struct {
-	blobs  *blob.Bucket
-	prefix string // empty, or ends with a slash
+	client     *client
+	url        *url.URL    // of the bucket; its path does not end with a slash
+	prefix     string      // empty, or ends with a slash
+	header     http.Header // describes new objects
+	contentMD5 bool        // whether uploads have a Content-MD5 header
 }
 
-// Open implements store.OpenS3. The query has the parameters of gocloud.dev/blob/s3blob, and credentials
-// come from the AWS SDK's default configuration. A custom endpoint implies path-style addressing.
-func Open(ctx context.Context, u *url.URL) (store.Store, error) {
-	query := u.Query()
-	if query.Has("endpoint") && !query.Has("use_path_style") {
-		query.Set("use_path_style", "true")
+// request addresses an object by its full key, or the bucket if the key is empty. The signature requires
+// AWS's way of escaping the path.
+func (b *bucket) request(method, key string, query url.Values) request {
+	u := *b.url
+	if key != "" || u.Path == "" {
+		u.Path += "/" + key
 	}
-	blobs, err := new(s3blob.URLOpener).OpenBucketURL(ctx, &url.URL{Scheme: u.Scheme, Host: u.Host, RawQuery: query.Encode()})
+	u.RawPath = httpbinding.EscapePath(u.Path, false)
+	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
+	return request{Method: method, URL: &u, Header: http.Header{}}
+}
+
+// call sends a request, and decodes the response into out unless that is nil.
+func (b *bucket) call(ctx context.Context, operation string, r request, out any) (http.Header, error) {
+	header, body, err := b.client.call(ctx, r)
+	if err == nil && out != nil {
+		err = xml.Unmarshal(body, out)
+	}
+	if e, ok := errors.AsType[*responseError](err); ok && (e.Status == http.StatusPreconditionFailed || e.Code == "PreconditionFailed") {
+		return nil, fs.ErrExist // If-None-Match is the only condition that is sent
+	}
+	if errors.Is(err, io.EOF) { // callers must not mistake this for the end of an object
+		return nil, fmt.Errorf("S3 %s: %w", operation, io.ErrUnexpectedEOF)
+	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("S3 %s: %w", operation, err)
 	}
-	return &bucket{blobs, strings.TrimLeft(path.Clean("/"+u.Path)+"/", "/")}, nil
-}
-
-// watchdog cancels a context unless it is reset in time.
-type watchdog struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	timer  *time.Timer
-}
-
-func newWatchdog(ctx context.Context) *watchdog {
-	ctx, cancel := context.WithCancelCause(ctx)
-	return &watchdog{ctx, cancel, time.AfterFunc(stallTimeout, func() { cancel(errStalled) })}
-}
-
-// done records that a step has ended with err, and returns the error to report.
-func (w *watchdog) done(err error) error {
-	w.timer.Reset(stallTimeout)
-	switch {
-	case err == nil || errors.Is(err, io.EOF):
-		return err
-	case w.ctx.Err() != nil:
-		return context.Cause(w.ctx)
-	case gcerrors.Code(err) == gcerrors.FailedPrecondition:
-		return fs.ErrExist
-	}
-	return err
-}
-
-func (w *watchdog) stop() {
-	w.timer.Stop()
-	w.cancel(nil)
-}
-
-type writer struct {
-	dst io.Writer
-	*watchdog
-}
-
-func (w writer) Write(p []byte) (int, error) {
-	n, err := w.dst.Write(p)
-	return n, w.done(err)
-}
-
-type reader struct {
-	src io.ReadCloser
-	*watchdog
-}
-
-func (r reader) Read(p []byte) (int, error) {
-	n, err := r.src.Read(p)
-	return n, r.done(err)
-}
-
-func (r reader) Close() error {
-	defer r.stop()
-	return r.src.Close()
+	return header, nil
 }
 
 func (b *bucket) Put(ctx context.Context, key string, write func(io.Writer) error) error {
 	watch := newWatchdog(ctx)
 	defer watch.stop()
-	w, err := b.blobs.NewWriter(watch.ctx, b.prefix+key, &blob.WriterOptions{
-		ContentType: "application/octet-stream", IfNotExist: true, MaxConcurrency: 1,
-	})
+	u := &upload{ctx: watch.ctx, bucket: b, key: b.prefix + key}
+	err := write(writer{u, watch})
+	if err == nil {
+		err = watch.done(u.commit())
+	}
 	if err != nil {
-		return err
+		u.abort()
 	}
-	if err := write(writer{w, watch}); err != nil {
-		watch.stop() // makes Close abort the upload
-		_ = w.Close()
-		return err
-	}
-	return watch.done(w.Close())
+	return err
 }
 
 func (b *bucket) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
 	watch := newWatchdog(ctx)
-	r, err := b.blobs.NewReader(watch.ctx, b.prefix+key, &blob.ReaderOptions{BeforeRead: silence})
+	body, size, err := b.client.open(watch.ctx, b.request(http.MethodGet, b.prefix+key, nil))
 	if err = watch.done(err); err != nil {
 		watch.stop()
-		return nil, 0, err
+		return nil, 0, fmt.Errorf("S3 GetObject %s: %w", key, err)
 	}
-	return reader{r, watch}, r.Size(), nil
+	return reader{body, watch}, size, nil
 }
 
-// silence keeps the SDK from warning on stderr about responses without a checksum. Objects have their own.
-func silence(as func(any) bool) error {
-	var options *[]func(*s3.Options)
-	if as(&options) {
-		*options = append(*options, func(o *s3.Options) { o.Logger = logging.Nop{} })
+// page is the response of ListObjectsV2.
+type page struct {
+	XMLName  xml.Name `xml:"ListBucketResult"`
+	Contents []struct {
+		Key  string
+		Size int64
 	}
-	return nil
+	CommonPrefixes        []struct{ Prefix string }
+	IsTruncated           bool
+	NextContinuationToken string
+}
+
+// children merges the objects and directories in the order of their keys.
+func (p page) children(prefix string) []store.Child {
+	var children []store.Child
+	for _, o := range p.Contents {
+		children = append(children, store.Child{Name: o.Key, Size: o.Size})
+	}
+	for _, d := range p.CommonPrefixes {
+		children = append(children, store.Child{Name: d.Prefix, IsDir: true})
+	}
+	slices.SortFunc(children, func(a, b store.Child) int { return strings.Compare(a.Name, b.Name) })
+	for i, c := range children {
+		children[i].Name = strings.TrimSuffix(strings.TrimPrefix(c.Name, prefix), "/")
+	}
+	return children
 }
 
 func (b *bucket) List(ctx context.Context, dir, after string) iter.Seq2[store.Child, error] {
-	options := &blob.ListOptions{Prefix: b.prefix + dir, Delimiter: "/", BeforeList: func(as func(any) bool) error {
-		var input *s3.ListObjectsV2Input
-		if after != "" && as(&input) && input.ContinuationToken == nil {
-			input.StartAfter = new(b.prefix + dir + after)
-		}
-		return nil
-	}}
 	return func(yield func(store.Child, error) bool) {
-		watch := newWatchdog(ctx)
-		defer watch.stop()
-		for objects := b.blobs.List(options); ; {
-			o, err := objects.Next(watch.ctx)
-			if err == io.EOF { //nolint:errorlint // a wrapped io.EOF is a broken connection, not the end of the list
-				return
-			}
-			if err = watch.done(err); err != nil {
+		prefix := b.prefix + dir
+		query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}}
+		if after != "" {
+			query.Set("start-after", prefix+after)
+		}
+		for {
+			var p page
+			if err := b.watchedCall(ctx, "ListObjectsV2", b.request(http.MethodGet, "", query), &p); err != nil {
 				yield(store.Child{}, err)
 				return
 			}
-			name := strings.TrimSuffix(strings.TrimPrefix(o.Key, options.Prefix), "/")
-			if name > after && !yield(store.Child{Name: name, Size: o.Size, IsDir: o.IsDir}, nil) {
+			for _, child := range p.children(prefix) {
+				if child.Name > after && !yield(child, nil) {
+					return
+				}
+			}
+			if p.NextContinuationToken == "" {
+				if p.IsTruncated { // a restore must not mistake a partial list for the whole archive
+					yield(store.Child{}, errors.New("S3 ListObjectsV2: the list is truncated, but has no continuation token"))
+				}
 				return
 			}
+			query.Del("start-after")
+			query.Set("continuation-token", p.NextContinuationToken)
 		}
 	}
 }
 
 func (b *bucket) Delete(ctx context.Context, key string) error {
+	err := b.watchedCall(ctx, "DeleteObject", b.request(http.MethodDelete, b.prefix+key, nil), nil)
+	// S3 itself reports success for a missing object, but some other servers do not.
+	if e, ok := errors.AsType[*responseError](err); ok && e.Status == http.StatusNotFound {
+		return nil
+	}
+	return err
+}
+
+// watchedCall is like call, but ends after stallTimeout.
+func (b *bucket) watchedCall(ctx context.Context, operation string, r request, out any) error {
 	watch := newWatchdog(ctx)
 	defer watch.stop()
-	if err := b.blobs.Delete(watch.ctx, b.prefix+key); gcerrors.Code(err) != gcerrors.NotFound {
-		return watch.done(err)
-	}
-	return nil
+	_, err := b.call(watch.ctx, operation, r, out)
+	return watch.done(err)
 }

@@ -1,0 +1,187 @@
+package s3store
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/credentials/ssocreds"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// isolate removes all AWS settings and credentials until the test ends, and disables the instance
+// metadata service. It then applies env, a list of NAME=value pairs that are separated by spaces.
+func isolate(t *testing.T, env string) {
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "") // restores it later
+			if err := os.Unsetenv(name); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	for pair := range strings.FieldsSeq(env) {
+		name, value, _ := strings.Cut(pair, "=")
+		t.Setenv(name, value)
+	}
+}
+
+// staticKeys is an argument for isolate that sets static credentials.
+const staticKeys = " AWS_ACCESS_KEY_ID=static AWS_SECRET_ACCESS_KEY=secret "
+
+func writeFile(t *testing.T, content string) string {
+	file := filepath.Join(t.TempDir(), "file")
+	check(t, os.WriteFile(file, []byte(content), 0o600))
+	return file
+}
+
+func openURL(t *testing.T, s string) (*bucket, error) {
+	u, err := url.Parse(s)
+	check(t, err)
+	return open(t.Context(), u)
+}
+
+func TestOpenResolvesAddress(t *testing.T) {
+	services := " AWS_CONFIG_FILE=" + writeFile(t, "[default]\nservices = s\n[services s]\ns3 =\n  endpoint_url = http://file.test\n")
+	for _, c := range []struct{ url, env, want string }{
+		{"abc/p/q", "", "https://abc.s3.eu-west-1.amazonaws.com/p/q/k"},
+		{"abc/a b+c=ü", "", "https://abc.s3.eu-west-1.amazonaws.com/a%20b%2Bc%3D%C3%BC/k"},
+		{"a.b.c", "", "https://s3.eu-west-1.amazonaws.com/a.b.c/k"},
+		{"abc?region=us-east-1", "", "https://abc.s3.us-east-1.amazonaws.com/k"},
+		{"abc?region=cn-north-1&dualstack=true", "", "https://abc.s3.dualstack.cn-north-1.amazonaws.com.cn/k"},
+		{"abc?region=us-gov-west-1&fips=true", "", "https://abc.s3-fips.us-gov-west-1.amazonaws.com/k"},
+		{"abc?region=us-east-2", "AWS_USE_FIPS_ENDPOINT=true AWS_USE_DUALSTACK_ENDPOINT=true", "https://abc.s3-fips.dualstack.us-east-2.amazonaws.com/k"},
+		{"abc?accelerate=true", "", "https://abc.s3-accelerate.amazonaws.com/k"},
+		{"abc?accelerate=true&dualstack=true", "", "https://abc.s3-accelerate.dualstack.amazonaws.com/k"},
+		{"abc?s3ForcePathStyle=true&disable_https=true", "", "http://s3.eu-west-1.amazonaws.com/abc/k"},
+		{"abc?endpoint=https://s3.test/base/", "AWS_ENDPOINT_URL_S3=http://env.test", "https://s3.test/base/abc/k"},
+		{"abc?endpoint=https://s3.test&use_path_style=false", "", "https://abc.s3.test/k"},
+		{"abc?endpoint=https://s3.test&use_path_style=false&hostname_immutable=true", "", "https://s3.test/abc/k"},
+		{"abc", "AWS_ENDPOINT_URL=http://127.0.0.1:1" + services, "http://127.0.0.1:1/abc/k"},
+		{"abc", "AWS_ENDPOINT_URL=http://all.test AWS_ENDPOINT_URL_S3=http://env.test", "http://abc.env.test/k"},
+		{"abc", services, "http://abc.file.test/k"},
+		{"abc", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true" + services, "https://abc.s3.eu-west-1.amazonaws.com/k"},
+
+		{"abc", "AWS_REGION=", "no AWS region"},
+		{"abc?color=red", "", `unknown query parameter "color"`},
+		{"abc?fips=maybe", "", `invalid query parameter "fips"`},
+		{"abc?ssetype=rot13", "", "must be one of AES256"},
+		{"abc?endpoint=s3.test", "", "must be an http:// or https:// URL"},
+		{"abc?accelerate=true&fips=true", "", "accelerate cannot be combined"},
+		{"abc?role_duration=1h", "", "require role"},
+		{"abc?role=arn:r&anonymous=true", "", "cannot be combined with anonymous"},
+	} {
+		t.Run(c.url, func(t *testing.T) {
+			isolate(t, "AWS_REGION=eu-west-1 "+c.env)
+			b, err := openURL(t, "s3://"+c.url)
+			if err != nil {
+				if !strings.Contains(err.Error(), c.want) {
+					t.Errorf("got %v, want %s", err, c.want)
+				}
+			} else if got := b.request(http.MethodGet, b.prefix+"k", nil).URL.String(); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// credentialServer imitates STS, SSO, the container endpoint of ECS and EKS, and IMDSv2. An access key names its origin.
+func credentialServer(w http.ResponseWriter, r *http.Request) {
+	expiry := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
+	writeJSON := func(key string) {
+		fmt.Fprintf(w, `{"Code": "Success", "AccessKeyId": %q, "SecretAccessKey": "s", "Token": "session", "Expiration": %q}`, key, expiry)
+	}
+	writeXML := func(key string) {
+		fmt.Fprintf(w, `<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+			<SessionToken>session</SessionToken><Expiration>%s</Expiration></Credentials></%[1]sResult></%[1]sResponse>`, r.FormValue("Action"), key, expiry)
+	}
+	const roles = "/latest/meta-data/iam/security-credentials/"
+	hasToken := r.Header.Get("X-Aws-Ec2-Metadata-Token") == "imds-token"
+	switch {
+	case r.FormValue("Action") == "AssumeRoleWithWebIdentity" && r.FormValue("WebIdentityToken") == "jwt":
+		writeXML("web-identity")
+	case r.FormValue("Action") == "AssumeRole" && strings.Contains(r.Header.Get("Authorization"), "Credential=static/"):
+		writeXML(strings.Join([]string{"role", r.FormValue("RoleSessionName"), r.FormValue("ExternalId"), r.FormValue("DurationSeconds")}, "-"))
+	case r.URL.Path == "/federation/credentials" && r.Header.Get("X-Amz-Sso_bearer_token") == "jwt":
+		fmt.Fprintf(w, `{"roleCredentials": {"accessKeyId": "sso", "secretAccessKey": "s", "sessionToken": "session", "expiration": %d}}`,
+			time.Now().Add(time.Hour).UnixMilli())
+	case r.URL.Path == "/container" && r.Header.Get("Authorization") == "jwt":
+		writeJSON("container")
+	case r.URL.Path == "/latest/api/token" && r.Method == http.MethodPut:
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "300")
+		fmt.Fprint(w, "imds-token")
+	case r.URL.Path == roles && hasToken:
+		fmt.Fprint(w, "node")
+	case r.URL.Path == roles+"node" && hasToken:
+		writeJSON("instance")
+	default:
+		w.WriteHeader(http.StatusUnauthorized)
+	}
+}
+
+func TestOpenFindsCredentials(t *testing.T) {
+	provider := httptest.NewServer(http.HandlerFunc(credentialServer))
+	defer provider.Close()
+	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+		key, _, _ := strings.Cut(credential, "/")
+		fmt.Fprint(w, strings.TrimSpace(key+" "+r.Header.Get("X-Amz-Security-Token")))
+	}))
+	defer s3.Close()
+	const role = "arn:aws:iam::111122223333:role/holdfast"
+	token := writeFile(t, "jwt")
+	profiles := "AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "[default]\naws_access_key_id = default\naws_secret_access_key = s\n"+
+		"[other]\naws_access_key_id = other\naws_secret_access_key = s\n")
+	t.Setenv("HOME", t.TempDir())
+	ssoToken, err := ssocreds.StandardCachedTokenFilepath("company")
+	check(t, err)
+	check(t, os.MkdirAll(filepath.Dir(ssoToken), 0o700))
+	check(t, os.WriteFile(ssoToken, []byte(`{"accessToken": "jwt", "expiresAt": "2999-01-01T00:00:00Z"}`), 0o600))
+	sso := "AWS_ENDPOINT_URL_SSO=" + provider.URL + " AWS_CONFIG_FILE=" + writeFile(t, "[default]\nsso_session = company\n"+
+		"sso_account_id = 111122223333\nsso_role_name = holdfast\n[sso-session company]\nsso_region = eu-west-1\nsso_start_url = "+provider.URL+"\n")
+	process := "AWS_CONFIG_FILE=" + writeFile(t, "[default]\ncredential_process = cat "+
+		writeFile(t, `{"Version": 1, "AccessKeyId": "process", "SecretAccessKey": "s"}`)+"\n")
+	for _, c := range []struct{ name, query, env, want string }{
+		{"environment", "", staticKeys + "AWS_SESSION_TOKEN=session", "static session"},
+		{"default profile", "", profiles, "default"},
+		{"profile variable", "", profiles + " AWS_PROFILE=other", "other"},
+		{"profile parameter", "&profile=other", profiles, "other"},
+		{"SSO", "", sso, "sso session"},
+		{"process", "", process, "process"},
+		{"ECS", "", "AWS_CONTAINER_CREDENTIALS_FULL_URI=" + provider.URL + "/container AWS_CONTAINER_AUTHORIZATION_TOKEN=jwt", "container session"},
+		{"IRSA", "", "AWS_ROLE_ARN=" + role + " AWS_WEB_IDENTITY_TOKEN_FILE=" + token, "web-identity session"},
+		{"Pod Identity", "", "AWS_CONTAINER_CREDENTIALS_FULL_URI=" + provider.URL + "/container AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=" + token, "container session"},
+		{"IMDSv2", "", "AWS_EC2_METADATA_DISABLED=false AWS_EC2_METADATA_SERVICE_ENDPOINT=" + provider.URL, "instance session"},
+		{"role", "&role=" + role + "&role_session_name=name&role_external_id=id&role_duration=1h", staticKeys, "role-name-id-3600 session"},
+		{"role with web identity", "&role=" + role + "&web_identity_token_file=" + token, "", "web-identity session"},
+		{"anonymous", "&anonymous=true", staticKeys, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			isolate(t, c.env+" AWS_ENDPOINT_URL_STS="+provider.URL)
+			b, err := openURL(t, "s3://abc?region=eu-west-1&endpoint="+s3.URL+c.query)
+			check(t, err)
+			r, _, err := b.Get(t.Context(), "k")
+			check(t, err)
+			defer r.Close()
+			if got, err := io.ReadAll(r); err != nil || string(got) != c.want {
+				t.Errorf("got %q, %v, want %q", got, err, c.want)
+			}
+		})
+	}
+}
