@@ -188,7 +188,7 @@ func TestOnlyCLIImportsAWS(t *testing.T) {
 	adapters := []string{"internal/security/encryption/awskms", "internal/cluster/backup/store/s3store"}
 	for pkg, names := range imports(t) {
 		for _, name := range names {
-			isSDK := strings.HasPrefix(name, "github.com/aws/") || strings.HasPrefix(name, "gocloud.dev/")
+			isSDK := strings.HasPrefix(name, "github.com/aws/")
 			isAdapter := slices.Contains(adapters, strings.TrimPrefix(name, module+"/"))
 			if isSDK && !slices.Contains(adapters, pkg) || isAdapter && pkg != "internal/cli" {
 				t.Errorf("%s imports %s", pkg, name)
@@ -197,7 +197,7 @@ func TestOnlyCLIImportsAWS(t *testing.T) {
 	}
 }
 
-// Nor must they have to compile the OTLP exporters, which depend on gRPC.
+// Nor must they have to compile the OTLP exporter.
 func TestOnlyCLIImportsExporters(t *testing.T) {
 	const otlp = "internal/telemetry/tracing/otlp"
 	for pkg, names := range imports(t) {
