@@ -207,8 +207,8 @@ func (l *lock) visitWaitingHolders(mode Mode, o *owner, visit func(*owner)) {
 	if l.owners.conflicting(mode) == 0 {
 		return
 	}
-	if l.holders() > l.ns.branching.Len() {
-		l.ns.branching.Scan(func(w *owner) bool {
+	if l.holders() > setOf(l.ns.branching).Len() {
+		setOf(l.ns.branching).Scan(func(w *owner) bool {
 			l.ns.t.meter.visit(lookupSteps)
 			if w != o && !compatible[mode][l.coverOf(w)] {
 				visit(w)

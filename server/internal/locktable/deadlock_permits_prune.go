@@ -11,7 +11,7 @@ const maxPermitSearches = 8
 
 // mayHavePermitDeadlock returns false only if no owner is stuck.
 func (ns *namespace) mayHavePermitDeadlock() bool {
-	if ns.permitWaits == 0 || ns.branching.Len() == 0 && len(ns.children) == 0 {
+	if ns.permitWaits == 0 || setOf(ns.branching).Len() == 0 && len(ns.children) == 0 {
 		return false
 	}
 	searches := 0
@@ -28,7 +28,9 @@ func (ns *namespace) mayHavePermitDeadlock() bool {
 }
 
 // hasPermitWaiters reports whether any request waits with a claim for the lock's permits.
-func (l *lock) hasPermitWaiters() bool { return l.semaphore != nil && l.semaphore.queue.Len() > 0 }
+func (l *lock) hasPermitWaiters() bool {
+	return l.semaphore != nil && setOf(l.semaphore.queue).Len() > 0
+}
 
 // permitSearch is the state of mayBeOnPermitCycle.
 type permitSearch struct {

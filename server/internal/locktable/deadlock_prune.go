@@ -154,7 +154,7 @@ func (o *owner) isBehindAllBranching() bool {
 		budget += qe.lock.queued
 	}
 	behind := true
-	o.session.ns.branching.Scan(func(branching *owner) bool {
+	setOf(o.session.ns.branching).Scan(func(branching *owner) bool {
 		behind = !slices.ContainsFunc(branching.requests, func(r *request) bool {
 			r.ns.t.meter.visit(1)
 			budget--

@@ -271,7 +271,7 @@ func (x *reduction) poolOf(l *lock) *permitPool {
 		return pool
 	}
 	pool := &permitPool{free: int64(l.semaphore.permits), byOwner: map[*owner]*demand{}}
-	l.semaphore.holders.Scan(func(id GrantID, take uint32) bool {
+	mapOf(&l.semaphore.holders).Scan(func(id GrantID, take uint32) bool {
 		x.meter.visit(entrySteps)
 		g, parties := l.ns.t.grant(id), slices.Clone(x.children[id])
 		if p := x.parties[g.owner]; p != nil {

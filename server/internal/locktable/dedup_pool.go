@@ -1,7 +1,5 @@
 package locktable
 
-import "github.com/tidwall/btree"
-
 // Limits on the unacknowledged results of a namespace or principal (HF-16.2).
 //
 // Rejecting commands cannot bound these results, because renewals and releases must succeed and a
@@ -28,15 +26,15 @@ func (t *Table) addToPool(a *account, s *session) {
 		return
 	}
 	if a.pool == nil {
-		a.pool = btree.NewBTreeGOptions(poolItem.less, btree.Options{NoLocks: true})
+		a.pool = newSortedSet(poolItem.less)
 	}
 	s.poolIndex[a.scope] = t.store.dedup.At(s.dedup.First).firstIndex
-	a.pool.Set(poolItem{s.poolIndex[a.scope], s})
+	setOf(a.pool).Set(poolItem{s.poolIndex[a.scope], s})
 }
 
 func (a *account) removeFromPool(s *session) {
 	if a.pool != nil {
-		a.pool.Delete(poolItem{s.poolIndex[a.scope], s})
+		setOf(a.pool).Delete(poolItem{s.poolIndex[a.scope], s})
 		s.poolIndex[a.scope] = 0
 	}
 }
@@ -72,7 +70,7 @@ func (t *Table) hasTooManyResults(a *account) bool {
 // batch, it prefers the lowest session ID. The account must have a result.
 func (t *Table) oldestInPool(a *account) *session {
 	for {
-		first, _ := a.pool.Min()
+		first, _ := setOf(a.pool).Min()
 		s := first.session
 		if s.dedup.Len > 0 && t.store.dedup.At(s.dedup.First).firstIndex == first.index {
 			return s

@@ -85,7 +85,7 @@ func (t *Table) checkTotals() error {
 func (t *Table) checkPool(a *account) error {
 	var items []poolItem
 	if a.pool != nil {
-		items = a.pool.Items()
+		items = setOf(a.pool).Items()
 	}
 	results := int64(0)
 	for _, item := range items {

@@ -31,7 +31,7 @@ func (t *Table) checkSuspensions() error {
 func (t *Table) checkListeners() error {
 	surplus := 0
 	for _, grants := range t.listeners.grants {
-		surplus += grants.Len()
+		surplus += mapOf(grants).Len()
 	}
 	for _, g := range t.grantsByID() {
 		if !g.isListener() {
@@ -57,14 +57,14 @@ func (t *Table) checkListeners() error {
 
 // checkOperatorDeadlines verifies the index of deadlines, and that no grant or wait has outlasted its own (HF-28.12).
 func (t *Table) checkOperatorDeadlines() error {
-	surplus := t.deadlineIndex.Len()
+	surplus := setOf(t.deadlineIndex).Len()
 	for _, g := range t.grantsByID() {
 		if !g.isEnding() && g.due() != 0 && g.due() <= t.globals.time && !t.hasDueTimer() {
 			return fmt.Errorf("grant %d has outlasted its deadline %d", g.id, g.due())
 		}
 		for key := range g.deadlineKeys {
 			surplus--
-			if _, found := t.deadlineIndex.Get(key); !found {
+			if _, found := setOf(t.deadlineIndex).Get(key); !found {
 				return fmt.Errorf("the deadline of grant %d is not indexed", g.id)
 			}
 		}
@@ -83,7 +83,7 @@ func (t *Table) checkOperatorDeadlines() error {
 }
 
 func hasListener(listeners *listenersByID, g *grant) bool {
-	found, _ := listeners.Get(g.id)
+	found, _ := mapOf(listeners).Get(g.id)
 	return found == g
 }
 

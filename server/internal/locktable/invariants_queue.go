@@ -57,7 +57,7 @@ func (t *Table) checkOrder() error {
 				branching[r.owner] = true
 			}
 		}
-		if listed := ns.branching.Items(); len(listed) != len(branching) || slices.ContainsFunc(listed, func(o *owner) bool { return !branching[o] }) {
+		if listed := setOf(ns.branching).Items(); len(listed) != len(branching) || slices.ContainsFunc(listed, func(o *owner) bool { return !branching[o] }) {
 			return fmt.Errorf("the %d branching owners of namespace %s are not listed", len(branching), ns.name)
 		}
 		if size.total != ns.queueSize.total || !maps.Equal(size.byPrincipal, ns.queueSize.byPrincipal) {

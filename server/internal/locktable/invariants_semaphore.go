@@ -16,7 +16,7 @@ func (t *Table) checkSemaphores() error {
 			if err := l.checkSemaphore(); err != nil {
 				return fmt.Errorf("semaphore %s: %w", l.name, err)
 			}
-			waits += l.semaphore.queue.Len()
+			waits += setOf(l.semaphore.queue).Len()
 		}
 		if waits != ns.permitWaits {
 			return fmt.Errorf("found %d claims that wait for permits, but the count is %d", waits, ns.permitWaits)
@@ -52,7 +52,7 @@ func (l *lock) checkSemaphore() error {
 		return fmt.Errorf("%d permits are taken, but the count is %d", held+delayed, s.taken)
 	case slices.ContainsFunc(claims, func(c Claim) bool { return c.takesPermits() && c.Permits != s.permits }):
 		return fmt.Errorf("claims %v disagree with the size %d", claims, s.permits)
-	case !slices.Equal(queue, s.queue.Items()):
+	case !slices.Equal(queue, setOf(s.queue).Items()):
 		return fmt.Errorf("the queue for permits differs from that of the lock")
 	case s.taken == 0 && s.waiters == 0:
 		return fmt.Errorf("it is unused, but was not removed")

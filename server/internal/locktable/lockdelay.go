@@ -4,14 +4,12 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // tombstonesByGrant holds a lock's tombstones in a deterministic order. It is a B-tree because an
 // ancestor has one tombstone for each delayed grant below it, and they expire in any order.
-type tombstonesByGrant = btree.Map[GrantID, *tombstone]
+type tombstonesByGrant = sortedMap[*tombstone]
 
 // addTombstone blocks the claims of a grant that has ended, for its lock delay or the rest of its
 // minimum hold (HF-4.11, HF-28.1).
@@ -37,7 +35,7 @@ func (t *Table) attachTombstone(ts *tombstone) {
 		if l.tombstones == nil {
 			l.tombstones = new(tombstonesByGrant)
 		}
-		l.tombstones.Set(ts.grant, ts)
+		mapOf(l.tombstones).Set(ts.grant, ts)
 		l.delayed[c.Mode]++
 		if c.takesPermits() {
 			l.ensureSemaphore(c.Permits).addTombstone(ts.grant, c.Take)
@@ -55,7 +53,7 @@ func (t *Table) dropTombstone(ts *tombstone) {
 	t.meter.add(entitySteps + holdSteps*len(ts.claims))
 	for _, c := range ts.claims {
 		l := ts.ns.find(c.Name)
-		if l.tombstones.Delete(ts.grant); l.tombstones.Len() == 0 {
+		if mapOf(l.tombstones).Delete(ts.grant); mapOf(l.tombstones).Len() == 0 {
 			l.tombstones = nil
 		}
 		if c.takesPermits() {
@@ -109,7 +107,7 @@ func (t *Table) tombstoneToClear(c *ClearTombstone, access *policy.Access) (_ *t
 func (l *lock) eachTombstone() iter.Seq[*tombstone] {
 	return func(yield func(*tombstone) bool) {
 		if l.tombstones != nil {
-			l.tombstones.Scan(func(_ GrantID, ts *tombstone) bool { return yield(ts) })
+			mapOf(l.tombstones).Scan(func(_ GrantID, ts *tombstone) bool { return yield(ts) })
 		}
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
@@ -21,14 +19,14 @@ type namespace struct {
 	grants        int                 // includes ending grants
 	holding       list.List[*session] // sessions with grants; only views may depend on the order
 	names         nameIndex
-	noContention  *contention           // shared by the locks that are not inflated; read-only
-	order         list.List[*request]   // the wait order (HF-4.4)
-	queueSize     sharedCount           // see queue_limit.go
-	review        *request              // if set, the waiters from here on have not been reviewed; see suspension.go
-	rankHints     []rankHint            // at most one per rank
-	rankHintsOf   uint64                // the batch in which rankHints are valid
-	branching     *btree.BTreeG[*owner] // see updateBranching
-	pendingGrants *backlogItem          // see deferGrants
+	noContention  *contention         // shared by the locks that are not inflated; read-only
+	order         list.List[*request] // the wait order (HF-4.4)
+	queueSize     sharedCount         // see queue_limit.go
+	review        *request            // if set, the waiters from here on have not been reviewed; see suspension.go
+	rankHints     []rankHint          // at most one per rank
+	rankHintsOf   uint64              // the batch in which rankHints are valid
+	branching     *sortedSet[*owner]  // see updateBranching
+	pendingGrants *backlogItem        // see deferGrants
 
 	children map[GrantID]*list.List[*childLink] // waiters by parent grant, in order of arrival
 	overlaps int                                // number of overlapped locks
@@ -56,7 +54,7 @@ func (t *Table) ensureNamespace(name string) *namespace {
 		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}, banker: banker{t: t}}
 		ns.order.LinksOf = func(r *request) *list.Links[*request] { return &r.order }
 		ns.holding.LinksOf = func(s *session) *list.Links[*session] { return &s.holdingLinks }
-		ns.branching = btree.NewBTreeGOptions(func(a, b *owner) bool { return a.compare(b) < 0 }, btree.Options{NoLocks: true})
+		ns.branching = newSortedSet(func(a, b *owner) bool { return a.compare(b) < 0 })
 		ns.noContention = &contention{ns: ns}
 		t.namespaces[name] = ns
 	}

@@ -326,7 +326,7 @@ func (l *lock) wakeNested(mode Mode, holder *owner) {
 		return
 	}
 	// An entry is satisfied only if its owner holds the lock. Scan the holders unless the queue is shorter.
-	ns, budget := l.ns, l.queued-min(l.holders(), l.ns.branching.Len())
+	ns, budget := l.ns, l.queued-min(l.holders(), setOf(l.ns.branching).Len())
 	if budget > 0 {
 		l.visitWaitingHolders(mode, holder, func(o *owner) {
 			budget -= len(o.requests)

@@ -1,10 +1,6 @@
 package locktable
 
-import (
-	"cmp"
-
-	"github.com/tidwall/btree"
-)
+import "cmp"
 
 // Operator deadlines (HF-28.12).
 //
@@ -50,8 +46,8 @@ type deadlineKey struct {
 	grant   GrantID
 }
 
-func newDeadlineIndex() *btree.BTreeG[deadlineKey] {
-	return btree.NewBTreeGOptions(func(a, b deadlineKey) bool {
+func newDeadlineIndex() *sortedSet[deadlineKey] {
+	return newSortedSet(func(a, b deadlineKey) bool {
 		switch {
 		case a.owner != b.owner:
 			return a.owner < b.owner
@@ -61,7 +57,7 @@ func newDeadlineIndex() *btree.BTreeG[deadlineKey] {
 			return b.subtree
 		}
 		return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.grant, b.grant)) < 0
-	}, btree.Options{NoLocks: true})
+	})
 }
 
 // deadlineKeys yields the keys under which a grant is indexed.
@@ -82,7 +78,7 @@ func (t *Table) indexGrant(g *grant) {
 	t.addListener(g)
 	for key := range g.deadlineKeys {
 		t.meter.add(holdSteps)
-		t.deadlineIndex.Set(key)
+		setOf(t.deadlineIndex).Set(key)
 	}
 }
 
@@ -90,14 +86,14 @@ func (t *Table) unindexGrant(g *grant) {
 	t.removeListener(g)
 	for key := range g.deadlineKeys {
 		t.meter.add(holdSteps)
-		t.deadlineIndex.Delete(key)
+		setOf(t.deadlineIndex).Delete(key)
 	}
 }
 
 // inheritedDeadline returns the deadline of the grant that is due first among those that a request continues.
 // The request must not be in a queue. It takes two lookups per claim, and one pass over the holds of each parent.
 func (t *Table) inheritedDeadline(spec *grantSpec) operatorDeadline {
-	if t.deadlineIndex.Len() == 0 {
+	if setOf(t.deadlineIndex).Len() == 0 {
 		return operatorDeadline{}
 	}
 	var first *grant
@@ -110,7 +106,7 @@ func (t *Table) inheritedDeadline(spec *grantSpec) operatorDeadline {
 				continue
 			}
 			t.meter.add(entrySteps)
-			t.deadlineIndex.Ascend(deadlineKey{owner: spec.owner.self, lock: l.self, subtree: subtree}, func(k deadlineKey) bool {
+			setOf(t.deadlineIndex).Ascend(deadlineKey{owner: spec.owner.self, lock: l.self, subtree: subtree}, func(k deadlineKey) bool {
 				if k.owner == spec.owner.self && k.lock == l.self && k.subtree == subtree && isEarlier(k.due, k.grant) {
 					first = t.grant(k.grant)
 				}
@@ -188,7 +184,7 @@ func (spec *grantSpec) passedWaiter() *request {
 // deadlineOfPassing returns what a new grant inherits for passing a waiter: the deadline that it would inherit
 // with that waiter's claims. Otherwise, a holder could keep a waiter for a and b out by alternating between them.
 func (t *Table) deadlineOfPassing(spec *grantSpec) operatorDeadline {
-	if t.deadlineIndex.Len() == 0 || spec.owner.grants.Len == 0 && len(spec.parents) == 0 {
+	if setOf(t.deadlineIndex).Len() == 0 || spec.owner.grants.Len == 0 && len(spec.parents) == 0 {
 		return operatorDeadline{}
 	}
 	w := spec.passedWaiter()

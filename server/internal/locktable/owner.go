@@ -223,8 +223,8 @@ func (o *owner) updateBranching() {
 	ns.t.meter.add(entrySteps)
 	o.isBranching = branching
 	if branching {
-		ns.branching.Set(o)
+		setOf(ns.branching).Set(o)
 	} else {
-		ns.branching.Delete(o)
+		setOf(ns.branching).Delete(o)
 	}
 }

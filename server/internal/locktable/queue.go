@@ -71,7 +71,7 @@ func (qe *queueEntry) linkMode() {
 	qe.prevInMode, qe.nextInMode = qe.findNeighborsInMode(qe.mode)
 	qe.relinkMode(qe, qe)
 	if qe.take > 0 {
-		l.semaphore.queue.Set(qe)
+		setOf(l.semaphore.queue).Set(qe)
 		l.ns.permitWaits++
 	}
 	qe.satisfied = l.coverOf(qe.request.owner).Covers(qe.mode)
@@ -86,7 +86,7 @@ func (qe *queueEntry) unlinkMode() {
 	qe.relinkMode(qe.nextInMode, qe.prevInMode)
 	qe.prevInMode, qe.nextInMode = nil, nil
 	if qe.take > 0 {
-		l.semaphore.queue.Delete(qe)
+		setOf(l.semaphore.queue).Delete(qe)
 		l.ns.permitWaits--
 	}
 	if !qe.satisfied {

@@ -3,8 +3,6 @@ package locktable
 import (
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -33,8 +31,8 @@ type account struct {
 	scope   QuotaScope
 	name    string
 	quota   policy.Quota
-	total   *MemoryUsage            // the table's
-	pool    *btree.BTreeG[poolItem] // see dedup_pool.go; allocated on first use
+	total   *MemoryUsage         // the table's
+	pool    *sortedSet[poolItem] // see dedup_pool.go; allocated on first use
 }
 
 // tenant is the pair of accounts that an entity is charged to, indexed by QuotaScope.

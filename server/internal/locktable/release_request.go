@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // Release requests (HF-28.9, HF-28.10).
@@ -85,7 +83,7 @@ type listenerKey struct {
 	mode Mode
 }
 
-type listenersByID = btree.Map[GrantID, *grant]
+type listenersByID = sortedMap[*grant]
 
 // listenerIndex is derived state.
 type listenerIndex struct {
@@ -116,7 +114,7 @@ func (t *Table) addListener(g *grant) {
 			x.grants[key] = new(listenersByID)
 		}
 		t.meter.add(2 * holdSteps)
-		x.grants[key].Set(g.id, g)
+		mapOf(x.grants[key]).Set(g.id, g)
 		x.changed[key] = true
 	}
 }
@@ -129,8 +127,8 @@ func (t *Table) removeListener(g *grant) {
 	x := &t.listeners
 	for key := range g.listenerKeys {
 		t.meter.add(entrySteps)
-		x.grants[key].Delete(g.id)
-		if x.grants[key].Len() == 0 {
+		mapOf(x.grants[key]).Delete(g.id)
+		if mapOf(x.grants[key]).Len() == 0 {
 			delete(x.grants, key)
 			delete(x.changed, key)
 		}
@@ -231,7 +229,7 @@ func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[Gr
 	}
 	done = true
 	examined := false // every call makes progress
-	listeners.Ascend(from, func(id GrantID, g *grant) bool {
+	mapOf(listeners).Ascend(from, func(id GrantID, g *grant) bool {
 		if examined && !t.hasBacklogSteps() {
 			next, done = id, false
 			return false

@@ -3,8 +3,6 @@ package locktable
 import (
 	"cmp"
 	"slices"
-
-	"github.com/tidwall/btree"
 )
 
 // Semaphores (HF-27).
@@ -29,10 +27,10 @@ type semaphore struct {
 	// taken is the sum of holders and tombstones. It exceeds permits only if a recovery has left
 	// tombstones for waiters (HF-23.2).
 	taken      int64
-	holders    btree.Map[GrantID, uint32] // includes ending grants
-	tombstones btree.Map[GrantID, uint32]
-	queue      *btree.BTreeG[*queueEntry] // the lock's entries that take permits
-	waiters    int                        // the length of queue, plus the suspended entries that want permits
+	holders    sortedMap[uint32] // includes ending grants
+	tombstones sortedMap[uint32]
+	queue      *sortedSet[*queueEntry] // the lock's entries that take permits
+	waiters    int                     // the length of queue, plus the suspended entries that want permits
 }
 
 func (c Claim) takesPermits() bool { return c.Take > 0 }
@@ -68,7 +66,7 @@ func (l *lock) ensureSemaphore(permits uint32) *semaphore {
 		l.inflate()
 		l.semaphore = &semaphore{
 			permits: permits,
-			queue:   btree.NewBTreeGOptions((*queueEntry).isAheadOf, btree.Options{NoLocks: true}),
+			queue:   newSortedSet((*queueEntry).isAheadOf),
 		}
 	}
 	return l.semaphore
@@ -85,14 +83,14 @@ func (l *lock) removeUnusedSemaphore() bool {
 
 // addHolder records the permits of a grant. The next waiter may fit into the rest.
 func (s *semaphore) addHolder(g *grant, take uint32) {
-	s.holders.Set(g.id, take)
+	mapOf(&s.holders).Set(g.id, take)
 	s.taken += int64(take)
 	s.wakeFirst()
 }
 
 // removeHolder returns the permits of a grant, if it has any.
 func (s *semaphore) removeHolder(g *grant) {
-	if take, ok := s.holders.Delete(g.id); ok {
+	if take, ok := mapOf(&s.holders).Delete(g.id); ok {
 		g.session().tenant.chargeBytes(-semaphoreSize)
 		s.taken -= int64(take)
 		s.wakeFirst()
@@ -100,12 +98,12 @@ func (s *semaphore) removeHolder(g *grant) {
 }
 
 func (s *semaphore) addTombstone(id GrantID, take uint32) {
-	s.tombstones.Set(id, take)
+	mapOf(&s.tombstones).Set(id, take)
 	s.taken += int64(take)
 }
 
 func (s *semaphore) removeTombstone(id GrantID) {
-	take, _ := s.tombstones.Delete(id)
+	take, _ := mapOf(&s.tombstones).Delete(id)
 	s.taken -= int64(take)
 	s.wakeFirst()
 }
@@ -114,7 +112,7 @@ func (s *semaphore) fits(take uint32) bool { return s.taken+int64(take) <= int64
 
 // first returns the first waiter for permits, or nil.
 func (s *semaphore) first() *queueEntry {
-	qe, _ := s.queue.Min()
+	qe, _ := setOf(s.queue).Min()
 	return qe
 }
 
@@ -123,7 +121,7 @@ func (s *semaphore) wakeFirst() { s.wake(s.first()) }
 // wakeSuccessor wakes the waiter that becomes the first when qe leaves its position.
 func (s *semaphore) wakeSuccessor(qe *queueEntry) {
 	if s.first() == qe {
-		second, _ := s.queue.GetAt(1)
+		second, _ := setOf(s.queue).GetAt(1)
 		s.wake(second)
 	}
 }
@@ -142,12 +140,12 @@ func (qe *queueEntry) lacksPermits() bool {
 }
 
 // isContended reports whether a new claim for take permits would wait, or meet a waiter.
-func (s *semaphore) isContended(take uint32) bool { return !s.fits(take) || s.queue.Len() > 0 }
+func (s *semaphore) isContended(take uint32) bool { return !s.fits(take) || setOf(s.queue).Len() > 0 }
 
 // oldestOvertaken returns the earliest arrival among oldest, which may be nil, and the waiters for
 // permits that qe has overtaken. until is as in countOvertakes.
 func (s *semaphore) oldestOvertaken(qe *queueEntry, until, oldest *request) *request {
-	s.queue.Ascend(qe, func(other *queueEntry) bool {
+	setOf(s.queue).Ascend(qe, func(other *queueEntry) bool {
 		w := other.request
 		w.ns.t.meter.visit(1)
 		if until != nil && w.label >= until.label {
@@ -171,7 +169,7 @@ func (l *lock) claimOf(g *grant, mode Mode) Claim {
 }
 
 func (s *semaphore) describe(g *grant, c *Claim) {
-	if take, ok := s.holders.Get(g.id); ok {
+	if take, ok := mapOf(&s.holders).Get(g.id); ok {
 		c.Permits, c.Take = s.permits, take
 	}
 }

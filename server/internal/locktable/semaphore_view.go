@@ -23,7 +23,7 @@ func (qe *queueEntry) permitWaitersAhead() int {
 	if qe.take == 0 {
 		return 0
 	}
-	queue := qe.lock.semaphore.queue
+	queue := setOf(qe.lock.semaphore.queue)
 	qe.lock.ns.t.meter.visit(bits.Len(uint(queue.Len())) * lookupSteps)
 	return sort.Search(queue.Len(), func(i int) bool {
 		other, _ := queue.GetAt(i)
@@ -42,14 +42,14 @@ func (qe *queueEntry) appendPermitBlockers(blockers []Blocker, total int) ([]Blo
 		return len(blockers) < maxBlockers
 	}
 	if !s.fits(qe.take) {
-		total += s.holders.Len() + s.tombstones.Len()
-		s.holders.Scan(func(id GrantID, take uint32) bool {
+		total += mapOf(&s.holders).Len() + mapOf(&s.tombstones).Len()
+		mapOf(&s.holders).Scan(func(id GrantID, take uint32) bool {
 			o := t.grant(id).owner
 			return add(Blocker{Kind: Holder, Name: l.name, Mode: IX, Take: take, Session: o.session.id, Owner: o.key, Grant: id})
 		})
-		s.tombstones.Scan(func(id GrantID, _ uint32) bool { return add(t.tombstones[id].blocker(l)) })
+		mapOf(&s.tombstones).Scan(func(id GrantID, _ uint32) bool { return add(t.tombstones[id].blocker(l)) })
 	}
-	s.queue.Scan(func(other *queueEntry) bool { return other != qe && add(other.blocker()) })
+	setOf(s.queue).Scan(func(other *queueEntry) bool { return other != qe && add(other.blocker()) })
 	return blockers, total + qe.permitWaitersAhead()
 }
 
@@ -59,37 +59,37 @@ func (l *lock) permitHolder(take uint32) *grant {
 	if take == 0 || l == nil || l.semaphore == nil || l.semaphore.fits(take) {
 		return nil
 	}
-	id, _, _ := l.semaphore.holders.Min()
+	id, _, _ := mapOf(&l.semaphore.holders).Min()
 	return l.ns.t.grant(id)
 }
 
 // waitingFor is like lock.waitingFor for the requests that wait for g's permits.
 func (s *semaphore) waitingFor(g *grant) (requests int, total Millis) {
-	if _, holds := s.holders.Get(g.id); !holds || s.first() == nil || s.fits(s.first().take) {
+	if _, holds := mapOf(&s.holders).Get(g.id); !holds || s.first() == nil || s.fits(s.first().take) {
 		return 0, 0
 	}
 	seen, last := 0, Millis(0)
-	s.queue.Reverse(func(qe *queueEntry) bool {
+	setOf(s.queue).Reverse(func(qe *queueEntry) bool {
 		g.table().meter.add(1)
 		last = qe.request.timeBlockedBy(g)
 		seen, total = seen+1, total+last
 		return seen < maxBlockingScan
 	})
-	return s.queue.Len(), total + Millis(s.queue.Len()-seen)*last
+	return setOf(s.queue).Len(), total + Millis(setOf(s.queue).Len()-seen)*last
 }
 
 // addSemaphore adds all users of a semaphore that has waiters. s may be nil.
 func (x *subtable) addSemaphore(s *semaphore) {
-	if s == nil || s.queue.Len() == 0 || !x.visit(s) || !x.spend(s.holders.Len()+s.tombstones.Len()+s.queue.Len()) {
+	if s == nil || setOf(s.queue).Len() == 0 || !x.visit(s) || !x.spend(mapOf(&s.holders).Len()+mapOf(&s.tombstones).Len()+setOf(s.queue).Len()) {
 		return
 	}
-	for _, id := range s.holders.Keys() {
+	for _, id := range mapOf(&s.holders).Keys() {
 		x.add(x.t.grant(id))
 	}
-	for _, id := range s.tombstones.Keys() {
+	for _, id := range mapOf(&s.tombstones).Keys() {
 		x.add(x.t.tombstones[id])
 	}
-	for _, qe := range s.queue.Items() {
+	for _, qe := range setOf(s.queue).Items() {
 		x.add(qe.request)
 	}
 }

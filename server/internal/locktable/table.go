@@ -3,8 +3,6 @@ package locktable
 import (
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
@@ -72,7 +70,7 @@ type Table struct {
 	freezeCount int
 	listeners   listenerIndex
 
-	deadlineIndex *btree.BTreeG[deadlineKey]
+	deadlineIndex *sortedSet[deadlineKey]
 
 	draining  map[string]PlacementState // the namespaces that are Draining or Revoking
 	directory map[string]*storedDirectoryRecord

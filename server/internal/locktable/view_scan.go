@@ -225,7 +225,7 @@ func (x *nameIndex) hasAny(names span) bool {
 func (l *lock) summary() LockSummary {
 	s := LockSummary{Name: l.name, Holders: l.holders(), Waiters: l.queued, Semaphore: l.permitUsage()}
 	if l.tombstones != nil {
-		s.Tombstones = l.tombstones.Len()
+		s.Tombstones = mapOf(l.tombstones).Len()
 	}
 	if t := l.ns.t; s.Holders > 0 {
 		h := t.holds.At(l.firstHold())

@@ -160,7 +160,7 @@ func (x *subtable) addHolders(l *lock, mode Mode) {
 			}
 		}
 	}
-	if l.delayed.conflicting(mode) > 0 && x.spend(l.tombstones.Len()) {
+	if l.delayed.conflicting(mode) > 0 && x.spend(mapOf(l.tombstones).Len()) {
 		for ts := range l.eachTombstone() {
 			x.add(ts)
 		}
