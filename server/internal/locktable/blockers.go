@@ -31,7 +31,7 @@ func (r *request) blockers() (position int, blockers []Blocker, total int) {
 func (r *request) blockerScanBound() int {
 	n := r.size()
 	if r.isDeferred() {
-		n += MaxDeclaredNames * len(r.ns.banker.jobs)
+		n += MaxDeclaredNames * len(r.ns.declarations.jobs)
 	}
 	for i := range r.entries {
 		qe := &r.entries[i]

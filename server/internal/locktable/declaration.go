@@ -100,7 +100,7 @@ func (t *Table) reentersUndeclaredParent(spec *grantSpec) bool {
 // acquire's own with the policy's numbers of permits. It returns nil if it has rejected the command.
 func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 	s, id := spec.owner.session, spec.Declaration.ID
-	active, member := s.job(spec.Declaration), s.ns.banker.owners[spec.owner].job
+	active, member := s.job(spec.Declaration), s.ns.declarations.owners[spec.owner].job
 	mixed := member != nil && member != active
 	for g := range t.liveGrants(spec.parents) {
 		mixed = mixed || g.Declaration != nil && g.Declaration.ID != id
@@ -134,10 +134,10 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 
 // checkDeclared checks a new request against its declaration and the limits (HF-29.5, HF-29.10).
 func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool {
-	b, limit := &s.ns.banker, t.tuning.Declarations
-	isAvailable := s.job(d) != nil || b.active.available(s.principal, limit) > 0
+	ds, limit := &s.ns.declarations, t.tuning.Declarations
+	isAvailable := s.job(d) != nil || ds.active.available(s.principal, limit) > 0
 	j := s.ensureJob(d)
-	defer b.removeIfIdle(j)
+	defer ds.removeIfIdle(j)
 	for _, c := range slices.Backward(expanded) { // so that the error has a requested name and not its ancestor
 		switch n := j.need(c.Name); {
 		case n == nil || !n.Mode.Covers(c.Mode):
@@ -163,7 +163,7 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 // checkDeclaredWait rejects the command and returns false if the namespace has too many waiters with a
 // declaration (HF-29.10). Admitted ones count too, because they can be deferred after a freeze.
 func (t *Table) checkDeclaredWait(r *request) bool {
-	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.banker.waiters.available(r.session.principal, limit) <= 0 {
+	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.declarations.waiters.available(r.session.principal, limit) <= 0 {
 		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredWaiters, "", int64(limit)))
 		return false
 	}

@@ -10,13 +10,13 @@ import (
 // markChanged schedules an examination of the namespace's deferred requests. If jobChanged is false, only
 // the fallback to detection can admit one.
 func (ns *namespace) markChanged(jobChanged bool) {
-	b := &ns.banker
-	if len(b.deferred) == 0 {
+	ds := &ns.declarations
+	if len(ds.deferred) == 0 {
 		return
 	}
-	b.changed = b.changed || jobChanged
-	if !b.due {
-		b.due = true
+	ds.changed = ds.changed || jobChanged
+	if !ds.due {
+		ds.due = true
 		ns.t.admissionDue = append(ns.t.admissionDue, ns)
 	}
 }
@@ -30,10 +30,10 @@ func (t *Table) admitDeferred() {
 		t.admissionDue = nil
 		slices.SortFunc(due, func(a, b *namespace) int { return cmp.Compare(a.name, b.name) })
 		for _, ns := range due {
-			b := &ns.banker
-			changed := b.changed
-			b.changed, b.due = false, false
-			if len(b.deferred) == 0 || t.restartScan(resumeKey{kind: itemAdmit, namespace: ns.name}) {
+			ds := &ns.declarations
+			changed := ds.changed
+			ds.changed, ds.due = false, false
+			if len(ds.deferred) == 0 || t.restartScan(resumeKey{kind: itemAdmit, namespace: ns.name}) {
 				continue
 			}
 			if next, done := t.examineDeferred(ns, Index{}, changed); !done {
@@ -46,13 +46,13 @@ func (t *Table) admitDeferred() {
 // examineDeferred examines the deferred requests that arrived at from or later. If it runs out of steps, it
 // returns the arrival of the next one.
 func (t *Table) examineDeferred(ns *namespace, from Index, changed bool) (next Index, done bool) {
-	b := &ns.banker
+	ds := &ns.declarations
 	if !t.hasBacklogSteps() {
 		return from, false
 	}
 	var stalled map[*job]bool
-	t.backlogWork(func() { stalled = b.stalledJobs(t.meter) })
-	for i, d := range slices.Clone(b.deferred[b.deferredIndex(from):]) {
+	t.backlogWork(func() { stalled = ds.stalledJobs(t.meter) })
+	for i, d := range slices.Clone(ds.deferred[ds.deferredIndex(from):]) {
 		if i > 0 && !t.hasBacklogSteps() {
 			return d.arrival, false
 		}
@@ -61,7 +61,7 @@ func (t *Table) examineDeferred(ns *namespace, from Index, changed bool) (next I
 			if !d.isQueued() || d.dropped || !d.isDeferred() { // an earlier admission has ended it
 				return
 			}
-			if stalled[d.job] && d.isExposed() || (changed || b.changed) && b.admits(d.job, t.expandClaims(d.named), d.arrival) {
+			if stalled[d.job] && d.isExposed() || (changed || ds.changed) && ds.admits(d.job, t.expandClaims(d.named), d.arrival) {
 				t.admit(d.request)
 			}
 		})
@@ -89,7 +89,7 @@ func (t *Table) admit(r *request) {
 // it proceed or shows the cycle to the detector.
 
 // stalledJobs returns the stalled jobs and those that compete with them, directly or indirectly.
-func (b *banker) stalledJobs(m *meter) map[*job]bool {
+func (ds *declarations) stalledJobs(m *meter) map[*job]bool {
 	type visit struct {
 		resource *resource
 		mode     Mode
@@ -97,7 +97,7 @@ func (b *banker) stalledJobs(m *meter) map[*job]bool {
 	}
 	var queue []*job
 	stalled, visited := map[*job]bool{}, map[visit]bool{}
-	for _, j := range b.jobs {
+	for _, j := range ds.jobs {
 		m.add(1 + len(j.grants) + len(j.requests))
 		if j.isStalled() {
 			stalled[j], queue = true, append(queue, j)
@@ -144,7 +144,7 @@ func (j *job) isStalled() bool {
 
 // isExposed returns false only if nothing but deferred requests can be waiting for this one.
 func (d deferral) isExposed() bool {
-	if int(d.owner.grants.Len) > d.ns.banker.owners[d.owner].grants {
+	if int(d.owner.grants.Len) > d.ns.declarations.owners[d.owner].grants {
 		return true
 	}
 	for g := range d.ns.t.liveGrants(d.parents) {
@@ -160,7 +160,7 @@ func (r *request) competitors() (blockers []Blocker, total int) {
 	own := r.session.job(r.Declaration)
 	seen := map[*job]bool{own: true}
 	for _, c := range expandClaims(nil, r.Declaration.Claims) {
-		res := r.ns.banker.resources[c.Name]
+		res := r.ns.declarations.resources[c.Name]
 		if res == nil {
 			continue
 		}
@@ -197,11 +197,11 @@ func (r *request) asCompetitor(name string, mode Mode) Blocker {
 }
 
 // addJobs adds all declarations of a namespace to a subtable, because any of them can affect an admission.
-func (x *subtable) addJobs(b *banker) {
-	if len(b.deferred) == 0 || !x.visit(b) {
+func (x *subtable) addJobs(ds *declarations) {
+	if len(ds.deferred) == 0 || !x.visit(ds) {
 		return
 	}
-	for _, j := range b.jobs {
+	for _, j := range ds.jobs {
 		for _, g := range j.grants {
 			x.add(g)
 		}

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// banker is the derived state of the active declarations in a namespace. See declaration_safety.go.
-type banker struct {
+// declarations is the derived state of the active declarations in a namespace. See declaration_safety.go.
+type declarations struct {
 	t         *Table
 	jobs      []*job // sorted by key
 	byKey     map[jobKey]*job
@@ -24,9 +24,9 @@ type banker struct {
 
 type jobKey struct{ principal, id string }
 
-// jobIndex returns the position of a key in banker.jobs.
-func (b *banker) jobIndex(key jobKey) int {
-	at, _ := slices.BinarySearchFunc(b.jobs, key, func(j *job, key jobKey) int {
+// jobIndex returns the position of a key in declarations.jobs.
+func (ds *declarations) jobIndex(key jobKey) int {
+	at, _ := slices.BinarySearchFunc(ds.jobs, key, func(j *job, key jobKey) int {
 		return cmp.Or(strings.Compare(j.key.principal, key.principal), strings.Compare(j.key.id, key.id))
 	})
 	return at
@@ -74,50 +74,50 @@ type deferral struct {
 }
 
 // job returns the active declaration with d's ID, or nil.
-func (s *session) job(d *Declaration) *job { return s.ns.banker.byKey[jobKey{s.principal, d.ID}] }
+func (s *session) job(d *Declaration) *job { return s.ns.declarations.byKey[jobKey{s.principal, d.ID}] }
 
 // ensureJob activates a declaration if necessary. The caller must add a member or call removeIfIdle.
 func (s *session) ensureJob(d *Declaration) *job {
 	if j := s.job(d); j != nil {
 		return j
 	}
-	b := &s.ns.banker
-	if b.byKey == nil {
-		b.byKey, b.resources, b.owners = map[jobKey]*job{}, map[string]*resource{}, map[*owner]membership{}
+	ds := &s.ns.declarations
+	if ds.byKey == nil {
+		ds.byKey, ds.resources, ds.owners = map[jobKey]*job{}, map[string]*resource{}, map[*owner]membership{}
 	}
 	claims := expandClaims(nil, d.Claims)
-	j := &job{Declaration: d, t: b.t, key: jobKey{s.principal, d.ID}, needs: make([]need, len(claims))}
+	j := &job{Declaration: d, t: ds.t, key: jobKey{s.principal, d.ID}, needs: make([]need, len(claims))}
 	for i, c := range claims {
-		res := b.resources[c.Name]
+		res := ds.resources[c.Name]
 		if res == nil {
 			res = &resource{needs: map[*job]*need{}}
-			b.resources[c.Name] = res
+			ds.resources[c.Name] = res
 		}
 		j.needs[i], res.needs[j] = need{Claim: c, resource: res}, &j.needs[i]
 	}
-	b.t.meter.add(entitySteps + entrySteps*segments(d.Claims) + 2*holdSteps*len(claims)) // includes its removal
-	b.jobs, b.byKey[j.key] = slices.Insert(b.jobs, b.jobIndex(j.key), j), j
-	b.active.add(s.principal, +1)
-	b.summary.valid = false
+	ds.t.meter.add(entitySteps + entrySteps*segments(d.Claims) + 2*holdSteps*len(claims)) // includes its removal
+	ds.jobs, ds.byKey[j.key] = slices.Insert(ds.jobs, ds.jobIndex(j.key), j), j
+	ds.active.add(s.principal, +1)
+	ds.summary.valid = false
 	return j
 }
 
-func (b *banker) removeIfIdle(j *job) {
+func (ds *declarations) removeIfIdle(j *job) {
 	if len(j.grants)+len(j.requests) > 0 {
 		return
 	}
 	for _, n := range j.needs {
 		if delete(n.resource.needs, j); len(n.resource.needs) == 0 {
-			delete(b.resources, n.Name)
+			delete(ds.resources, n.Name)
 		}
 	}
-	delete(b.byKey, j.key)
-	b.t.meter.add(entrySteps * len(j.needs))
-	b.jobs = without(b.jobs, j)
-	b.active.add(j.key.principal, -1)
-	b.summary.valid = false
-	if len(b.jobs) == 0 {
-		b.summary = safetySummary{}
+	delete(ds.byKey, j.key)
+	ds.t.meter.add(entrySteps * len(j.needs))
+	ds.jobs = without(ds.jobs, j)
+	ds.active.add(j.key.principal, -1)
+	ds.summary.valid = false
+	if len(ds.jobs) == 0 {
+		ds.summary = safetySummary{}
 	}
 }
 
@@ -163,39 +163,39 @@ func (r *request) leaveJob() {
 
 // countInJob adds a waiter's claims to its job, and lists the waiter if it is deferred.
 func (r *request) countInJob() *job {
-	j, b := r.session.job(r.Declaration), &r.ns.banker
+	j, ds := r.session.job(r.Declaration), &r.ns.declarations
 	j.count(r.named, r.isSuspended(), +1)
 	if r.isDeferred() {
-		b.deferred = slices.Insert(b.deferred, b.deferredIndex(r.arrival), deferral{r, j})
+		ds.deferred = slices.Insert(ds.deferred, ds.deferredIndex(r.arrival), deferral{r, j})
 	}
 	return j
 }
 
 // uncountInJob undoes countInJob.
 func (r *request) uncountInJob() *job {
-	j, b := r.session.job(r.Declaration), &r.ns.banker
+	j, ds := r.session.job(r.Declaration), &r.ns.declarations
 	j.count(r.named, r.isSuspended(), -1)
 	if r.isDeferred() {
-		at := b.deferredIndex(r.arrival)
-		b.deferred = slices.Delete(b.deferred, at, at+1)
+		at := ds.deferredIndex(r.arrival)
+		ds.deferred = slices.Delete(ds.deferred, at, at+1)
 	}
 	return j
 }
 
 // deferredIndex returns the number of deferred requests that arrived before the given index.
-func (b *banker) deferredIndex(arrival Index) int {
-	return sort.Search(len(b.deferred), func(i int) bool { return !b.deferred[i].arrival.before(arrival) })
+func (ds *declarations) deferredIndex(arrival Index) int {
+	return sort.Search(len(ds.deferred), func(i int) bool { return !ds.deferred[i].arrival.before(arrival) })
 }
 
 // update must be called after a member of the job with owner o has changed. grants and requests are the
 // changes in the numbers of members.
 func (j *job) update(o *owner, grants, requests int) {
-	b := &o.session.ns.banker
-	m := b.owners[o]
+	ds := &o.session.ns.declarations
+	m := ds.owners[o]
 	if m = (membership{j, m.grants + grants, m.requests + requests}); m.grants+m.requests > 0 {
-		b.owners[o] = m
+		ds.owners[o] = m
 	} else {
-		delete(b.owners, o)
+		delete(ds.owners, o)
 	}
 	j.allocated, j.firstDeferred = len(j.grants) > 0, nil
 	for _, r := range slices.Backward(j.requests) {
@@ -204,11 +204,11 @@ func (j *job) update(o *owner, grants, requests int) {
 		}
 		j.allocated = j.allocated || !r.isSuspended()
 	}
-	b.t.meter.add(entitySteps + (len(j.grants)+len(j.requests))/2)
-	b.waiters.add(j.key.principal, requests)
-	b.summary.valid = false
+	ds.t.meter.add(entitySteps + (len(j.grants)+len(j.requests))/2)
+	ds.waiters.add(j.key.principal, requests)
+	ds.summary.valid = false
 	o.session.ns.markChanged(true)
-	b.removeIfIdle(j)
+	ds.removeIfIdle(j)
 }
 
 func (c Claim) plus(other Claim) Claim {

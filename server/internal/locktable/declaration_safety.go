@@ -1,47 +1,39 @@
 package locktable
 
-// Deadlock avoidance by the banker's algorithm (HF-29.6, HF-29.7).
-//
-// A job can finish if its declared claims fit beside the allocations of the other jobs, leaving out those
-// that can finish before it. For example, three philosophers each declare two forks:
-//
-//	job   declared   allocated
-//	P     a, b       a
-//	Q     b, c       b
-//	R     c, a
-//
-// Q can finish because c is free, then P, and then R. If R took c, none of them could, so that request is
-// deferred although c is free.
-//
-// If every job could finish before a request, it is enough to test the requesting job: once that has
-// finished, the others are no worse off than before. Usually its claims fit at once, and no other job is
-// examined. declaration_summary.go handles the other cases.
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/banker"
 
-// admits is banker.admits for a request whose declaration may not be active yet.
+// Deadlock avoidance (HF-29.6, HF-29.7). A request is deferred unless its job could still finish after it.
+// Usually all declared claims of the job fit at once, which the counts in declaration_job.go show without
+// examining another job. Package banker decides the other cases, and has an example.
+
+// A summary must have room for the limit of HF-29.10 and a job that exceeds it.
+const _ = uint(banker.MaxJobs - (2*maxDeclarations + 1))
+
+// admits is declarations.admits for a request whose declaration may not be active yet.
 func (s *session) admits(c *requestInfo) bool {
-	b, j := &s.ns.banker, s.ensureJob(c.declaration)
-	defer b.removeIfIdle(j)
-	return b.admits(j, expandClaims(nil, c.named), c.arrival)
+	ds, j := &s.ns.declarations, s.ensureJob(c.declaration)
+	defer ds.removeIfIdle(j)
+	return ds.admits(j, expandClaims(nil, c.named), c.arrival)
 }
 
 // admits reports whether a request of j may join the lock queues.
-func (b *banker) admits(j *job, expanded []Claim, arrival Index) bool {
+func (ds *declarations) admits(j *job, expanded []Claim, arrival Index) bool {
 	if !j.allocated {
 		// No job waits for one that holds nothing, so it can be held back for fairness.
-		return !b.hasEarlierCompetitor(j, arrival) && b.isSafe(j, expanded)
+		return !ds.hasEarlierCompetitor(j, arrival) && ds.isSafe(j, expanded)
 	}
 	// After a fallback (HF-29.8), a job may be unable to finish. Deferring it would hide a deadlock.
-	return b.isSafe(j, expanded) || !b.canFinish(j)
+	return ds.isSafe(j, expanded) || !ds.canFinish(j)
 }
 
 // hasEarlierCompetitor reports whether a job that competes with j has an earlier deferred request.
-func (b *banker) hasEarlierCompetitor(j *job, arrival Index) bool {
-	for _, d := range b.deferred {
+func (ds *declarations) hasEarlierCompetitor(j *job, arrival Index) bool {
+	for _, d := range ds.deferred {
 		if !d.arrival.before(arrival) {
 			break
 		}
-		b.t.meter.add(1)
-		if o := b.currentSummary(); o.jobs[j.index].competitors.has(d.job.index) {
+		ds.t.meter.add(1)
+		if summary := ds.currentSummary(); summary.Compete(j.index, d.job.index) {
 			return true
 		}
 	}
@@ -60,14 +52,14 @@ func (j *job) deferredBefore(arrival Index) *request {
 func competes(a, b Claim) bool { return !compatible[a.Mode][b.Mode] || a.Take > 0 && b.Take > 0 }
 
 // isSafe reports whether the claims fit now, and j could still finish if they were allocated to it.
-func (b *banker) isSafe(j *job, expanded []Claim) bool {
-	b.t.meter.add(lookupSteps*len(expanded) + len(j.needs))
+func (ds *declarations) isSafe(j *job, expanded []Claim) bool {
+	ds.t.meter.add(lookupSteps*len(expanded) + len(j.needs))
 	for _, c := range expanded {
 		if n := j.need(c.Name); !n.fits(n.held.plus(c)) {
 			return false
 		}
 	}
-	return j.fitsNow() || b.currentSummary().canFinishWith(j, expanded)
+	return j.fitsNow() || ds.canFinishWith(j, expanded)
 }
 
 // fits reports whether the allocations of the other jobs leave room for this one to hold total.
@@ -79,11 +71,6 @@ func (n *need) fits(total Claim) bool {
 	return conflicts == 0 && (total.Take == 0 || n.resource.taken-int64(n.held.Take)+int64(total.Take) <= int64(n.Permits))
 }
 
-func (b *banker) canFinish(j *job) bool {
-	o := b.currentSummary()
-	return o.finishers.has(j.index)
-}
-
 // fitsNow reports whether all declared claims fit beside the current allocations.
 func (j *job) fitsNow() bool {
 	for i := range j.needs {
@@ -93,3 +80,67 @@ func (j *job) fitsNow() bool {
 	}
 	return true
 }
+
+func (ds *declarations) canFinish(j *job) bool {
+	summary := ds.currentSummary() // assigns j.index
+	return summary.CanFinish(j.index)
+}
+
+// canFinishWith reports whether j could finish if the claims were added to its allocation.
+func (ds *declarations) canFinishWith(j *job, expanded []Claim) bool {
+	summary, claims := ds.currentSummary(), make([]banker.Claim, 0, MaxDeclaredNames)
+	for _, c := range expanded {
+		if res := j.need(c.Name).resource; res.isShared() {
+			claims = append(claims, banker.Claim{Name: res.index, Amount: c.amount()})
+		}
+	}
+	ok, steps := summary.CanFinishWith(j.index, claims)
+	ds.t.meter.add(entitySteps + lookupSteps*len(expanded) + steps)
+	return ok
+}
+
+// safetySummary caches the summary of a namespace's jobs.
+type safetySummary struct {
+	banker.Summary
+	valid bool
+	batch uint64 // it is rebuilt in each batch, because that affects the step count
+}
+
+// currentSummary returns the summary. If a job has changed, it renumbers the jobs and resources and rebuilds it.
+func (ds *declarations) currentSummary() *banker.Summary {
+	s := &ds.summary
+	if s.valid && s.batch == ds.t.at.Entry {
+		return &s.Summary
+	}
+	names := 0
+	for _, res := range ds.resources {
+		if res.isShared() {
+			res.index = names
+			names++
+		}
+	}
+	for i, j := range ds.jobs {
+		j.index = i
+		ds.t.meter.add(entrySteps * (1 + len(j.needs)))
+	}
+	ds.t.meter.add(s.Load(&compatible, len(ds.jobs), names, ds.sharedNeeds))
+	s.valid, s.batch = true, ds.t.at.Entry
+	return &s.Summary
+}
+
+// sharedNeeds yields the needs on the names that several jobs declare.
+func (ds *declarations) sharedNeeds(yield func(banker.Need) bool) {
+	for _, j := range ds.jobs {
+		for i := range j.needs {
+			n := &j.needs[i]
+			if n.resource.isShared() &&
+				!yield(banker.Need{Job: j.index, Name: n.resource.index, Declared: n.amount(), Held: n.held.amount(), Permits: n.Permits}) {
+				return
+			}
+		}
+	}
+}
+
+func (res *resource) isShared() bool { return len(res.needs) > 1 }
+
+func (c Claim) amount() banker.Amount { return banker.Amount{Mode: uint8(c.Mode), Take: c.Take} }

@@ -285,7 +285,7 @@ func BenchmarkAdmission(b *testing.B) {
 		id := fmt.Sprint("job", i)
 		acquire(id, Queued, "y", "x", id)
 	}
-	state, used := &f.namespaces[DefaultNamespace].banker, cpuTime()
+	state, used := &f.namespaces[DefaultNamespace].declarations, cpuTime()
 	for b.Loop() {
 		state.changed, state.summary.valid = true, false
 		f.apply(nil)

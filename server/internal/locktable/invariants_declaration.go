@@ -24,10 +24,10 @@ func (t *Table) checkDeclarations() error {
 				deferred++
 			}
 		}
-		if deferred != len(ns.banker.deferred) || ns.banker.due || ns.banker.active.total != len(ns.banker.jobs) {
+		if deferred != len(ns.declarations.deferred) || ns.declarations.due || ns.declarations.active.total != len(ns.declarations.jobs) {
 			return fmt.Errorf("the %d deferred requests of namespace %s are not listed", deferred, ns.name)
 		}
-		if err := ns.banker.check(members); err != nil {
+		if err := ns.declarations.check(members); err != nil {
 			return err
 		}
 	}
@@ -37,13 +37,13 @@ func (t *Table) checkDeclarations() error {
 	return nil
 }
 
-func (b *banker) check(members map[*job]int) error {
-	for _, j := range b.jobs {
+func (ds *declarations) check(members map[*job]int) error {
+	for _, j := range ds.jobs {
 		if members[j] == 0 || members[j] != len(j.grants)+len(j.requests) || !slices.Equal(j.recountedNeeds(), j.needs) {
 			return fmt.Errorf("declaration %q does not match its %d members", j.ID, members[j])
 		}
 	}
-	for name, res := range b.resources {
+	for name, res := range ds.resources {
 		var want resource
 		for j, n := range res.needs {
 			if !n.Mode.Covers(n.held.Mode) || n.requested > n.Take {

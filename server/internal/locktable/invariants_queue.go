@@ -86,7 +86,7 @@ func (ns *namespace) checkCaches() error {
 	if ns.sweep != sweep || len(ns.wokenLocks)+len(ns.wokenRequests) > 0 {
 		return fmt.Errorf("the wakeups of namespace %s were not reset", ns.name)
 	}
-	if len(ns.suspects)+len(ns.permitSuspects)+len(ns.cycles.Alternatives) > 0 || ns.isSuspect || ns.banker.changed {
+	if len(ns.suspects)+len(ns.permitSuspects)+len(ns.cycles.Alternatives) > 0 || ns.isSuspect || ns.declarations.changed {
 		return fmt.Errorf("namespace %s has a pending search", ns.name)
 	}
 	return nil

@@ -34,7 +34,7 @@ type namespace struct {
 	permitWaits    int      // queue entries that take permits
 	permitSuspects []*owner // see deadlock_permits.go
 
-	banker banker
+	declarations declarations
 
 	// Pending work for promoteStarved, grantWaiters and resolveDeadlock.
 	starving      []*request    // reached the pass limit and must be promoted (HF-4.6)
@@ -51,7 +51,7 @@ func (t *Table) ensureNamespace(name string) *namespace {
 	if ns == nil {
 		name = strings.Clone(name)
 		t.namespaceSeq++
-		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}, banker: banker{t: t}}
+		ns = &namespace{name: name, id: t.namespaceSeq, t: t, names: nameIndex{locks: &t.locks}, declarations: declarations{t: t}}
 		ns.order.LinksOf = func(r *request) *list.Links[*request] { return &r.order }
 		ns.holding.LinksOf = func(s *session) *list.Links[*session] { return &s.holdingLinks }
 		ns.branching = newSortedSet(func(a, b *owner) bool { return a.compare(b) < 0 })

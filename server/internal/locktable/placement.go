@@ -237,7 +237,7 @@ func (t *Table) isDrained(o *owner, parents []GrantID, declaration *Declaration)
 		return false
 	}
 	if declaration != nil {
-		if j := s.ns.banker.byKey[jobKey{s.principal, declaration.ID}]; j != nil && len(j.grants) > 0 {
+		if j := s.ns.declarations.byKey[jobKey{s.principal, declaration.ID}]; j != nil && len(j.grants) > 0 {
 			return false
 		}
 	}

@@ -171,7 +171,7 @@ func (t *Table) notifyListeners() {
 	}
 	var keys []listenerKey
 	for key := range x.changed {
-		if l := t.locks.At(key.lock); l.queued > 0 || len(l.ns.banker.deferred) > 0 {
+		if l := t.locks.At(key.lock); l.queued > 0 || len(l.ns.declarations.deferred) > 0 {
 			keys = append(keys, key)
 		}
 	}
@@ -292,10 +292,10 @@ func (l *lock) hasWaiterFor(held Mode, g *grant, sample []*request) bool {
 // deferredCompetitors returns up to two jobs that wait for admission and have declared a claim that competes with
 // the held mode.
 func (l *lock) deferredCompetitors(held Mode) (competitors []*job) {
-	b := &l.ns.banker
-	res := b.resources[l.name]
-	for i := 0; res != nil && i < len(b.deferred) && len(competitors) < 2; i++ {
-		d := b.deferred[i]
+	ds := &l.ns.declarations
+	res := ds.resources[l.name]
+	for i := 0; res != nil && i < len(ds.deferred) && len(competitors) < 2; i++ {
+		d := ds.deferred[i]
 		l.ns.t.meter.visit(lookupSteps)
 		n := res.needs[d.job]
 		if n == nil || slices.Contains(competitors, d.job) {

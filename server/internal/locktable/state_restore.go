@@ -243,7 +243,7 @@ func (l *loader) build() error {
 	}
 	for _, ns := range t.namespaces { // leave the caches as they are at the end of a batch
 		ns.resetWakeups()
-		ns.banker.changed, ns.banker.due = false, false
+		ns.declarations.changed, ns.declarations.due = false, false
 	}
 	t.admissionDue, t.listeners.changed, t.backlog.changed = nil, map[listenerKey]bool{}, map[string]bool{}
 	t.store.flushDirty(0)

@@ -121,8 +121,8 @@ func (x *subtable) followRequest(r *request) {
 }
 
 func (x *subtable) followOwner(o *owner) {
-	if b := &o.session.ns.banker; b.owners[o].job != nil {
-		x.addJobs(b)
+	if ds := &o.session.ns.declarations; ds.owners[o].job != nil {
+		x.addJobs(ds)
 	}
 	if x.add(o.session); len(o.requests) == 0 || !x.visit(o) {
 		return
