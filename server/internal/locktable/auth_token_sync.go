@@ -13,12 +13,13 @@ func (token *APIToken) isSynced() bool { return token.CreatedBy == SyncedCreator
 
 // ExportTokens encodes the unrevoked API tokens for SyncTokens. The result changes only when they do.
 func (t *Table) ExportTokens() []byte {
-	e := &encoder{exportFormat}
-	e.uint(t.globals.apiTokenVersion)
+	e := &encoder{}
+	e.Uint(exportFormat)
+	e.Uint(t.globals.apiTokenVersion)
 	encodeList(e, t.admission.apiTokens, func(e *encoder, token *APIToken) {
 		e.apiToken(APIToken{ID: token.ID, Name: token.Name, Hash: token.Hash, CreatedAt: token.CreatedAt, ExpiresAt: token.ExpiresAt})
 	})
-	return *e
+	return e.Encoder
 }
 
 // noteTokenChange makes later exports supersede earlier ones.
@@ -34,9 +35,9 @@ func (t *Table) syncTokens(c *SyncTokens) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
-	d := &decoder{rest: string(c.Tokens)}
-	format, version, tokens := d.uint(), d.uint(), decodeList(d, (*decoder).apiToken)
-	if format != exportFormat || d.failed || d.rest != "" || len(tokens) > t.tuning.Tokens {
+	d := newDecoder(string(c.Tokens))
+	format, version, tokens := d.Uint(), d.Uint(), decodeList(d, (*decoder).apiToken)
+	if format != exportFormat || !d.Done() || len(tokens) > t.tuning.Tokens {
 		t.refuse(errMalformedExport)
 		return
 	}

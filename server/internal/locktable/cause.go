@@ -67,12 +67,12 @@ func (e *encoder) cause(c *Cause) {
 	if !e.extension(extCause, c != nil) {
 		return
 	}
-	e.uint(uint64(c.Code))
+	e.Uint(uint64(c.Code))
 	for _, name := range c.Names {
-		e.string(name)
+		e.Text(name)
 	}
 	for _, n := range c.Numbers {
-		e.int(n)
+		e.Int(n)
 	}
 }
 
@@ -80,5 +80,5 @@ func (d *decoder) cause() *Cause {
 	if !d.extension(extCause) {
 		return nil
 	}
-	return &Cause{CauseCode(d.uint()), [...]string{d.string(), d.string()}, [...]int64{d.int(), d.int(), d.int(), d.int()}}
+	return &Cause{CauseCode(d.Uint()), [...]string{d.Text(), d.Text()}, [...]int64{d.Int(), d.Int(), d.Int(), d.Int()}}
 }

@@ -40,18 +40,18 @@ func (d *Declaration) bytes() int {
 }
 
 func (e *encoder) declaration(d *Declaration) {
-	e.string(d.ID)
+	e.Text(d.ID)
 	encodeList(e, sortClaims(d.Claims), func(e *encoder, c Claim) {
-		e.string(c.Name)
-		e.uint(uint64(c.Mode))
-		e.uint(uint64(c.Permits))
-		e.uint(uint64(c.Take))
+		e.Text(c.Name)
+		e.Uint(uint64(c.Mode))
+		e.Uint(uint64(c.Permits))
+		e.Uint(uint64(c.Take))
 	})
 }
 
 func (d *decoder) declaration() *Declaration {
-	return &Declaration{ID: d.string(), Claims: decodeList(d, func(d *decoder) Claim {
-		return Claim{Name: d.string(), Mode: d.mode(), Permits: uint32(d.uint()), Take: uint32(d.uint())}
+	return &Declaration{ID: d.Text(), Claims: decodeList(d, func(d *decoder) Claim {
+		return Claim{Name: d.Text(), Mode: d.mode(), Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
 	})}
 }
 

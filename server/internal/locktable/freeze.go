@@ -155,16 +155,16 @@ func (t *Table) freezeOn(namespace, name string) *FreezeView {
 }
 
 func (f *frozenPrefix) encode(to []byte) []byte {
-	e := encoder(to)
+	e := encoder{to}
 	e.kind(recordFreeze)
-	e.string(f.namespace)
-	e.string(f.Prefix)
-	e.string(f.Reason)
-	e.string(f.Principal)
-	e.int(f.Since)
-	return e
+	e.Text(f.namespace)
+	e.Text(f.Prefix)
+	e.Text(f.Reason)
+	e.Text(f.Principal)
+	e.Int(f.Since)
+	return e.Encoder
 }
 
 func (d *decoder) frozenPrefix() *frozenPrefix {
-	return &frozenPrefix{namespace: d.string(), FreezeView: FreezeView{d.string(), d.string(), d.string(), d.int()}}
+	return &frozenPrefix{namespace: d.Text(), FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), d.Int()}}
 }

@@ -26,19 +26,19 @@ func (o GrantOptions) clone() GrantOptions {
 // extensions, so it must follow all fixed fields.
 func (e *encoder) grantOptions(o *GrantOptions) {
 	if e.extension(extLease, o.Lease != 0) {
-		e.int(o.Lease)
+		e.Int(o.Lease)
 	}
 	if e.extension(extMaxHold, o.MaxHold != 0) {
-		e.int(o.MaxHold)
+		e.Int(o.MaxHold)
 	}
 	if e.extension(extLockDelay, o.LockDelay != 0) {
-		e.int(o.LockDelay)
+		e.Int(o.LockDelay)
 	}
 	if e.extension(extMetadata, o.Metadata != "") {
-		e.string(o.Metadata)
+		e.Text(o.Metadata)
 	}
 	if e.extension(extMinHold, o.MinHold != 0) {
-		e.int(o.MinHold)
+		e.Int(o.MinHold)
 	}
 	e.extension(extNotifyContention, o.NotifyContention)
 	if e.extension(extDeclaration, o.Declaration != nil) {
@@ -48,19 +48,19 @@ func (e *encoder) grantOptions(o *GrantOptions) {
 
 func (d *decoder) grantOptions() (o GrantOptions) {
 	if d.extension(extLease) {
-		o.Lease = d.int()
+		o.Lease = d.Int()
 	}
 	if d.extension(extMaxHold) {
-		o.MaxHold = d.int()
+		o.MaxHold = d.Int()
 	}
 	if d.extension(extLockDelay) {
-		o.LockDelay = d.int()
+		o.LockDelay = d.Int()
 	}
 	if d.extension(extMetadata) {
-		o.Metadata = d.string()
+		o.Metadata = d.Text()
 	}
 	if d.extension(extMinHold) {
-		o.MinHold = d.int()
+		o.MinHold = d.Int()
 	}
 	o.NotifyContention = d.extension(extNotifyContention)
 	if d.extension(extDeclaration) {

@@ -219,14 +219,14 @@ func (t *Table) deadlineOf(spec *grantSpec) operatorDeadline {
 func (e *encoder) operatorDeadline(d operatorDeadline) {
 	e.releaseNotice(d.notice)
 	if e.extension(extHoldLimit, d.limit != 0) {
-		e.int(d.limit)
+		e.Int(d.limit)
 	}
 }
 
 func (d *decoder) operatorDeadline() (o operatorDeadline) {
 	o.notice = d.releaseNotice()
 	if d.extension(extHoldLimit) {
-		o.limit = d.int()
+		o.limit = d.Int()
 	}
 	return o
 }

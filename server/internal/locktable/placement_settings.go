@@ -59,13 +59,14 @@ func fitInExport(tombstones []*tombstone) bool {
 // ExportSettings encodes the policy entries, freezes and tombstones of a namespace. The result is never
 // empty. It is certain to have all tombstones only if the namespace is Sealed.
 func (t *Table) ExportSettings(namespace string) []byte {
-	e := &encoder{exportFormat}
-	e.string(namespace)
+	e := &encoder{}
+	e.Uint(exportFormat)
+	e.Text(namespace)
 	encodeList(e, t.freezes[namespace], func(e *encoder, f *frozenPrefix) {
-		e.string(f.Prefix)
-		e.string(f.Reason)
-		e.string(f.Principal)
-		e.int(t.globals.time - f.Since)
+		e.Text(f.Prefix)
+		e.Text(f.Reason)
+		e.Text(f.Principal)
+		e.Int(t.globals.time - f.Since)
 	})
 	tombstones := t.tombstonesIn(namespace)
 	if !fitInExport(tombstones) {
@@ -73,13 +74,13 @@ func (t *Table) ExportSettings(namespace string) []byte {
 	}
 	slices.SortFunc(tombstones, func(a, b *tombstone) int { return cmp.Compare(a.grant, b.grant) })
 	encodeList(e, tombstones, func(e *encoder, ts *tombstone) {
-		e.string(ts.principal)
+		e.Text(ts.principal)
 		e.claims(ts.claims)
-		e.int(ts.deadline - t.globals.time)
-		e.bool(ts.minHold)
+		e.Int(ts.deadline - t.globals.time)
+		e.Bool(ts.minHold)
 	})
 	e.document(t.admission.Policy.Extract(namespace))
-	return *e
+	return e.Encoder
 }
 
 // CheckImport returns the reason why a SetPlacement with these settings would be refused now, or nil.
@@ -89,22 +90,22 @@ func (t *Table) CheckImport(namespace string, settings []byte) error {
 }
 
 func (t *Table) planImport(namespace string, settings []byte) (*importPlan, error) {
-	d, now := &decoder{rest: string(settings)}, t.globals.time
-	if d.uint() != exportFormat {
+	d, now := newDecoder(string(settings)), t.globals.time
+	if d.Uint() != exportFormat {
 		return nil, errMalformedExport
 	}
-	if of := d.string(); of != namespace {
+	if of := d.Text(); of != namespace {
 		return nil, fmt.Errorf("the settings are those of namespace %.64q", of)
 	}
 	plan := &importPlan{namespace: namespace}
 	plan.freezes = decodeList(d, func(d *decoder) *frozenPrefix {
-		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.string(), d.string(), d.string(), now - d.int()}}
+		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), now - d.Int()}}
 	})
 	plan.tombstones = decodeList(d, func(d *decoder) *tombstone {
-		return &tombstone{namespace: namespace, principal: d.string(), claims: d.claims(), deadline: now + d.int(), minHold: d.bool()}
+		return &tombstone{namespace: namespace, principal: d.Text(), claims: d.claims(), deadline: now + d.Int(), minHold: d.Bool()}
 	})
 	entries := d.document()
-	if d.failed || d.rest != "" || !plan.isWellFormed(now) {
+	if !d.Done() || !plan.isWellFormed(now) {
 		return nil, errMalformedExport
 	}
 	if n := t.freezeCount - len(t.freezes[namespace]) + len(plan.freezes); n > MaxFreezes {

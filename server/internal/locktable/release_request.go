@@ -344,11 +344,11 @@ func (t *Table) ReleaseRequests(id SessionID, after GrantID) (grants []GrantInfo
 
 func (e *encoder) releaseNotice(n *ReleaseNotice) {
 	if e.extension(extReleaseNotice, n != nil) {
-		e.bool(n.ByOperator)
-		e.bool(n.ForMove)
-		e.string(n.Reason)
-		e.int(n.Deadline)
-		e.string(n.Principal)
+		e.Bool(n.ByOperator)
+		e.Bool(n.ForMove)
+		e.Text(n.Reason)
+		e.Int(n.Deadline)
+		e.Text(n.Principal)
 	}
 }
 
@@ -356,5 +356,5 @@ func (d *decoder) releaseNotice() *ReleaseNotice {
 	if !d.extension(extReleaseNotice) {
 		return nil
 	}
-	return &ReleaseNotice{d.bool(), d.bool(), d.string(), d.int(), d.string()}
+	return &ReleaseNotice{d.Bool(), d.Bool(), d.Text(), d.Int(), d.Text()}
 }

@@ -11,52 +11,24 @@ import (
 
 // This file encodes and restores the policy and the API tokens.
 
-func encodeList[T any](e *encoder, list []T, encode func(*encoder, T)) {
-	e.uint(uint64(len(list)))
-	for _, element := range list {
-		encode(e, element)
-	}
-}
-
-func decodeList[T any](d *decoder, decode func(*decoder) T) (list []T) {
-	for n := d.size(); n > 0 && !d.failed; n-- {
-		list = append(list, decode(d))
-	}
-	return list
-}
-
-func (e *encoder) strings(list []string) {
-	e.uint(uint64(len(list)))
-	for _, s := range list {
-		e.string(s)
-	}
-}
-
-func (d *decoder) strings() (list []string) {
-	for range d.size() {
-		list = append(list, d.string())
-	}
-	return list
-}
-
 // encode writes the policy. A tag is unambiguous only at the end of the record, so a new field of a
 // role, rule or quota must be an extension there that lists the values for all elements.
 func (p *storedPolicy) encode(to []byte) []byte {
-	e := encoder(to)
+	e := encoder{to}
 	e.kind(recordPolicy)
-	e.uint(p.revision)
+	e.Uint(p.revision)
 	e.document(p.document)
-	return e
+	return e.Encoder
 }
 
-func (p *storedPolicy) decode(d *decoder) { p.revision, p.document = d.uint(), d.document() }
+func (p *storedPolicy) decode(d *decoder) { p.revision, p.document = d.Uint(), d.document() }
 
 func (e *encoder) document(doc policy.Document) {
 	encodeList(e, doc.Roles, (*encoder).role)
 	encodeList(e, doc.Quotas, (*encoder).quota)
 	encodeList(e, doc.Audit, func(e *encoder, r policy.AuditRule) {
-		e.string(r.Namespace)
-		e.string(r.Prefix)
+		e.Text(r.Namespace)
+		e.Text(r.Prefix)
 	})
 	if e.extension(extLockPolicies, len(doc.Locks) > 0) {
 		encodeList(e, doc.Locks, (*encoder).lockPolicy)
@@ -67,7 +39,7 @@ func (d *decoder) document() (doc policy.Document) {
 	doc.Roles = decodeList(d, (*decoder).role)
 	doc.Quotas = decodeList(d, (*decoder).quota)
 	doc.Audit = decodeList(d, func(d *decoder) policy.AuditRule {
-		return policy.AuditRule{Namespace: d.string(), Prefix: d.string()}
+		return policy.AuditRule{Namespace: d.Text(), Prefix: d.Text()}
 	})
 	if d.extension(extLockPolicies) {
 		doc.Locks = decodeList(d, (*decoder).lockPolicy)
@@ -76,68 +48,68 @@ func (d *decoder) document() (doc policy.Document) {
 }
 
 func (e *encoder) role(role policy.Role) {
-	e.string(role.Name)
+	e.Text(role.Name)
 	e.strings(role.Subjects)
 	encodeList(e, role.Rules, func(e *encoder, r policy.Rule) {
 		e.strings(r.Actions)
-		e.string(r.Namespace)
-		e.string(r.Prefix)
+		e.Text(r.Namespace)
+		e.Text(r.Prefix)
 	})
 }
 
 func (d *decoder) role() policy.Role {
-	return policy.Role{Name: d.string(), Subjects: d.strings(), Rules: decodeList(d, func(d *decoder) policy.Rule {
-		return policy.Rule{Actions: d.strings(), Namespace: d.string(), Prefix: d.string()}
+	return policy.Role{Name: d.Text(), Subjects: d.strings(), Rules: decodeList(d, func(d *decoder) policy.Rule {
+		return policy.Rule{Actions: d.strings(), Namespace: d.Text(), Prefix: d.Text()}
 	})}
 }
 
 func (e *encoder) quota(q policy.Quota) {
-	e.string(q.Namespace)
-	e.string(q.Principal)
-	e.uint(uint64(q.MaxSessions))
-	e.uint(uint64(q.MaxGrants))
-	e.uint(uint64(q.MaxWaiters))
-	e.uint(uint64(q.MaxWatches))
-	e.uint(q.MaxBytes)
-	e.uint(uint64(q.Rate))
-	e.uint(uint64(q.Burst))
+	e.Text(q.Namespace)
+	e.Text(q.Principal)
+	e.Uint(uint64(q.MaxSessions))
+	e.Uint(uint64(q.MaxGrants))
+	e.Uint(uint64(q.MaxWaiters))
+	e.Uint(uint64(q.MaxWatches))
+	e.Uint(q.MaxBytes)
+	e.Uint(uint64(q.Rate))
+	e.Uint(uint64(q.Burst))
 }
 
 func (d *decoder) quota() policy.Quota {
 	return policy.Quota{
-		Namespace: d.string(), Principal: d.string(),
-		MaxSessions: uint32(d.uint()), MaxGrants: uint32(d.uint()), MaxWaiters: uint32(d.uint()),
-		MaxWatches: uint32(d.uint()), MaxBytes: d.uint(), Rate: uint32(d.uint()), Burst: uint32(d.uint()),
+		Namespace: d.Text(), Principal: d.Text(),
+		MaxSessions: uint32(d.Uint()), MaxGrants: uint32(d.Uint()), MaxWaiters: uint32(d.Uint()),
+		MaxWatches: uint32(d.Uint()), MaxBytes: d.Uint(), Rate: uint32(d.Uint()), Burst: uint32(d.Uint()),
 	}
 }
 
 func (e *encoder) lockPolicy(l policy.LockPolicy) {
-	e.string(l.Namespace)
-	e.string(l.Prefix)
-	e.int(l.MinTTL)
-	e.int(l.MaxTTL)
-	e.int(l.MinHold)
-	e.int(l.MaxHold)
-	e.int(l.LockDelay)
-	e.uint(uint64(l.MaxWaiters))
-	e.uint(uint64(l.Permits))
-	e.uint(uint64(l.Rank))
-	e.string(l.Ordering)
+	e.Text(l.Namespace)
+	e.Text(l.Prefix)
+	e.Int(l.MinTTL)
+	e.Int(l.MaxTTL)
+	e.Int(l.MinHold)
+	e.Int(l.MaxHold)
+	e.Int(l.LockDelay)
+	e.Uint(uint64(l.MaxWaiters))
+	e.Uint(uint64(l.Permits))
+	e.Uint(uint64(l.Rank))
+	e.Text(l.Ordering)
 }
 
 func (d *decoder) lockPolicy() policy.LockPolicy {
-	return policy.LockPolicy{Namespace: d.string(), Prefix: d.string(), LockSettings: policy.LockSettings{
-		MinTTL: d.int(), MaxTTL: d.int(), MinHold: d.int(), MaxHold: d.int(), LockDelay: d.int(),
-		MaxWaiters: uint32(d.uint()), Permits: uint32(d.uint()), Rank: uint32(d.uint()), Ordering: d.string(),
+	return policy.LockPolicy{Namespace: d.Text(), Prefix: d.Text(), LockSettings: policy.LockSettings{
+		MinTTL: d.Int(), MaxTTL: d.Int(), MinHold: d.Int(), MaxHold: d.Int(), LockDelay: d.Int(),
+		MaxWaiters: uint32(d.Uint()), Permits: uint32(d.Uint()), Rank: uint32(d.Uint()), Ordering: d.Text(),
 	}}
 }
 
 func (token *storedToken) encode(to []byte) []byte {
-	e := encoder(to)
+	e := encoder{to}
 	e.kind(recordToken)
 	e.apiToken(token.APIToken)
 	e.index(token.revokedAt)
-	return e
+	return e.Encoder
 }
 
 func (token *storedToken) decode(d *decoder) {
@@ -145,29 +117,29 @@ func (token *storedToken) decode(d *decoder) {
 }
 
 func (e *encoder) apiToken(token APIToken) {
-	e.string(token.ID)
-	e.string(token.Name)
-	e.string(string(token.Hash[:]))
-	e.int(token.CreatedAt)
-	e.int(token.ExpiresAt)
-	e.string(token.CreatedBy)
+	e.Text(token.ID)
+	e.Text(token.Name)
+	e.Text(string(token.Hash[:]))
+	e.Int(token.CreatedAt)
+	e.Int(token.ExpiresAt)
+	e.Text(token.CreatedBy)
 }
 
 func (d *decoder) apiToken() (token APIToken) {
-	token.ID = d.string()
-	token.Name = d.string()
-	hash := d.borrowString()
-	d.failed = d.failed || len(hash) != len(token.Hash)
+	token.ID = d.Text()
+	token.Name = d.Text()
+	hash := d.BorrowText()
+	d.FailIf(len(hash) != len(token.Hash))
 	copy(token.Hash[:], hash)
-	token.CreatedAt = d.int()
-	token.ExpiresAt = d.int()
-	token.CreatedBy = d.string()
+	token.CreatedAt = d.Int()
+	token.ExpiresAt = d.Int()
+	token.CreatedBy = d.Text()
 	return token
 }
 
 func (l *loader) loadPolicy(record string) error {
 	var stored storedPolicy
-	d := &decoder{rest: record[1:]}
+	d := newDecoder(record[1:])
 	stored.decode(d)
 	if err := d.end(record); err != nil {
 		return err

@@ -1,63 +1,32 @@
 package locktable
 
-import "strings"
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 
-// decoder reads the fields of one record. Errors are sticky, and are reported by end.
-type decoder struct {
-	rest   string
-	failed bool
-}
+// decoder reads the table's types from one record. Errors are sticky, and are reported by end.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) fail() uint64 {
-	d.failed, d.rest = true, ""
-	return 0
-}
+func newDecoder(data string) *decoder { return &decoder{codec.NewDecoder(data)} }
 
-func (d *decoder) uint() uint64 {
-	v := uint64(0)
-	for i := range min(len(d.rest), 10) {
-		b := d.rest[i]
-		v |= uint64(b&0x7f) << (7 * i)
-		if b < 0x80 && (i < 9 || b < 2) {
-			d.rest = d.rest[i+1:]
-			return v
-		}
+func decodeList[T any](d *decoder, decode func(*decoder) T) (list []T) {
+	for n := d.Size(); n > 0 && !d.Failed(); n-- {
+		list = append(list, decode(d))
 	}
-	return d.fail()
+	return list
 }
 
-func (d *decoder) int() int64 {
-	v := d.uint()
-	return int64(v>>1) ^ -int64(v&1)
-}
-
-func (d *decoder) string() string { return strings.Clone(d.borrowString()) }
-
-// borrowString reads a string without copying it. The result keeps the snapshot's buffer alive.
-func (d *decoder) borrowString() string {
-	size := d.size()
-	s := d.rest[:size]
-	d.rest = d.rest[size:]
-	return s
-}
-
-// size reads the length of a list or string. It fails if the length exceeds the remaining bytes,
-// which bounds allocations.
-func (d *decoder) size() int {
-	n := d.uint()
-	if n > uint64(len(d.rest)) {
-		n = d.fail()
+func (d *decoder) strings() (list []string) {
+	for range d.Size() {
+		list = append(list, d.Text())
 	}
-	return int(n)
+	return list
 }
 
-func (d *decoder) bool() bool   { return d.uint() != 0 }
-func (d *decoder) index() Index { return Index{d.uint(), uint32(d.uint())} }
+func (d *decoder) index() Index { return Index{d.Uint(), uint32(d.Uint())} }
 
 func (d *decoder) mode() Mode {
-	m := d.uint()
+	m := d.Uint()
 	if m >= uint64(modeCount) {
-		d.failed = true
+		d.FailIf(true)
 		return None
 	}
 	return Mode(m)
@@ -66,15 +35,15 @@ func (d *decoder) mode() Mode {
 // claim reads the fields that follow the name of a claim.
 func (d *decoder) claim(name string) Claim {
 	if d.extension(encodedPermits) {
-		return Claim{Name: name, Mode: IX, Permits: uint32(d.uint()), Take: uint32(d.uint())}
+		return Claim{Name: name, Mode: IX, Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
 	}
 	return Claim{Name: name, Mode: d.mode()}
 }
 
 func (d *decoder) claims() []Claim {
-	claims := make([]Claim, d.size())
+	claims := make([]Claim, d.Size())
 	for i := range claims {
-		claims[i] = d.claim(d.string())
+		claims[i] = d.claim(d.Text())
 	}
 	return claims
 }
@@ -83,81 +52,81 @@ func (d *decoder) parents() (ids []GrantID) {
 	if !d.extension(extParents) {
 		return nil
 	}
-	for range d.size() {
-		ids = append(ids, GrantID(d.int()))
+	for range d.Size() {
+		ids = append(ids, GrantID(d.Int()))
 	}
 	return ids
 }
 
 func (d *decoder) quotaLimit() (q QuotaLimit) {
 	if d.extension(extQuota) {
-		q = QuotaLimit{QuotaScope(d.uint()), Resource(d.uint()), d.uint()}
-		d.failed = d.failed || q.Scope >= scopeCount || q.Resource == NoResource || q.Resource > ResourceMemory
+		q = QuotaLimit{QuotaScope(d.Uint()), Resource(d.Uint()), d.Uint()}
+		d.FailIf(q.Scope >= scopeCount || q.Resource == NoResource || q.Resource > ResourceMemory)
 	}
 	return q
 }
 
 func (d *decoder) steps() []CycleStep {
-	steps := make([]CycleStep, d.size())
+	steps := make([]CycleStep, d.Size())
 	for i := range steps {
-		steps[i] = CycleStep{SessionID(d.uint()), d.string(), d.uint(), d.index(), d.string(), d.mode()}
+		steps[i] = CycleStep{SessionID(d.Uint()), d.Text(), d.Uint(), d.index(), d.Text(), d.mode()}
 	}
 	return steps
 }
 
 func (g *globals) decode(d *decoder) {
-	g.clusterID = d.string()
-	g.index = d.uint()
-	g.time = d.int()
-	g.epoch = uint32(d.uint())
-	g.tokenCounter = d.uint()
-	g.sessionsOpened = d.uint()
-	g.limits = Limits{uint32(d.uint()), uint32(d.uint()), uint32(d.uint())}
-	g.version = uint32(d.uint())
-	g.frontSeq = d.int()
-	g.backSeq = d.int()
-	g.sessionKey = d.uint()
+	g.clusterID = d.Text()
+	g.index = d.Uint()
+	g.time = d.Int()
+	g.epoch = uint32(d.Uint())
+	g.tokenCounter = d.Uint()
+	g.sessionsOpened = d.Uint()
+	g.limits = Limits{uint32(d.Uint()), uint32(d.Uint()), uint32(d.Uint())}
+	g.version = uint32(d.Uint())
+	g.frontSeq = d.Int()
+	g.backSeq = d.Int()
+	g.sessionKey = d.Uint()
 	g.memoryFull = d.extension(extMemoryFull)
 	if d.extension(extGraceEnd) {
-		g.graceEnd = d.int()
+		g.graceEnd = d.Int()
 	}
 	g.decodeSharding(d)
 	if d.extension(extCapacity) {
-		g.capacity = Capacity{d.uint(), d.uint()}
+		g.capacity = Capacity{d.Uint(), d.Uint()}
 	}
 }
 
 func (s *session) decode(d *decoder) {
-	s.id = SessionID(d.uint())
-	s.principal = d.string()
-	s.namespace = d.string()
-	s.metadata = d.string()
-	s.nonce = d.string()
-	s.ttl = d.int()
-	s.deadline = d.int()
-	s.openedAt = d.int()
-	s.implicit = d.bool()
-	s.floor = d.uint()
-	s.ended = EndReason(d.uint())
-	s.detail = d.string()
-	s.endedAt = d.int()
-	s.endedSeq = d.uint()
+	s.id = SessionID(d.Uint())
+	s.principal = d.Text()
+	s.namespace = d.Text()
+	s.metadata = d.Text()
+	s.nonce = d.Text()
+	s.ttl = d.Int()
+	s.deadline = d.Int()
+	s.openedAt = d.Int()
+	s.implicit = d.Bool()
+	s.floor = d.Uint()
+	s.ended = EndReason(d.Uint())
+	s.detail = d.Text()
+	s.endedAt = d.Int()
+	s.endedSeq = d.Uint()
 }
 
 // decode returns the session ID, which the loader resolves after it has read all records.
 func (entry *dedupEntry) decode(d *decoder) SessionID {
-	sessionID := SessionID(d.uint())
-	entry.request = d.uint()
-	entry.seq = d.uint()
-	entry.digest = d.uint()
-	entry.kind = dedupKind(d.uint())
-	entry.outcome = Outcome(d.uint())
-	entry.rejection = Rejection(d.uint())
-	entry.grantID = GrantID(d.int())
-	token := Token(d.int())
-	entry.firstIndex = d.uint()
-	entry.ended = EndReason(d.uint())
-	entry.setDetails(token, d.string(), d.quotaLimit(), d.cause())
+	sessionID := SessionID(d.Uint())
+	entry.request = d.Uint()
+	entry.seq = d.Uint()
+	entry.digest = d.Uint()
+	entry.kind = dedupKind(d.Uint())
+	entry.outcome = Outcome(d.Uint())
+	entry.rejection = Rejection(d.Uint())
+	entry.grantID = GrantID(d.Int())
+	token := Token(d.Int())
+	entry.firstIndex = d.Uint()
+	entry.ended = EndReason(d.Uint())
+	entry.setDetails(token, d.Text(), d.quotaLimit(), d.cause())
 	return sessionID
 }
 
@@ -171,64 +140,64 @@ type loadedGrant struct {
 }
 
 func (g *loadedGrant) decode(d *decoder) SessionID {
-	g.id = GrantID(d.int())
+	g.id = GrantID(d.Int())
 	extras := &g.extras
 	*extras = grantExtras{}
-	if token := Token(d.int()); token != Token(g.id) {
-		d.failed = d.failed || token == 0
+	if token := Token(d.Int()); token != Token(g.id) {
+		d.FailIf(token == 0)
 		extras.newToken = token
 	}
-	sessionID := SessionID(d.uint())
-	g.ownerKey = d.borrowString()
+	sessionID := SessionID(d.Uint())
+	g.ownerKey = d.BorrowText()
 	g.named = g.named[:0]
-	for range d.size() {
-		g.named = append(g.named, d.claim(d.borrowString()))
+	for range d.Size() {
+		g.named = append(g.named, d.claim(d.BorrowText()))
 	}
-	g.depth = uint32(d.uint())
-	extras.leaseEnd = d.int()
-	g.grantedAt = d.int()
-	g.ending = EndReason(d.uint())
-	g.ended = EndReason(d.uint())
-	extras.detail = d.string()
+	g.depth = uint32(d.Uint())
+	extras.leaseEnd = d.Int()
+	g.grantedAt = d.Int()
+	g.ending = EndReason(d.Uint())
+	g.ended = EndReason(d.Uint())
+	extras.detail = d.Text()
 	extras.GrantOptions = d.grantOptions()
 	extras.parents = d.parents()
 	extras.operatorDeadline = d.operatorDeadline()
 	if d.extension(extReserved) {
-		extras.reserved = d.int()
+		extras.reserved = d.Int()
 	}
 	return sessionID
 }
 
 func (r *request) decode(d *decoder) SessionID {
 	r.arrival = d.index()
-	r.arrivedAt = d.int()
-	sessionID := SessionID(d.uint())
-	r.id = d.uint()
-	r.digest = d.uint()
-	r.ownerKey = d.string()
+	r.arrivedAt = d.Int()
+	sessionID := SessionID(d.Uint())
+	r.id = d.Uint()
+	r.digest = d.Uint()
+	r.ownerKey = d.Text()
 	r.named = d.claims()
-	r.converts = GrantID(d.int())
-	r.deadline = d.int()
-	r.priority = int32(d.int())
-	r.pureConversion = d.bool()
-	r.onDeadlock = DeadlockAction(d.uint())
-	r.noReentry = d.bool()
+	r.converts = GrantID(d.Int())
+	r.deadline = d.Int()
+	r.priority = int32(d.Int())
+	r.pureConversion = d.Bool()
+	r.onDeadlock = DeadlockAction(d.Uint())
+	r.noReentry = d.Bool()
 	r.predecessor = d.index()
-	r.starved = d.bool()
-	if n := d.size(); n > 0 {
+	r.starved = d.Bool()
+	if n := d.Size(); n > 0 {
 		r.overtakers = make([]Index, n)
 		for i := range r.overtakers {
 			r.overtakers[i] = d.index()
 		}
 	}
-	r.abortOutcome = Outcome(d.uint())
-	r.ended = EndReason(d.uint())
-	r.detail = d.string()
+	r.abortOutcome = Outcome(d.Uint())
+	r.ended = EndReason(d.Uint())
+	r.detail = d.Text()
 	r.GrantOptions = d.grantOptions()
 	r.parents = d.parents()
 	if d.extension(extSuspension) {
-		r.suspension = suspension(d.uint())
-		d.failed = d.failed || r.suspension > byDeclaration
+		r.suspension = suspension(d.Uint())
+		d.FailIf(r.suspension > byDeclaration)
 	}
 	r.reviewNext = d.extension(extReviewNext)
 	if d.extension(extGroups) {
@@ -239,48 +208,48 @@ func (r *request) decode(d *decoder) SessionID {
 }
 
 func (ts *tombstone) decode(d *decoder) {
-	ts.grant = GrantID(d.int())
-	ts.namespace = d.string()
+	ts.grant = GrantID(d.Int())
+	ts.namespace = d.Text()
 	ts.claims = d.claims()
-	ts.deadline = d.int()
-	ts.expired = d.bool()
+	ts.deadline = d.Int()
+	ts.expired = d.Bool()
 	if d.extension(extPrincipal) {
-		ts.principal = d.string()
+		ts.principal = d.Text()
 	}
 	ts.minHold = d.extension(extMinHold)
 }
 
 func (n *nonce) decode(d *decoder) {
-	n.acquire = d.bool()
-	n.principal = d.string()
-	n.namespace = d.string()
-	n.nonce = d.string()
-	n.session = SessionID(d.uint())
-	n.digest = d.uint()
-	n.cancelIndex = d.uint()
-	n.expiresAt = d.int()
+	n.acquire = d.Bool()
+	n.principal = d.Text()
+	n.namespace = d.Text()
+	n.nonce = d.Text()
+	n.session = SessionID(d.Uint())
+	n.digest = d.Uint()
+	n.cancelIndex = d.Uint()
+	n.expiresAt = d.Int()
 }
 
 func (item *backlogItem) decode(d *decoder) {
-	item.seq = d.int()
-	item.kind = backlogKind(d.uint())
-	d.failed = d.failed || item.kind < itemEndSession || item.kind > itemNotify
-	item.sessionID = SessionID(d.uint())
+	item.seq = d.Int()
+	item.kind = backlogKind(d.Uint())
+	d.FailIf(item.kind < itemEndSession || item.kind > itemNotify)
+	item.sessionID = SessionID(d.Uint())
 	item.arrival = d.index()
-	item.grant = GrantID(d.int())
-	item.namespace = d.string()
-	item.announced = d.bool()
-	item.done = d.bool()
-	item.turn = d.int()
-	item.name = d.string()
+	item.grant = GrantID(d.Int())
+	item.namespace = d.Text()
+	item.announced = d.Bool()
+	item.done = d.Bool()
+	item.turn = d.Int()
+	item.name = d.Text()
 	item.mode = d.mode()
 }
 
 func (r *deadlockReport) decode(d *decoder) {
-	r.seq = d.uint()
-	r.namespace = d.string()
+	r.seq = d.Uint()
+	r.namespace = d.Text()
 	r.at = d.index()
-	r.time = d.int()
+	r.time = d.Int()
 	r.cycle = d.steps()
 	r.victim = d.index()
 }

@@ -58,27 +58,21 @@ const (
 // extension writes tag if present is true, and returns present. The caller then writes the value.
 func (e *encoder) extension(tag extensionTag, present bool) bool {
 	if present {
-		*e = append(*e, byte(tag))
+		e.Byte(byte(tag))
 	}
 	return present
 }
 
 // extension consumes tag and returns true if it is next in the record. The caller then reads the value.
-func (d *decoder) extension(tag extensionTag) bool {
-	if d.rest == "" || extensionTag(d.rest[0]) != tag {
-		return false
-	}
-	d.rest = d.rest[1:]
-	return true
-}
+func (d *decoder) extension(tag extensionTag) bool { return d.Accept(byte(tag)) }
 
 // end returns an error unless the whole record was decoded. An unknown extension cannot be skipped,
 // because the replica would diverge from those that understand it.
 func (d *decoder) end(record string) error {
-	switch {
-	case d.rest != "" && !d.failed && extensionTag(d.rest[0]) >= firstUnknownTag:
-		return fmt.Errorf("%w: unknown extension %d in a record of kind %d", ErrUnsupportedVersion, d.rest[0], record[0])
-	case d.rest != "" || d.failed:
+	switch rest := d.Rest(); {
+	case rest != "" && !d.Failed() && extensionTag(rest[0]) >= firstUnknownTag:
+		return fmt.Errorf("%w: unknown extension %d in a record of kind %d", ErrUnsupportedVersion, rest[0], record[0])
+	case !d.Done():
 		return fmt.Errorf("%w: malformed record of kind %d", ErrCorrupt, record[0])
 	}
 	return nil

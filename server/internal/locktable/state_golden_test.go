@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 )
 
 var recordNames = map[recordKind]string{
@@ -35,7 +37,7 @@ func formatGolden(t *testing.T, table *Table) string {
 
 func recordsOf(t *testing.T, table *Table) (records [][]byte) {
 	t.Helper()
-	for record, err := range readRecords(bytes.NewReader(table.snapshotBytes())) {
+	for record, err := range codec.ReadRecords(bytes.NewReader(table.snapshotBytes())) {
 		if err != nil {
 			t.Fatal(err)
 		}

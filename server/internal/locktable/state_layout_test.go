@@ -42,12 +42,12 @@ func TestGoldenLayout(t *testing.T) {
 			setters[field](v, i+1)
 			var e encoder
 			if record, ok := subject.(entity); ok {
-				e = record.encode(nil)
-				kinds[recordKind(e[0])] = true
+				e.Encoder = record.encode(nil)
+				kinds[recordKind(e.Encoder[0])] = true
 			} else {
 				subject.(deduplicated).encodeDigest(&e)
 			}
-			fmt.Fprintf(&got, "%s %08x\n", field, uint32(xxhash.Sum64(e)))
+			fmt.Fprintf(&got, "%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
 		}
 	}
 	for kind := recordGlobals; kind < firstUnknownRecord; kind++ {

@@ -1,9 +1,7 @@
 package locktable
 
 import (
-	"bufio"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,14 +10,12 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 )
 
 // ErrCorrupt is returned by Restore for a truncated, malformed or inconsistent snapshot.
 var ErrCorrupt = errors.New("corrupt lock table snapshot")
-
-// maxRecordSize keeps a corrupt length prefix from exhausting memory.
-const maxRecordSize = 64 << 20
 
 // Restore builds a table from the output of a Snapshot. Its errors wrap ErrCorrupt or
 // ErrUnsupportedVersion. It checks only the structure, so the caller should also compare the
@@ -30,11 +26,11 @@ func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(DefaultT
 func RestoreWithTuning(tuning Tuning, from io.Reader) (table *Table, err error) {
 	l := loader{t: newTable(tuning), dedup: map[SessionID][]dedupRef{}, sessionOf: map[*request]SessionID{}}
 	l.t.restoring = true
-	for record, err := range readRecords(from) {
-		if err == nil {
-			err = l.load(record)
-		}
+	for record, err := range codec.ReadRecords(from) {
 		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		if err := l.load(record); err != nil {
 			return nil, err
 		}
 	}
@@ -42,47 +38,6 @@ func RestoreWithTuning(tuning Tuning, from io.Reader) (table *Table, err error) 
 		return nil, err
 	}
 	return l.t, nil
-}
-
-// readRecords yields the records of a snapshot. Small records share a buffer of about 64 KiB to
-// save allocations. A large record ends its buffer, so that large records can be freed
-// individually.
-func readRecords(from io.Reader) iter.Seq2[string, error] {
-	const chunkSize, large = 64 << 10, 512
-	in := bufio.NewReaderSize(from, chunkSize)
-	return func(yield func(string, error) bool) {
-		var buf []byte
-		var ends []int
-		for size := uint64(1); size > 0; {
-			buf, ends = buf[:0], ends[:0]
-			for len(ends) == 0 || size > 0 && size < large && len(buf) < chunkSize {
-				var err error
-				if size, err = binary.ReadUvarint(in); err == nil && size > maxRecordSize {
-					err = fmt.Errorf("record of %d bytes is too large", size)
-				}
-				if err == nil {
-					buf = slices.Grow(buf, int(size))
-					buf = buf[:len(buf)+int(size)]
-					_, err = io.ReadFull(in, buf[len(buf)-int(size):])
-				}
-				if err != nil {
-					yield("", fmt.Errorf("%w: %w", ErrCorrupt, err))
-					return
-				}
-				ends = append(ends, len(buf))
-			}
-			if size == 0 { // end marker
-				ends = ends[:len(ends)-1]
-			}
-			all, start := string(buf), 0
-			for _, end := range ends {
-				if !yield(all[start:end], nil) {
-					return
-				}
-				start = end
-			}
-		}
-	}
 }
 
 // loader restores a table in two phases. load collects the records in any order, and build links
@@ -102,7 +57,7 @@ type loader struct {
 }
 
 func (l *loader) load(record string) error {
-	d := &decoder{rest: record[1:]}
+	d := newDecoder(record[1:])
 	//exhaustive:enforce
 	switch recordKind(record[0]) {
 	case recordGlobals:
@@ -173,8 +128,8 @@ func (l *loader) grantsByID() iter.Seq[string] {
 	byID := make([]keyed[uint32], l.grants.Len())
 	for i := range byID {
 		n := uint32(i + 1)
-		d := decoder{rest: (*l.grants.At(n))[1:]}
-		byID[i] = keyed[uint32]{uint64(d.int()), n}
+		d := newDecoder((*l.grants.At(n))[1:])
+		byID[i] = keyed[uint32]{uint64(d.Int()), n}
 	}
 	sortByKey(byID)
 	return func(yield func(string) bool) {
@@ -287,7 +242,7 @@ func (l *loader) buildGrants() (endedGrants map[GrantID]*grant, err error) {
 
 // decodeGrant allocates the grant for a record and resolves its session.
 func (l *loader) decodeGrant(g *loadedGrant, record string) error {
-	d := &decoder{rest: record[1:]}
+	d := newDecoder(record[1:])
 	g.grant = l.t.store.newGrant()
 	sessionID := g.decode(d)
 	if err := d.end(record); err != nil {

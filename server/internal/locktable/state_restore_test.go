@@ -6,6 +6,8 @@ import (
 	"errors"
 	"runtime"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 )
 
 // Keeping all grant records until the end of a restore could double peak memory, and prevent a
@@ -18,7 +20,7 @@ func TestRestoreFreesConsumedRecords(t *testing.T) {
 		data = append(binary.AppendUvarint(data, size), append(record, make([]byte, size-len(record))...)...)
 	}
 	var l loader
-	for record, err := range readRecords(bytes.NewReader(append(data, 0))) {
+	for record, err := range codec.ReadRecords(bytes.NewReader(append(data, 0))) {
 		if err != nil || l.load(record) != nil {
 			t.Fatal("cannot load record: ", err)
 		}

@@ -10,19 +10,19 @@ type storedPlacement struct {
 }
 
 func (p *storedPlacement) encode(to []byte) []byte {
-	e := encoder(to)
+	e := encoder{to}
 	e.kind(recordPlacement)
-	e.string(p.Namespace)
-	e.uint(p.Generation)
-	e.uint(uint64(p.State))
-	e.string(p.Home)
-	e.uint(p.arrivedAt)
-	return e
+	e.Text(p.Namespace)
+	e.Uint(p.Generation)
+	e.Uint(uint64(p.State))
+	e.Text(p.Home)
+	e.Uint(p.arrivedAt)
+	return e.Encoder
 }
 
 func (d *decoder) placement() *storedPlacement {
-	p := &storedPlacement{Placement: Placement{d.string(), d.uint(), PlacementState(d.uint()), d.string()}, arrivedAt: d.uint()}
-	d.failed = d.failed || p.State > Away
+	p := &storedPlacement{Placement: Placement{d.Text(), d.Uint(), PlacementState(d.Uint()), d.Text()}, arrivedAt: d.Uint()}
+	d.FailIf(p.State > Away)
 	return p
 }
 
@@ -32,32 +32,32 @@ type storedDirectoryRecord struct {
 }
 
 func (r *storedDirectoryRecord) encode(to []byte) []byte {
-	e := encoder(to)
+	e := encoder{to}
 	e.kind(recordDirectory)
-	e.string(r.Key)
-	e.string(string(r.Value))
-	return e
+	e.Text(r.Key)
+	e.Text(string(r.Value))
+	return e.Encoder
 }
 
 func (d *decoder) directoryRecord() DirectoryRecord {
-	return DirectoryRecord{d.string(), []byte(d.borrowString())}
+	return DirectoryRecord{d.Text(), []byte(d.BorrowText())}
 }
 
 func (g *globals) encodeSharding(e *encoder) {
 	if s := g.sharding; e.extension(extSharding, s != Sharding{} || g.directoryRevision != 0 || g.apiTokenVersion != 0) {
-		e.string(s.Name)
-		e.bool(s.IsDirectory)
-		e.string(s.DirectoryID)
-		e.uint(uint64(s.DirectoryEpoch))
-		e.bool(s.Reconciled)
-		e.uint(g.directoryRevision)
-		e.uint(g.apiTokenVersion)
+		e.Text(s.Name)
+		e.Bool(s.IsDirectory)
+		e.Text(s.DirectoryID)
+		e.Uint(uint64(s.DirectoryEpoch))
+		e.Bool(s.Reconciled)
+		e.Uint(g.directoryRevision)
+		e.Uint(g.apiTokenVersion)
 	}
 }
 
 func (g *globals) decodeSharding(d *decoder) {
 	if d.extension(extSharding) {
-		g.sharding = Sharding{d.string(), d.bool(), d.string(), uint32(d.uint()), d.bool()}
-		g.directoryRevision, g.apiTokenVersion = d.uint(), d.uint()
+		g.sharding = Sharding{d.Text(), d.Bool(), d.Text(), uint32(d.Uint()), d.Bool()}
+		g.directoryRevision, g.apiTokenVersion = d.Uint(), d.Uint()
 	}
 }

@@ -1,8 +1,9 @@
 package locktable
 
 import (
-	"encoding/binary"
 	"errors"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 )
 
 // ErrSnapshotClosed is returned when a snapshot is read after it was closed or superseded.
@@ -76,12 +77,12 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 		}
 		if n := e.header(); n.snapshotGen != s.store.snapshotGen {
 			n.snapshotGen = s.store.snapshotGen
-			dst = appendRecord(dst, e)
+			dst = codec.AppendRecord(dst, e.encode)
 		}
 	}
 	if !more {
 		s.Close()
-		dst = append(dst, 0) // end marker
+		dst = codec.AppendEnd(dst)
 	}
 	return dst, more, nil
 }
@@ -104,19 +105,6 @@ func (s *Snapshot) Close() {
 	}
 }
 
-// appendRecord appends an entity's record with a varint length prefix.
-func appendRecord(to []byte, e entity) []byte {
-	start := len(to)
-	to = append(to, 0, 0, 0, 0) // placeholder for the length
-	to = e.encode(to)
-	size := len(to) - start - 4
-	var length [binary.MaxVarintLen64]byte
-	n := binary.PutUvarint(length[:], uint64(size))
-	copy(to[start+n:], to[start+4:])
-	copy(to[start:], length[:n])
-	return to[:start+n+size]
-}
-
 // copyOnWrite saves an entity's record for the open snapshot, if there is one.
 func (st *entityStore) copyOnWrite(n *entityHeader) {
 	if st.snapshot != nil {
@@ -124,7 +112,7 @@ func (st *entityStore) copyOnWrite(n *entityHeader) {
 			st.dirty.remove(n.dirtySeq)
 			st.rehash(n.ref())
 		}
-		st.snapshot.preimages = appendRecord(st.snapshot.preimages, st.at(n.ref()))
+		st.snapshot.preimages = codec.AppendRecord(st.snapshot.preimages, st.at(n.ref()).encode)
 	}
 	n.snapshotGen = st.snapshotGen
 }

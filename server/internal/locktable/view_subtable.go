@@ -3,6 +3,8 @@ package locktable
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 )
 
 const (
@@ -70,7 +72,7 @@ func (x *subtable) addWholeSession(s *session) {
 // exceeded.
 func (x *subtable) snapshot() []byte {
 	var requests []*request
-	data := appendRecord(nil, &x.t.globals)
+	data := codec.AppendRecord(nil, x.t.globals.encode)
 	for i := 0; i < len(x.entities) && x.spend(0) && len(data) <= maxSubtableBytes; i++ {
 		switch e := x.entities[i].(type) {
 		case *request:
@@ -80,7 +82,7 @@ func (x *subtable) snapshot() []byte {
 		case *grant:
 			x.followGrant(e)
 		}
-		data = appendRecord(data, x.entities[i])
+		data = codec.AppendRecord(data, x.entities[i].encode)
 	}
 	if !x.spend(0) {
 		return nil
@@ -91,12 +93,12 @@ func (x *subtable) snapshot() []byte {
 		predecessor := relinked.arrival
 		relinked = *requests[i]
 		relinked.predecessor, relinked.reviewNext = predecessor, false
-		data = appendRecord(data, &relinked)
+		data = codec.AppendRecord(data, relinked.encode)
 	}
 	if len(data) > maxSubtableBytes {
 		return nil
 	}
-	return append(data, 0) // end marker
+	return codec.AppendEnd(data)
 }
 
 func (x *subtable) followGrant(g *grant) {
