@@ -46,10 +46,10 @@ func TestAdmissionStateIsImmutable(t *testing.T) {
 		t.Error("an empty batch reported a change")
 	}
 	revoked := f.apply([]Command{&RevokeToken{ID: "t1"}, allowJobs()}).Admission
-	if _, ok := created.Token("t1"); !ok || created.Revision != 0 {
+	if _, ok := created.Tokens.Get("t1"); !ok || created.Revision != 0 {
 		t.Errorf("the earlier state changed to %+v", created)
 	}
-	if _, ok := revoked.Token("t1"); ok || revoked.Revision != 1 || revoked != f.AdmissionState() {
+	if _, ok := revoked.Tokens.Get("t1"); ok || revoked.Revision != 1 || revoked != f.AdmissionState() {
 		t.Errorf("the new state is %+v", revoked)
 	}
 }

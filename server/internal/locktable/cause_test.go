@@ -22,9 +22,13 @@ func TestTableComposesNoText(t *testing.T) {
 		// Identifiers that the specification fixes, a bound for scans, and a buffer of lock names.
 		allowed = map[string]bool{`"default"`: true, `"system:directory"`: true, `"\xff"`: true, "x.bounds.String": true}
 	)
-	paths, err := filepath.Glob("*.go")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("found no source files: %v", err)
+	var paths []string
+	for _, pattern := range []string{"*.go", "catalog/*.go"} {
+		matches, err := filepath.Glob(pattern)
+		if err != nil || len(matches) == 0 {
+			t.Fatalf("no source files match %s: %v", pattern, err)
+		}
+		paths = append(paths, matches...)
 	}
 	files := token.NewFileSet()
 	check := func(node ast.Node) bool {

@@ -269,8 +269,8 @@ type (
 		ExpectedRevision uint64
 	}
 
-	// CreateToken stores an API token (HF-15.4). APIToken documents the fields. A retry must have
-	// the same ID, Name and Hash.
+	// CreateToken stores an API token (HF-15.4). catalog.APIToken documents the fields. A retry must
+	// have the same ID, Name and Hash.
 	CreateToken struct {
 		Principal string
 		Groups    []string

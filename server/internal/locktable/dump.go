@@ -136,11 +136,11 @@ func (t *Table) dumpAuth(b *strings.Builder) {
 		d := t.policy.document
 		fmt.Fprintf(b, "policy revision=%d roles=%v quotas=%v audit=%v\n", t.policy.revision, d.Roles, d.Quotas, d.Audit)
 	}
-	for _, token := range t.admission.apiTokens {
+	for token := range t.admission.Tokens.All {
 		fmt.Fprintf(b, "token %s name=%s by=%q from=%d until=%d\n", token.ID, token.Name, token.CreatedBy, token.CreatedAt, token.ExpiresAt)
 	}
-	for _, token := range t.revokedAPITokens.all() {
-		fmt.Fprintf(b, "token %s revoked\n", token.ID)
+	for _, id := range t.catalog.RevokedTokens() {
+		fmt.Fprintf(b, "token %s revoked\n", id)
 	}
 }
 

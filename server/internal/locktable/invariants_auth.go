@@ -3,6 +3,7 @@ package locktable
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
@@ -27,16 +28,16 @@ func (t *Table) checkPolicy() error {
 
 // checkTokens verifies that exactly the unrevoked tokens are published (HF-15.4).
 func (t *Table) checkTokens() error {
-	valid, revoked := len(t.admission.apiTokens), t.revokedAPITokens.len()
-	if valid+revoked != len(t.apiTokens) || max(t.ownTokens(), valid-t.ownTokens(), revoked) > t.tuning.Tokens {
-		return fmt.Errorf("%d tokens are stored, but %d are published and %d revoked", len(t.apiTokens), valid, revoked)
+	valid, revoked := len(slices.Collect(t.admission.Tokens.All)), len(t.catalog.RevokedTokens())
+	if valid+revoked != len(t.catalogStore.tokens) {
+		return fmt.Errorf("%d tokens are stored, but %d are published and %d revoked", len(t.catalogStore.tokens), valid, revoked)
 	}
-	for id, stored := range t.apiTokens {
-		if token, ok := t.admission.Token(id); ok == stored.isRevoked() || ok && token != stored.APIToken {
+	for id, stored := range t.catalogStore.tokens {
+		if token, ok := t.admission.Tokens.Get(id); ok == stored.isRevoked() || ok && token != stored.APIToken {
 			return fmt.Errorf("token %s is published incorrectly", id)
 		}
 	}
-	return nil
+	return t.catalog.CheckInvariants()
 }
 
 // checkAccounts verifies the usage of every namespace and principal (HF-16.1, HF-16.2).

@@ -14,8 +14,7 @@ import (
 // time, so an export has only durations.
 
 const (
-	// exportFormat starts an export of settings or API tokens. Exports are stored in the log, so a new format
-	// needs a new semantics version.
+	// exportFormat starts an export. Exports are stored in the log, so a new format needs a new semantics version.
 	exportFormat = 1
 
 	maxExportedTombstones = 1000

@@ -154,4 +154,4 @@ func (t *Table) BlockedAfterGrace() (count int, longest Millis) {
 func (t *Table) Interrupted() (offset uint32, ok bool) { return t.at.Offset, t.result != nil }
 
 // HasAccessState reports whether a policy or an API token is stored.
-func (t *Table) HasAccessState() bool { return t.policy != nil || len(t.apiTokens) > 0 }
+func (t *Table) HasAccessState() bool { return t.policy != nil || len(t.catalogStore.tokens) > 0 }

@@ -1,10 +1,11 @@
 package locktable
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 // Sharding (HF-30).
@@ -44,7 +45,7 @@ type (
 	// UpdateDirectory writes directory records atomically (HF-30.12).
 	UpdateDirectory struct {
 		ExpectedRevision uint64
-		Records          []DirectoryRecord
+		Records          []catalog.DirectoryRecord
 	}
 
 	// SyncTokens replaces the API tokens that were copied from the directory cluster (HF-30.13).
@@ -74,12 +75,6 @@ type Sharding struct {
 // Enabled reports whether the cluster is sharded.
 func (s Sharding) Enabled() bool { return s.Name != "" }
 
-// DirectoryRecord is a value that the table stores but does not interpret.
-type DirectoryRecord struct {
-	Key   string
-	Value []byte // empty deletes the record
-}
-
 // maxTokenFloor leaves a later epoch for a recovery (HF-23.1).
 const maxTokenFloor = MaxEpoch<<epochShift - 1
 
@@ -93,17 +88,6 @@ func (t *Table) Guard() IncarnationGuard {
 
 // TokenCounter returns a value that no fencing token of this table exceeds.
 func (t *Table) TokenCounter() uint64 { return t.globals.tokenCounter }
-
-// DirectoryRevision returns the number of successful UpdateDirectory commands.
-func (t *Table) DirectoryRevision() uint64 { return t.globals.directoryRevision }
-
-// DirectoryRecord returns the value of a record, or nil. The caller may retain it, but must not modify it.
-func (t *Table) DirectoryRecord(key string) []byte {
-	if r := t.directory[key]; r != nil {
-		return r.Value
-	}
-	return nil
-}
 
 func (t *Table) refuse(reason error) {
 	t.reject(PlacementRefused)
@@ -177,29 +161,4 @@ func (t *Table) reconcile(c *Reconcile) {
 	t.globals.sharding.Reconciled = true
 	t.publishSharding()
 	t.succeed()
-}
-
-func (t *Table) updateDirectory(c *UpdateDirectory) {
-	if t.result.Revision = t.globals.directoryRevision; c.ExpectedRevision != t.globals.directoryRevision {
-		t.reject(RevisionMismatch)
-		return
-	}
-	for _, r := range c.Records {
-		if old := t.directory[r.Key]; old != nil {
-			delete(t.directory, r.Key)
-			t.store.drop(old)
-		}
-		if len(r.Value) > 0 {
-			t.addDirectoryRecord(DirectoryRecord{strings.Clone(r.Key), bytes.Clone(r.Value)})
-		}
-	}
-	t.globals.directoryRevision++
-	t.result.Revision++
-	t.succeed()
-}
-
-func (t *Table) addDirectoryRecord(r DirectoryRecord) {
-	stored := &storedDirectoryRecord{DirectoryRecord: r}
-	t.directory[r.Key] = stored
-	t.store.add(stored)
 }

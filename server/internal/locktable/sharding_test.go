@@ -3,15 +3,17 @@ package locktable
 import (
 	"bytes"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 // HF-30.12
 func TestUpdateDirectoryComparesRevision(t *testing.T) {
 	f, value := newFixture(0), []byte("1")
-	first := &UpdateDirectory{Records: []DirectoryRecord{{"a", value}, {"b", value}, {"c", value}}}
+	first := &UpdateDirectory{Records: []catalog.DirectoryRecord{{Key: "a", Value: value}, {Key: "b", Value: value}, {Key: "c", Value: value}}}
 	f.mustApply(t, first, Done)
 	value[0] = 'x' // the log entry's memory is reused
-	f.mustApply(t, &UpdateDirectory{1, []DirectoryRecord{{"b", nil}, {"c", []byte("2")}}}, Done)
+	f.mustApply(t, &UpdateDirectory{1, []catalog.DirectoryRecord{{Key: "b", Value: nil}, {Key: "c", Value: []byte("2")}}}, Done)
 	f.mustApply(t, first, Rejected)
 	r := f.restored(t)
 	got := bytes.Join([][]byte{r.DirectoryRecord("a"), r.DirectoryRecord("b"), r.DirectoryRecord("c")}, []byte(","))
@@ -30,7 +32,7 @@ func TestSyncTokens(t *testing.T) {
 		t.Helper()
 		west.mustApply(t, &SyncTokens{west.Guard(), export}, Done)
 		got := ""
-		for _, token := range west.admission.apiTokens {
+		for token := range west.admission.Tokens.All {
 			got += string(token.Hash[:1])
 		}
 		if west.Table = west.restored(t); got != want {

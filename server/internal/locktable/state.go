@@ -329,15 +329,6 @@ type storedPolicy struct {
 	document policy.Document
 }
 
-// storedToken is a valid, expired or revoked API token (HF-15.4).
-type storedToken struct {
-	entityHeader
-	APIToken        // shared with AdmissionState, so never modified
-	revokedAt Index // zero unless the token is revoked
-}
-
-func (token *storedToken) isRevoked() bool { return token.revokedAt != Index{} }
-
 // Slab references. 0 is the null reference.
 type (
 	lockRef       uint32

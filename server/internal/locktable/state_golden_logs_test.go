@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -224,7 +225,7 @@ func replayGoldenShardingLog(t *testing.T) *Table {
 	f.mustApply(t, &AttachDirectory{DirectoryID: "directory", DirectoryEpoch: 3}, Done)
 	f.mustApply(t, &CreateToken{ID: "t1", Name: "billing"}, Done)
 	for _, key := range []string{"k1", "k2"} {
-		f.mustApply(t, &UpdateDirectory{ExpectedRevision: f.DirectoryRevision(), Records: []DirectoryRecord{{key, []byte("value")}}}, Done)
+		f.mustApply(t, &UpdateDirectory{ExpectedRevision: f.DirectoryRevision(), Records: []catalog.DirectoryRecord{{Key: key, Value: []byte("value")}}}, Done)
 	}
 	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"other", 4, Away, "west"}}, Done)
 	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"other", 5, Serving, "east"}}, Done)

@@ -109,11 +109,11 @@ func (l *loader) load(record string) error {
 	case recordPlacement:
 		l.t.addPlacement(d.placement())
 	case recordDirectory:
-		l.t.addDirectoryRecord(d.directoryRecord())
+		l.t.catalog.PutRecord(d.directoryRecord())
 	case recordToken:
 		token := &storedToken{}
 		token.decode(d)
-		l.t.apiTokens[token.ID] = token
+		l.t.catalogStore.tokens[token.ID] = token
 	case firstUnknownRecord:
 		fallthrough
 	default:

@@ -26,23 +26,6 @@ func (d *decoder) placement() *storedPlacement {
 	return p
 }
 
-type storedDirectoryRecord struct {
-	entityHeader
-	DirectoryRecord
-}
-
-func (r *storedDirectoryRecord) encode(to []byte) []byte {
-	e := encoder{to}
-	e.kind(recordDirectory)
-	e.Text(r.Key)
-	e.Text(string(r.Value))
-	return e.Encoder
-}
-
-func (d *decoder) directoryRecord() DirectoryRecord {
-	return DirectoryRecord{d.Text(), []byte(d.BorrowText())}
-}
-
 func (g *globals) encodeSharding(e *encoder) {
 	if s := g.sharding; e.extension(extSharding, s != Sharding{} || g.directoryRevision != 0 || g.apiTokenVersion != 0) {
 		e.Text(s.Name)

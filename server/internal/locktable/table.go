@@ -3,6 +3,7 @@ package locktable
 import (
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
@@ -60,11 +61,9 @@ type Table struct {
 	reports         fifo[*deadlockReport]
 	reportBytes     int // sum over reports
 
-	policy           *storedPolicy           // nil until the first SetPolicy
-	apiTokens        map[string]*storedToken // by ID; includes retained revoked tokens
-	revokedAPITokens fifo[*storedToken]      // in eviction order
-	admission        *AdmissionState         // replaced whenever the policy, tokens or placements change
-	hasByteQuota     bool                    // the policy limits the bytes of some tenant
+	policy       *storedPolicy   // nil until the first SetPolicy
+	admission    *AdmissionState // replaced whenever the policy, tokens or placements change
+	hasByteQuota bool            // the policy limits the bytes of some tenant
 
 	freezes     map[string][]*frozenPrefix // by namespace; sorted by prefix
 	freezeCount int
@@ -72,8 +71,10 @@ type Table struct {
 
 	deadlineIndex *sortedSet[deadlineKey]
 
-	draining  map[string]PlacementState // the namespaces that are Draining or Revoking
-	directory map[string]*storedDirectoryRecord
+	draining map[string]PlacementState // the namespaces that are Draining or Revoking
+
+	catalog      *catalog.Catalog // API tokens and directory records
+	catalogStore catalogStore
 
 	lockIndex  hashindex.Index // by namespace and name
 	grantIndex hashindex.Index // by ID; excludes ended grants
@@ -135,15 +136,16 @@ func newTable(tuning Tuning) *Table {
 		backlog:    backlog{byNamespace: map[string]*backlogQueue{}, resumable: map[resumeKey]*backlogItem{}, changed: map[string]bool{}},
 		namespaces: map[string]*namespace{},
 		accounts:   [scopeCount]map[string]*account{{}, {}},
-		apiTokens:  map[string]*storedToken{},
 		admission:  NewAdmissionState(),
 		freezes:    map[string][]*frozenPrefix{},
 		draining:   map[string]PlacementState{},
-		directory:  map[string]*storedDirectoryRecord{},
 		listeners:  listenerIndex{map[listenerKey]*listenersByID{}, map[listenerKey]bool{}},
 
 		deadlineIndex: newDeadlineIndex(),
 	}
+	t.catalogStore = catalogStore{t, map[string]*storedToken{}, map[string]*storedDirectoryRecord{}}
+	t.catalog = catalog.New(&t.catalogStore, tuning.Tokens)
+	t.publishTokens()
 	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
 	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }
 	t.dedupIndex.HashOf = t.hashOfDedupEntry

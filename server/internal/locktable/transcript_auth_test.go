@@ -84,7 +84,7 @@ func (s *script) authDirective(in *inputLine) (out []string) {
 	case "usage":
 		return []string{fmt.Sprintf("%+v", s.ensureTable().Usage(locktable.NamespaceScope, in.text("ns", locktable.DefaultNamespace)))}
 	case "tokens":
-		tokens, more := s.ensureTable().AdmissionState().Tokens(in.text("after", ""), int(in.number("limit", 100)))
+		tokens, more := s.ensureTable().AdmissionState().Tokens.List(in.text("after", ""), int(in.number("limit", 100)))
 		var ids []string
 		for _, token := range tokens {
 			ids = append(ids, token.ID)

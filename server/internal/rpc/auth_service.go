@@ -109,7 +109,7 @@ func (s authService) ListTokens(ctx context.Context, req *v1.ListTokensRequest) 
 		return nil, err
 	}
 	resp := &v1.ListTokensResponse{}
-	tokens, more := state.Tokens(after, size)
+	tokens, more := state.Tokens.List(after, size)
 	for _, token := range tokens {
 		resp.Tokens = append(resp.Tokens, protoconv.APIToken(token))
 	}

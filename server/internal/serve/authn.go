@@ -30,7 +30,7 @@ func (s *Server) openAuthenticator() (err error) {
 type tokenStore struct{ server *Server }
 
 func (t tokenStore) Token(id string) (authn.StoredToken, bool) {
-	token, ok := t.server.authState.Load().Token(id)
+	token, ok := t.server.authState.Load().Tokens.Get(id)
 	return authn.StoredToken{Name: token.Name, Hash: token.Hash, Expiry: time.UnixMilli(token.ExpiresAt)}, ok
 }
 

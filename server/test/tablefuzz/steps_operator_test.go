@@ -9,6 +9,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -197,7 +198,7 @@ func (w *world) shard(s step) {
 	case 3:
 		w.propose(&locktable.UpdateDirectory{
 			ExpectedRevision: w.table.DirectoryRevision() + choose[uint64](s, optBadGuard, 0, 1),
-			Records:          []locktable.DirectoryRecord{{Key: pick(argument, "k0", "k1"), Value: pick(s.at(2), []byte("v"), nil)}},
+			Records:          []catalog.DirectoryRecord{{Key: pick(argument, "k0", "k1"), Value: pick(s.at(2), []byte("v"), nil)}},
 		})
 	case 4:
 		w.propose(&locktable.SyncTokens{Guard: w.guard(s), Tokens: w.table.ExportTokens()})

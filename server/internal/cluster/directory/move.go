@@ -15,6 +15,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -210,7 +211,7 @@ func (n *Node) commitMove(ctx context.Context, s state, namespace string, seen *
 		entry.Home, entry.Arrival, entry.Move.Phase = target, entry.GetGeneration(), phaseActivating
 		d.TokenFloor = max(d.GetTokenFloor(), export.GetTokenCounter())
 		return nil
-	}, locktable.DirectoryRecord{Key: settingsPrefix + namespace, Value: export.GetSettings()})
+	}, catalog.DirectoryRecord{Key: settingsPrefix + namespace, Value: export.GetSettings()})
 }
 
 // ifUnchanged returns an edit that applies change to an entry that still equals seen.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 const (
@@ -129,7 +129,7 @@ func (n *Node) recordClusters(ctx context.Context, s state) error {
 }
 
 // decide is like update for a decision of the coordinator, which is logged and audited.
-func (n *Node) decide(ctx context.Context, action, target string, edit func(*dirv1.Directory) error, others ...locktable.DirectoryRecord) error {
+func (n *Node) decide(ctx context.Context, action, target string, edit func(*dirv1.Directory) error, others ...catalog.DirectoryRecord) error {
 	err := n.Local.Audit(ctx, "", action, target, func() error { return n.update(ctx, edit, others...) })
 	if err == nil {
 		n.Logger.Info("changed the directory", "action", action, "target", target)

@@ -274,7 +274,7 @@ func TestTokensReachMembers(t *testing.T) {
 	check := func(want bool) {
 		t.Helper()
 		w.run(time.Second)
-		if _, got := w.sites["west"].table.AdmissionState().Token("id"); got != want {
+		if _, got := w.sites["west"].table.AdmissionState().Tokens.Get("id"); got != want {
 			w.fatalf("west has the token: %v, want %v", got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 // Keys of the records in the lock table. A member stores its copy under directoryKey.
@@ -84,7 +85,7 @@ func entryOf(d *dirv1.Directory, namespace string) *dirv1.Entry {
 
 // update applies edit to the latest directory, and commits the result together with other records. It
 // calls edit again after a concurrent update, so edit must check whatever the decision was based on.
-func (n *Node) update(ctx context.Context, edit func(*dirv1.Directory) error, others ...locktable.DirectoryRecord) error {
+func (n *Node) update(ctx context.Context, edit func(*dirv1.Directory) error, others ...catalog.DirectoryRecord) error {
 	for {
 		s := n.load()
 		d := proto.CloneOf(s.dir)
@@ -105,12 +106,12 @@ func (n *Node) update(ctx context.Context, edit func(*dirv1.Directory) error, ot
 }
 
 // write replaces the directory, or fails with errConflict if it is no longer that of s.
-func (n *Node) write(ctx context.Context, s state, d *dirv1.Directory, others ...locktable.DirectoryRecord) error {
+func (n *Node) write(ctx context.Context, s state, d *dirv1.Directory, others ...catalog.DirectoryRecord) error {
 	value, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
 	if err != nil {
 		return err
 	}
-	records := append([]locktable.DirectoryRecord{{Key: directoryKey, Value: value}}, others...)
+	records := append([]catalog.DirectoryRecord{{Key: directoryKey, Value: value}}, others...)
 	if err := n.submit(ctx, &locktable.UpdateDirectory{ExpectedRevision: s.revision, Records: records}); err != nil {
 		return err
 	}

@@ -175,7 +175,7 @@ func (g *Guard) checkCredential(state *locktable.AdmissionState, principal, toke
 	case tokenID == "":
 		return nil
 	}
-	if _, found := state.Token(tokenID); !found {
+	if _, found := state.Tokens.Get(tokenID); !found {
 		return errors.New("the token has been revoked")
 	}
 	return nil

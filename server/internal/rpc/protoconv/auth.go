@@ -13,6 +13,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -101,7 +102,7 @@ func checkTokenID(id string) *v1.Error {
 }
 
 // APIToken converts a token, leaving out its hash.
-func APIToken(token locktable.APIToken) *v1.ApiToken {
+func APIToken(token catalog.APIToken) *v1.ApiToken {
 	return &v1.ApiToken{
 		Id:         token.ID,
 		Name:       token.Name,
@@ -112,7 +113,7 @@ func APIToken(token locktable.APIToken) *v1.ApiToken {
 }
 
 func createdToken(c *locktable.CreateToken) *v1.ApiToken {
-	return APIToken(locktable.APIToken{ID: c.ID, Name: c.Name, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: c.Principal})
+	return APIToken(catalog.APIToken{ID: c.ID, Name: c.Name, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: c.Principal})
 }
 
 // APITokenPageToken returns the page token that continues after the API token with the given ID.

@@ -3,6 +3,7 @@ package logcodec
 import (
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 func (e *encoder) guard(f locktable.IncarnationGuard) *logv1.Fence {
@@ -41,7 +42,7 @@ func (e *encoder) updateDirectory(c *locktable.UpdateDirectory) *logv1.UpdateDir
 func (d *Decoder) updateDirectory(m *logv1.UpdateDirectory) *locktable.UpdateDirectory {
 	c := &locktable.UpdateDirectory{ExpectedRevision: m.ExpectedRevision}
 	for _, r := range m.Records {
-		c.Records = append(c.Records, locktable.DirectoryRecord{Key: d.str(r.Key), Value: r.Value})
+		c.Records = append(c.Records, catalog.DirectoryRecord{Key: d.str(r.Key), Value: r.Value})
 	}
 	return c
 }

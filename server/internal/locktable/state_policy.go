@@ -2,14 +2,11 @@ package locktable
 
 import (
 	"fmt"
-	"maps"
-	"slices"
-	"sort"
 
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-// This file encodes and restores the policy and the API tokens.
+// This file encodes and restores the policy.
 
 // encode writes the policy. A tag is unambiguous only at the end of the record, so a new field of a
 // role, rule or quota must be an extension there that lists the values for all elements.
@@ -104,39 +101,6 @@ func (d *decoder) lockPolicy() policy.LockPolicy {
 	}}
 }
 
-func (token *storedToken) encode(to []byte) []byte {
-	e := encoder{to}
-	e.kind(recordToken)
-	e.apiToken(token.APIToken)
-	e.index(token.revokedAt)
-	return e.Encoder
-}
-
-func (token *storedToken) decode(d *decoder) {
-	token.APIToken, token.revokedAt = d.apiToken(), d.index()
-}
-
-func (e *encoder) apiToken(token APIToken) {
-	e.Text(token.ID)
-	e.Text(token.Name)
-	e.Text(string(token.Hash[:]))
-	e.Int(token.CreatedAt)
-	e.Int(token.ExpiresAt)
-	e.Text(token.CreatedBy)
-}
-
-func (d *decoder) apiToken() (token APIToken) {
-	token.ID = d.Text()
-	token.Name = d.Text()
-	hash := d.BorrowText()
-	d.FailIf(len(hash) != len(token.Hash))
-	copy(token.Hash[:], hash)
-	token.CreatedAt = d.Int()
-	token.ExpiresAt = d.Int()
-	token.CreatedBy = d.Text()
-	return token
-}
-
 func (l *loader) loadPolicy(record string) error {
 	var stored storedPolicy
 	d := newDecoder(record[1:])
@@ -150,19 +114,4 @@ func (l *loader) loadPolicy(record string) error {
 	}
 	l.t.installPolicy(compiled, stored.revision)
 	return nil
-}
-
-func (l *loader) buildTokens() {
-	t := l.t
-	for _, id := range slices.Sorted(maps.Keys(t.apiTokens)) {
-		token := t.apiTokens[id]
-		t.store.add(token)
-		if token.isRevoked() {
-			t.revokedAPITokens.push(token)
-		} else {
-			t.admission.apiTokens = append(t.admission.apiTokens, &token.APIToken)
-		}
-	}
-	revoked := t.revokedAPITokens.all()
-	sort.Slice(revoked, func(i, j int) bool { return revoked[i].revokedAt.before(revoked[j].revokedAt) })
 }
