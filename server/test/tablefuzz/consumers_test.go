@@ -71,7 +71,7 @@ func (c *consumers) applied(sessions []*session, commands []locktable.Command, e
 	c.stats.Applied(entry)
 	lockMetrics.Applied(entry)
 	c.lockOrder.Applied(entry)
-	c.history.Append(c.now, commands, effects)
+	c.history.Applied(entry)
 	for _, record := range c.audit.Derive(c.now, commands, effects) {
 		if line := append(record.AppendMembers([]byte(`{"seq":1`)), '}'); !json.Valid(line) || record.Action == "" || record.Action == "unknown" {
 			failf("invalid audit record %s", line)
