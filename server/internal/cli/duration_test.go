@@ -5,11 +5,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 )
 
 func TestEveryDurationFlagAcceptsDays(t *testing.T) {
 	checked := 0
-	for queue := []*cobra.Command{newRootCommand(&app{})}; len(queue) > 0; queue = queue[1:] {
+	for queue := []*cobra.Command{newRootCommand(&cmdutil.Env{})}; len(queue) > 0; queue = queue[1:] {
 		queue = append(queue, queue[0].Commands()...)
 		queue[0].LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if f.Value.Type() != "duration" {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 )
 
 func TestEscapeMatchesTheVectors(t *testing.T) {
@@ -20,7 +22,7 @@ func TestEscapeMatchesTheVectors(t *testing.T) {
 	}
 	for _, c := range vectors.Cases {
 		var out strings.Builder
-		if code := run(t.Context(), "test", []string{"escape", "--", c.Text}, nil, &out, &out); code != exitOK || out.String() != c.Segment+"\n" {
+		if code := run(t.Context(), "test", []string{"escape", "--", c.Text}, nil, &out, &out); code != exit.OK || out.String() != c.Segment+"\n" {
 			t.Errorf("escape %q: exit code %d, output %q; want %q", c.Text, code, out.String(), c.Segment)
 		}
 	}

@@ -25,7 +25,7 @@ func TestFailoverFromNodeThatMissedElection(t *testing.T) {
 	defer stale.Close()
 	endpoints := stale.URL + "," + holdfasttest.Start(t).URL()
 	for line, want := range map[string]string{"acquire a --wait 1m": "granted a", "watch --cursor nonsense": "cursor"} {
-		ctx, cancel := context.WithTimeout(t.Context(), streamIdleTimeout-time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 14*time.Second) // `watch` would reconnect by itself after 15s
 		var output strings.Builder
 		run(ctx, "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &output, &output)
 		cancel()

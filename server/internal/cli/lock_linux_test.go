@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -52,7 +53,7 @@ func withBothTools(t *testing.T, endpoint, name, flags string, scenario func(*jo
 }
 
 func newJob(t *testing.T, endpoint string, flock bool, flags string) *job {
-	j := &job{T: t, flock: flock, dir: t.TempDir(), name: newNonce()}
+	j := &job{T: t, flock: flock, dir: t.TempDir(), name: rand.Text()}
 	j.env = append(os.Environ(), "HOLDFAST_ENDPOINTS="+endpoint, "HISTFILE=", "NAME="+j.name,
 		"LOCK=holdfast lock "+j.name+" "+flags+" --", "INNER=holdfast lock inner/"+j.name+" --", "NEXT=holdfast lock "+j.name+" --")
 	if flock {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 )
 
 // A frozen node accepts connections but never responds. It must not use up the whole --timeout.
@@ -100,7 +101,7 @@ func TestRecoveryFromLostResponse(t *testing.T) {
 			if out, code := runCLI(t.Context(), startFreezingProxy(t, url, func() {})+","+url, command+" "+grant); code != 0 {
 				t.Error(out)
 			}
-			if out, code := runCLI(t.Context(), url, command+" "+grant); code != exitFailed {
+			if out, code := runCLI(t.Context(), url, command+" "+grant); code != exit.Failed {
 				t.Error("repeating the command should fail: ", out)
 			}
 		})

@@ -13,6 +13,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 )
 
 // redirectingServer returns the URL of a server that redirects each call to the result of home.
@@ -39,7 +40,7 @@ func TestCommandsFollowRedirects(t *testing.T) {
 	var calls atomic.Int32
 	endpoint := redirectingServer(t, func() string { return homes[calls.Add(1)%2] })
 	for _, line := range []string{"acquire orders", "get orders", "ls", "freeze orders --reason test", "thaw orders"} {
-		if out, code := runAt(t, endpoint, line); code != exitOK || !strings.Contains(out, "orders") {
+		if out, code := runAt(t, endpoint, line); code != exit.OK || !strings.Contains(out, "orders") {
 			t.Errorf("%s: exit code %d, output %q", line, code, out)
 		}
 	}
@@ -50,7 +51,7 @@ func TestUnreachableHomeIsNamed(t *testing.T) {
 	endpoint := redirectingServer(t, func() string { return home })
 	for _, line := range []string{"get orders --timeout 2s", "bench --timeout 2s"} {
 		out, code := runAt(t, endpoint, line)
-		if code != exitUnavailable || !strings.Contains(out, "redirected to "+home) || strings.Contains(out, "--endpoints") {
+		if code != exit.Unavailable || !strings.Contains(out, "redirected to "+home) || strings.Contains(out, "--endpoints") {
 			t.Errorf("%s: exit code %d, output %q; want an error that names the redirect", line, code, out)
 		}
 	}
@@ -69,7 +70,7 @@ func TestTokenReachesOnlyTrustedHosts(t *testing.T) {
 	endpoint := redirectingServer(t, func() string { return home })
 	for _, line := range []string{"acquire orders", "watch", "bench"} {
 		out, code := runAt(t, endpoint, line)
-		if code != exitFailed || !strings.Contains(out, home) || !strings.Contains(out, "--trusted-hosts") || calls.Load() > 0 {
+		if code != exit.Failed || !strings.Contains(out, home) || !strings.Contains(out, "--trusted-hosts") || calls.Load() > 0 {
 			t.Errorf("%s: exit code %d, %d calls, output %q; want a refusal", line, code, calls.Load(), out)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference/cli.md")
@@ -32,7 +34,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 			t.Setenv(name, "")
 		}
 	}
-	want := renderReference(newRootCommand(&app{}))
+	want := renderReference(newRootCommand(&cmdutil.Env{}))
 	if *update {
 		if err := os.WriteFile(referencePath, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

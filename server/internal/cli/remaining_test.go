@@ -12,6 +12,9 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 )
 
 // crowd is a session that fills the lists of a lock, so that they omit its later grants.
@@ -22,7 +25,7 @@ type crowd struct {
 }
 
 func (c crowd) acquire(name, owner string, minHold time.Duration, parents ...int64) *holdfastv1.Operation {
-	r := &holdfastv1.AcquireRequest{Name: name, Owner: owner, Mode: holdfastv1.Mode_MODE_SHARED, MinHold: optionalDuration(minHold)}
+	r := &holdfastv1.AcquireRequest{Name: name, Owner: owner, Mode: holdfastv1.Mode_MODE_SHARED, MinHold: cmdutil.OptionalDuration(minHold)}
 	for _, id := range parents {
 		r.Parents = append(r.Parents, &holdfastv1.GrantRef{GrantId: id, SessionId: c.session})
 	}
@@ -66,38 +69,38 @@ func TestCrowdHidesNothingThatRemains(t *testing.T) {
 		want    string // empty if the command succeeds
 	}{
 		"unrelated-holders": {func(c crowd) string {
-			c.add(pageSize+1, "app/other", 0)
+			c.add(cmdutil.PageSize+1, "app/other", 0)
 			return "request-release app/db --revoke-after 1s --wait"
 		}, ""},
 		"subtree-holder": {func(c crowd) string {
-			c.add(pageSize, "app/other", 0)
+			c.add(cmdutil.PageSize, "app/other", 0)
 			c.add(1, "app", 0)
 			return "request-release app/db --revoke-after 1s --wait"
 		}, "app has 1 subtree lock that could not be listed"},
 		"subtree-tombstone": {func(c crowd) string {
-			c.add(pageSize, "app/other", time.Hour)
+			c.add(cmdutil.PageSize, "app/other", time.Hour)
 			c.add(1, "app", time.Hour)
 			return "request-release app/db --revoke-after 1s --wait"
 		}, "app has 1 subtree lock that could not be listed"},
 		"tombstones-listed-below": {func(c crowd) string {
-			c.add(pageSize, "db/a", time.Hour)
+			c.add(cmdutil.PageSize, "db/a", time.Hour)
 			c.add(1, "db/b", time.Hour)
 			return "request-release db --revoke-after 2h"
 		}, ""},
 		"long-tombstone": {func(c crowd) string {
-			c.add(pageSize, "db", time.Hour)
+			c.add(cmdutil.PageSize, "db", time.Hour)
 			c.add(1, "db", 3*time.Hour)
 			return "request-release db --revoke-after 2h"
 		}, "db has 1 tombstone that could not be listed"},
 		"tombstone-of-principal": {func(c crowd) string {
-			c.add(pageSize+1, "db", time.Hour)
+			c.add(cmdutil.PageSize+1, "db", time.Hour)
 			return "revoke principal token:app"
 		}, "db has 1 tombstone that could not be listed"},
 		"nested-grant": {func(c crowd) string {
 			parent := c.add(1, "db", 0)
-			c.add(pageSize, "db/other", 0)
+			c.add(cmdutil.PageSize, "db/other", 0)
 			c.execute(c.acquire("db", "child", 0, parent))
-			return "revoke grant " + grantRef(parent, c.session)
+			return "revoke grant " + output.GrantRef(parent, c.session)
 		}, "db has 1 holder that could not be listed"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +110,7 @@ func TestCrowdHidesNothingThatRemains(t *testing.T) {
 				t.Fatal(err)
 			}
 			command := test.prepare(crowd{t, holdfastv1connect.NewLockServiceClient(http.DefaultClient, url), opened.GetSessionId()})
-			if out, code := runAt(t, url, command+" -n "+name); (code == exitOK) != (test.want == "") || !strings.Contains(out, test.want) {
+			if out, code := runAt(t, url, command+" -n "+name); (code == exit.OK) != (test.want == "") || !strings.Contains(out, test.want) {
 				t.Errorf("%s: got exit code %d and %q, want %q", command, code, out, test.want)
 			}
 		})

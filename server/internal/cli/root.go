@@ -1,11 +1,3 @@
-// Package cli implements the commands of the holdfast binary.
-//
-// Commands write results to stdout and diagnostics to stderr, so that their output can be piped.
-// They return errors instead of printing them; exit.go maps errors to messages and exit codes.
-//
-// `lock` and `bench` open sessions with the Go SDK. The other client commands make individual RPCs
-// through it (call.go). To add a command, register it in newRootCommand, test it with a script in
-// testdata/script, and run `make generate` to update docs/reference/cli.md.
 package cli
 
 import (
@@ -13,41 +5,23 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/backups"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/bench"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/cluster"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/control"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/inspect"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/locks"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/node"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/security"
 )
-
-// defaultEndpoint is the default client address of `holdfast dev` and `holdfast server`.
-const defaultEndpoint = "http://127.0.0.1:7480"
-
-// app holds the global flags, standard streams and RPC client shared by all commands.
-type app struct {
-	version     string
-	endpoints   []string
-	format      outputFormat
-	timeout     time.Duration
-	namespace   string
-	tls         tlsFlags
-	auth        authFlags
-	idleTimeout time.Duration // `watch` reconnects after this long without a message
-
-	rpcMu sync.Mutex
-	rpc   *holdfast.RPCClient                      // created on first use; guarded by rpcMu
-	home  atomic.Pointer[holdfastv1.NamespaceHome] // named by the last redirect
-
-	waitNotice sync.Once // limits `lock` to one notice about a slow acquire
-
-	stdin  io.Reader
-	stdout io.Writer
-	stderr io.Writer
-}
 
 // Main runs the command line in os.Args and returns the exit code. version may be empty.
 func Main(version string) int {
@@ -55,33 +29,33 @@ func Main(version string) int {
 }
 
 // Commands returns the command tree for documentation generators. Use Main to execute a command.
-func Commands() *cobra.Command { return newRootCommand(&app{}) }
+func Commands() *cobra.Command { return newRootCommand(&cmdutil.Env{}) }
 
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	out := &errWriter{w: stdout}
-	a := &app{version: version, stdin: stdin, stdout: out, stderr: stderr, idleTimeout: streamIdleTimeout}
-	defer a.close()
-	root := newRootCommand(a)
+	out := output.NewErrWriter(stdout)
+	env := &cmdutil.Env{Version: version, Stdin: stdin, Stdout: out, Stderr: stderr}
+	defer env.Close()
+	root := newRootCommand(env)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(out)
 	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(withTraceFromEnvironment(ctx))
-	if out.err != nil && (err == nil || errors.Is(err, out.err)) {
-		err = exitErrorf(exitFailed, "the operation itself succeeded",
-			"cannot write output: %v", out.err)
+	cmd, err := root.ExecuteContextC(cmdutil.WithTraceFromEnvironment(ctx))
+	if out.Err() != nil && (err == nil || errors.Is(err, out.Err())) {
+		err = exit.Errorf(exit.Failed, "the operation itself succeeded",
+			"cannot write output: %v", out.Err())
 	}
 	if err == nil {
-		return exitOK
+		return exit.OK
 	}
 	if isCobraUsage(err) {
-		err = usageError(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
+		err = exit.Usagef(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
 	}
-	return reportError(stderr, a.format, a.addRedirectHint(a.improveAuthHint(a.tls.improveHint(a.addLockHint(err), a.certificateRequested()))))
+	return exit.Report(stderr, env.Format, env.AddHint(err))
 }
 
-func newRootCommand(a *app) *cobra.Command {
+func newRootCommand(env *cmdutil.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast",
 		Short: "A distributed lock service with fencing tokens and leases",
@@ -98,66 +72,31 @@ the next waiter.`,
 	showVersion := root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if *showVersion {
-			return newVersionCommand(a).RunE(cmd, args)
+			return newVersionCommand(env).RunE(cmd, args)
 		}
 		return cmd.Help()
 	}
-	flags := root.PersistentFlags()
-	flags.StringSliceVar(&a.endpoints, "endpoints", endpointsFromEnvironment(),
-		"comma-separated node URLs (env: HOLDFAST_ENDPOINTS)")
-	flags.VarP(&a.format, "output", "o", "output format: text or json")
-	flags.DurationVar(&a.timeout, "timeout", 10*time.Second,
-		"timeout for reaching the cluster, including retries")
-	flags.StringVarP(&a.namespace, "namespace", "n", os.Getenv("HOLDFAST_NAMESPACE"),
-		"namespace of locks and sessions (env: HOLDFAST_NAMESPACE) (default \"default\")")
-	a.tls.addFlags(flags)
-	a.auth.addFlags(flags)
+	env.AddFlags(root.PersistentFlags())
 
 	root.AddGroup(
 		&cobra.Group{ID: "locks", Title: "Lock Commands:"},
 		&cobra.Group{ID: "inspect", Title: "Inspection Commands:"},
 		&cobra.Group{ID: "admin", Title: "Administration Commands:"})
-	add := func(group string, commands ...*cobra.Command) {
-		for _, c := range commands {
-			c.GroupID = group
-			root.AddCommand(c)
+	add := func(section string, groups ...[]*cobra.Command) {
+		for _, cmd := range slices.Concat(groups...) {
+			cmd.GroupID = section
+			root.AddCommand(cmd)
 		}
 	}
-	add("locks", newLockCommand(a), newAcquireCommand(a), newRenewCommand(a), newReleaseCommand(a), newEscapeCommand(a))
-	add("inspect", newListCommand(a), newGetCommand(a), newWaitsCommand(a), newExplainCommand(a), newWatchCommand(a),
-		newDeadlocksCommand(a), newInversionsCommand(a),
-		newSessionsCommand(a), newHistoryCommand(a), newStatsCommand(a), newTopCommand(a))
-	add("admin", newServerCommand(a), newDevCommand(a), newClusterCommand(a), newStandbyCommand(a), newRevokeCommand(a), newAuditCommand(a),
-		newBenchCommand(a), newDebugCommand(a))
-	add("admin", newFreezeCommand(a), newThawCommand(a), newFreezesCommand(a), newRequestReleaseCommand(a), newClearCommand(a))
-	add("admin", newConfigCommand(a), newCertCommand(a))
-	add("admin", newAuthCommand(a), newPolicyCommand(a))
-	add("admin", newEncryptionCommand(a), newBackupCommand(a), newNamespaceCommand(a))
-	root.AddCommand(newVersionCommand(a), &cobra.Command{
-		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exitCodesHelp,
+	add("locks", locks.Commands(env))
+	add("inspect", inspect.Commands(env))
+	add("admin", node.Commands(env), cluster.Commands(env), backups.Commands(env), control.Commands(env),
+		security.Commands(env), bench.Commands(env))
+	root.AddCommand(newVersionCommand(env), &cobra.Command{
+		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exit.CodesHelp,
 	})
 	acceptDays(root)
 	return root
-}
-
-// helpOnly makes a parent command print its help and reject unknown subcommands. By default, cobra
-// would exit with 0 for an unknown subcommand.
-func helpOnly(cmd *cobra.Command) {
-	cmd.Args = cobra.NoArgs
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-}
-
-func endpointsFromEnvironment() []string {
-	var found []string
-	for e := range strings.SplitSeq(os.Getenv("HOLDFAST_ENDPOINTS"), ",") {
-		if e = strings.TrimSpace(e); e != "" {
-			found = append(found, e)
-		}
-	}
-	if len(found) == 0 {
-		return []string{defaultEndpoint}
-	}
-	return found
 }
 
 // isCobraUsage reports whether err is a command-line parsing error. Cobra has no error type for

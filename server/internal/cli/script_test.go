@@ -133,10 +133,10 @@ func scriptExits(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	got := 0
 	err = ts.Exec(args[1], args[2:]...)
-	var exit *exec.ExitError
+	var exitErr *exec.ExitError
 	switch {
-	case errors.As(err, &exit):
-		got = exit.ExitCode()
+	case errors.As(err, &exitErr):
+		got = exitErr.ExitCode()
 	case err != nil:
 		ts.Fatalf("%v", err)
 	}

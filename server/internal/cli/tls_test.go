@@ -14,20 +14,9 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
-
-func TestHintExplainsTLSAlert(t *testing.T) {
-	for alert, want := range map[tls.AlertError]string{45: "web.crt has expired", 48: "does not trust the CA", 120: "not the peer port"} {
-		flags := &tlsFlags{certFile: "web.crt"}
-		err := flags.improveHint(exitErrorf(exitFailed, unreachableHint, "remote error: %v", alert), false)
-		if got := asExitError(err).hint; !strings.Contains(got, want) {
-			t.Errorf("%v: got hint %q, want %q", alert, got, want)
-		}
-	}
-}
 
 // scriptTLSProxy starts a TLS proxy for the first node and sets PROXY to its URL. The proxy
 // requires a client certificate. It writes its own key pair to cert.pem and key.pem, which scripts

@@ -6,19 +6,22 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 )
 
-func newVersionCommand(a *app) *cobra.Command {
+func newVersionCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			v := a.version
-			if a.format == outputJSON {
-				_, err := fmt.Fprintf(a.stdout, "{\"version\":%q,\"go\":%q,\"platform\":%q}\n",
+			v := env.Version
+			if env.Format == output.JSON {
+				_, err := fmt.Fprintf(env.Stdout, "{\"version\":%q,\"go\":%q,\"platform\":%q}\n",
 					v, runtime.Version(), runtime.GOOS+"/"+runtime.GOARCH)
 				return err
 			}
-			_, err := fmt.Fprintf(a.stdout, "holdfast %s (%s, %s/%s)\n", v, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintf(env.Stdout, "holdfast %s (%s, %s/%s)\n", v, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		},
 	}

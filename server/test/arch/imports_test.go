@@ -152,6 +152,19 @@ func TestPackagesImportDownwardsOnly(t *testing.T) {
 	}
 }
 
+// What two command groups share belongs in a package below cli/internal.
+func TestCommandGroupsAreIndependent(t *testing.T) {
+	const cli = "internal/cli"
+	for pkg, names := range imports(t) {
+		for _, name := range names {
+			imported := strings.TrimPrefix(name, module+"/")
+			if pkg != cli && within(pkg, cli) && within(imported, cli) && !within(imported, cli+"/internal") {
+				t.Errorf("%s imports %s", pkg, imported)
+			}
+		}
+	}
+}
+
 func TestLockTableIsPure(t *testing.T) {
 	for pkg, names := range imports(t) {
 		if !isPure(pkg) {
@@ -190,7 +203,7 @@ func TestOnlyCLIImportsAWS(t *testing.T) {
 		for _, name := range names {
 			isSDK := strings.HasPrefix(name, "github.com/aws/")
 			isAdapter := slices.Contains(adapters, strings.TrimPrefix(name, module+"/"))
-			if isSDK && !slices.Contains(adapters, pkg) || isAdapter && pkg != "internal/cli" {
+			if isSDK && !slices.Contains(adapters, pkg) || isAdapter && !within(pkg, "internal/cli") {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}
@@ -202,7 +215,7 @@ func TestOnlyCLIImportsExporters(t *testing.T) {
 	const otlp = "internal/telemetry/tracing/otlp"
 	for pkg, names := range imports(t) {
 		for _, name := range names {
-			if within(name, "go.opentelemetry.io/otel/exporters") && pkg != otlp || name == module+"/"+otlp && pkg != "internal/cli" {
+			if within(name, "go.opentelemetry.io/otel/exporters") && pkg != otlp || name == module+"/"+otlp && !within(pkg, "internal/cli") {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}

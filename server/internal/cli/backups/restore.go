@@ -1,0 +1,242 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
+)
+
+const (
+	rehearsalTimeout      = 2 * time.Minute // for the restored node to become ready
+	rehearsalPollInterval = 20 * time.Millisecond
+)
+
+// addLoadFlags adds the flags that select a state in a backup.
+func addLoadFlags(cmd *cobra.Command, o *backup.LoadOptions) {
+	flags := cmd.Flags()
+	flags.StringVar(&o.ClusterID, "cluster", "", "accept only a backup of the cluster with this `ID`")
+	flags.Func("from-epoch", "accept only a backup of this `epoch`", func(s string) error {
+		epoch, err := strconv.ParseUint(s, 10, 32)
+		if o.Epoch = new(uint32(epoch)); err != nil {
+			return errors.New("must be an epoch that holdfast backup list shows")
+		}
+		return nil
+	})
+	flags.BoolVar(&o.Latest, "latest", false, "if the store has several epochs, use the one with the most recent base backup")
+	flags.Func("to-index", "stop after this log `index` (default: the end of the archive)", recoverycmd.SetLogIndex(&o.ToIndex))
+	flags.Func("to-time", "stop at this `time`, such as 03:12, 2027-01-02T03:12:00Z or \"10m ago\"", func(s string) (err error) {
+		o.ToTime, _, err = cmdutil.ParseTime(s, time.Now())
+		return err
+	})
+	flags.Func("base-index", "ignore base backups after this `index`, for example a damaged one", recoverycmd.SetLogIndex(&o.BaseIndex))
+	flags.StringVar(&o.Key.Location, "encryption-key", "", "key file or awskms:// URI of an encrypted cluster (env: HOLDFAST_ENCRYPTION_KEY)")
+	flags.BoolVar(&o.AllowUnencrypted, "allow-unencrypted", false, "accept an unencrypted backup although --encryption-key is set")
+	cmd.MarkFlagsMutuallyExclusive("to-index", "to-time")
+	cmd.MarkFlagsMutuallyExclusive("from-epoch", "latest")
+}
+
+// loadBackup completes o.Key, and loads the selected state.
+func loadBackup(ctx context.Context, env *cmdutil.Env, repo *backup.Repository, o *backup.LoadOptions) (*backup.State, error) {
+	o.Key = encryption.KeySource{Location: cmp.Or(o.Key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY")), OpenKMS: awskms.Open}
+	bar := env.NewProgressBar("reading")
+	defer bar.Clear()
+	o.Progress = bar.Set
+	return repo.Load(ctx, *o)
+}
+
+// backupSummary is the output of `backup verify`.
+type backupSummary struct {
+	backup.Incarnation
+	backup.Point
+	Base      string `json:"base"`
+	Entries   uint64 `json:"entries"`
+	Sessions  int    `json:"sessions"`
+	Grants    int    `json:"grants"`
+	Waiting   int    `json:"waiting"`
+	StateHash string `json:"stateHash"`
+	Rehearsed bool   `json:"rehearsed"`
+}
+
+func summarizeBackup(state *backup.State) backupSummary {
+	status := state.Table.Status()
+	return backupSummary{
+		Incarnation: state.Base.Incarnation, Point: state.Point, Base: state.Base.Location, Entries: state.Index - state.Base.Index,
+		Sessions: status.Sessions, Grants: status.Grants, Waiting: status.Waiting, StateHash: fmt.Sprintf("%016x", state.Table.Hash()),
+	}
+}
+
+func printBackupSummary(env *cmdutil.Env, s backupSummary) error {
+	if env.Format == output.JSON {
+		return json.NewEncoder(env.Stdout).Encode(s)
+	}
+	t := output.NewTable(env.Stdout, "backup:", s.Base)
+	t.Row("cluster:", fmt.Sprintf("%s, epoch %d", s.ClusterID, s.Epoch))
+	t.Row("up to:", fmt.Sprintf("%v; archived entries applied: %d", s.Point, s.Entries))
+	t.Row("state:", fmt.Sprintf("%s, %s, %d waiting, hash %s", output.Pluralize(s.Sessions, "session"), output.Pluralize(s.Grants, "grant"),
+		s.Waiting, s.StateHash))
+	if s.Rehearsed {
+		t.Row("result:", "valid; a node was restored from it and became leader")
+	} else {
+		t.Row("result:", "valid")
+	}
+	return t.Flush()
+}
+
+func newBackupVerifyCommand(env *cmdutil.Env) *cobra.Command {
+	var load backup.LoadOptions
+	var maxAge time.Duration
+	var rehearse bool
+	cmd := &cobra.Command{
+		Use: "verify FILE|URL", Short: "Check that a backup can be restored", Args: cobra.ExactArgs(1),
+		Long: `Decrypt a backup, rebuild its state, and check the state's hash and invariants. For a store,
+this reads the newest base backup and the log archived since. With --rehearse, the state is
+also restored under $TMPDIR, started as a node on loopback ports, and deleted.
+
+The command needs only read access, does not contact the cluster, and exits with 1 if a
+check fails.`,
+		Example: `  holdfast backup verify locks.hfb
+  holdfast backup verify s3://backups/holdfast --latest --max-age 2h --rehearse`,
+		RunE: withRepository(func(ctx context.Context, repo *backup.Repository) error {
+			if maxAge < 0 {
+				return exit.Usagef("use 0 to accept any age", "--max-age %s: must not be negative", maxAge)
+			}
+			state, err := loadBackup(ctx, env, repo, &load)
+			if err != nil {
+				return err
+			}
+			if err := checkBackupState(state, maxAge); err != nil {
+				return err
+			}
+			summary := summarizeBackup(state)
+			if summary.Rehearsed = rehearse; rehearse {
+				if err := rehearseRestore(ctx, state, load.Key); err != nil {
+					return fmt.Errorf("the rehearsal failed: %w", err)
+				}
+			}
+			return printBackupSummary(env, summary)
+		}),
+	}
+	addLoadFlags(cmd, &load)
+	cmd.Flags().DurationVar(&maxAge, "max-age", 0, "fail if the state is older than this; allow for --backup-interval on an idle cluster")
+	cmd.Flags().BoolVar(&rehearse, "rehearse", false, "also restore to a temporary directory and start a node on it")
+	return cmd
+}
+
+func checkBackupState(state *backup.State, maxAge time.Duration) error {
+	if age := time.Since(state.Time); maxAge > 0 && age > maxAge {
+		return exit.Errorf(exit.Failed, "holdfast cluster doctor shows why backups fail",
+			"the state at %v is %s old, which exceeds --max-age %s", state.Point, output.RoundDuration(age), maxAge)
+	}
+	if err := state.Table.CheckInvariants(); err != nil {
+		return fmt.Errorf("the state at %v is inconsistent: %w", state.Point, err)
+	}
+	return nil
+}
+
+// rehearseRestore starts a node that knows no peer and no store, and grants nothing (HF-24.10).
+func rehearseRestore(ctx context.Context, state *backup.State, key encryption.KeySource) error {
+	dir, err := os.MkdirTemp("", "holdfast-rehearsal-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	// Any epoch is safe, because the node issues no tokens.
+	opts := recovery.Options{Dir: dir, Key: key, Grace: recovery.MaxGrace, Epoch: state.Table.MinNextEpoch(), AllowFutureEpoch: true}
+	if _, err := recovery.Run(ctx, state.RecoverySource(), opts); err != nil {
+		return err
+	}
+	state.Table = nil // the node loads its own copy
+	ctx, cancel := context.WithTimeoutCause(ctx, rehearsalTimeout, fmt.Errorf("the node was not ready within %v", rehearsalTimeout))
+	defer cancel()
+	node, err := serve.Start(ctx, serve.Config{
+		Dir: dir, EncryptionKey: key, ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", Authenticate: true,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		return err
+	}
+	defer node.Kill()
+	for !node.Ready() {
+		select {
+		case <-time.After(rehearsalPollInterval):
+		case <-node.Done():
+			return cmp.Or(node.Wait(), errors.New("the node stopped"))
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func newBackupRestoreCommand(env *cmdutil.Env) *cobra.Command {
+	var load backup.LoadOptions
+	var target recovery.Options
+	cmd := &cobra.Command{
+		Use: "restore FILE|URL --dir DIR", Short: "Create the first node of a new cluster from a backup", Args: cobra.ExactArgs(1),
+		Long: `Write a backup to the empty data directory DIR. From a store, the archived log is applied up
+to its end, --to-index or --to-time. Restore one node only: start it with its usual flags,
+and let the others join it with empty directories. Stop the old cluster first.
+
+The policy, quotas and API tokens come back. All sessions end, and fencing tokens continue
+above every earlier one. Nothing is granted during --grace, and names that were held stay
+blocked until their leases would have ended. See docs/guides/backup.md.`,
+		Example: `  holdfast backup restore locks.hfb --dir /var/lib/holdfast
+  holdfast backup restore s3://backups/holdfast --to-time 03:12 --dir /var/lib/holdfast`,
+		RunE: withRepository(func(ctx context.Context, repo *backup.Repository) error {
+			if target.Dir == "" {
+				return exit.Usagef("name an empty data directory", "--dir is required")
+			}
+			target.Name = cmp.Or(target.Name, os.Getenv("HOLDFAST_NODE_NAME"))
+			if err := cmp.Or(config.CheckNodeName(target.Name), recovery.CheckTarget(target.Dir)); err != nil {
+				return err
+			}
+			state, err := loadBackup(ctx, env, repo, &load)
+			if err != nil {
+				return err
+			}
+			target.Key = load.Key
+			report, err := repo.Restore(ctx, state, target)
+			if err != nil {
+				return err
+			}
+			return printRestore(env, state, target, report)
+		}),
+	}
+	addLoadFlags(cmd, &load)
+	cmd.Flags().StringVar(&target.Dir, "dir", "", "empty data directory of the new node (required)")
+	cmd.Flags().StringVar(&target.Name, "name", "", "name of the new node (env: HOLDFAST_NODE_NAME)")
+	recoverycmd.AddFlags(cmd, &target)
+	return cmd
+}
+
+func printRestore(env *cmdutil.Env, state *backup.State, target recovery.Options, report *recovery.Report) error {
+	if env.Format == output.JSON {
+		return recoverycmd.PrintReportJSON(env, target, report, map[string]any{
+			"base": state.Base.Location, "epoch": state.Base.Epoch, "index": state.Index, "time": state.Time,
+		})
+	}
+	fmt.Fprintf(env.Stdout, "source:       %s\n", output.Printable(state.Base.Location))
+	fmt.Fprintf(env.Stdout, "cluster:      %s, epoch %d\n", state.Base.ClusterID, state.Base.Epoch)
+	fmt.Fprintf(env.Stdout, "last entry:   %v, %s ago\n", state.Point, time.Since(state.Time).Round(time.Second))
+	recoverycmd.PrintReport(env, target, report)
+	return nil
+}

@@ -1,0 +1,168 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+)
+
+func newNamespaceCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "namespace",
+		Short: "Place namespaces in clusters",
+		Long: `Spread namespaces over several clusters. One of them, the directory cluster, records the
+home of each namespace, and clients are redirected there. A single cluster needs none of
+these commands: its namespaces exist as soon as they are used. See docs/guides/sharding.md.`,
+		Example: `  holdfast namespace create billing --cluster west
+  holdfast namespace list
+  holdfast namespace move billing --to east`,
+	}
+	cmdutil.HelpOnly(cmd)
+	cmd.AddCommand(newNamespaceCreateCommand(env), newNamespaceListCommand(env), newNamespaceMoveCommand(env),
+		newForgetClusterCommand(env), newForceReconcileCommand(env))
+	return cmd
+}
+
+func newNamespaceListCommand(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Short: "List the clusters and their namespaces", Args: cobra.NoArgs,
+		Long: `List the clusters, the namespaces that have been created or moved, and the last move of
+each. All other namespaces live in the directory cluster. A member cluster responds from
+its copy of the directory, which may be stale. Requires the monitor action.`,
+		Example: `  holdfast namespace list`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			directory, err := cmdutil.Invoke(cmd.Context(), env, true, cmdutil.GetDirectory)
+			switch {
+			case err != nil:
+				return err
+			case env.Format == output.JSON:
+				return output.PrintJSON(env.Stdout, directory)
+			case directory.GetCluster() == "":
+				fmt.Fprintln(env.Stderr, "this cluster is not sharded, and serves every namespace")
+				return nil
+			}
+			return printDirectory(env, directory)
+		},
+	}
+}
+
+func printDirectory(env *cmdutil.Env, d *holdfastv1.GetDirectoryResponse) error {
+	isCopy := d.GetCluster() != d.GetDirectory()
+	if isCopy {
+		contact := "which is not in contact with it"
+		if age := d.GetLastContact(); age != nil {
+			contact = "which heard from it " + output.Duration(age) + " ago"
+		}
+		fmt.Fprintf(env.Stderr, "showing the copy of the directory in cluster %s, %s\n", output.Printable(d.GetCluster()), contact)
+	}
+	if !d.GetReconciled() {
+		fmt.Fprintf(env.Stderr, "warning: cluster %s serves no namespace until it is reconciled\n", output.Printable(d.GetCluster()))
+	}
+	if d.GetError() != "" {
+		fmt.Fprintln(env.Stderr, "warning:", output.Printable(d.GetError()))
+	}
+	t := output.NewTable(env.Stdout, "CLUSTER", "ROLE", "ENDPOINTS", "STATE")
+	for _, c := range d.GetClusters() {
+		role, state := "member", ""
+		if c.GetName() == d.GetDirectory() {
+			role = "directory"
+		}
+		switch {
+		case c.GetForgotten():
+			state = "forgotten"
+		case c.GetReady():
+			state = "ready"
+		case !isCopy:
+			state = "not ready: " + cmp.Or(c.GetError(), "reconciling")
+		}
+		t.Row(c.GetName(), role, strings.Join(c.GetEndpoints(), ","), state)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(env.Stdout)
+	t = output.NewTable(env.Stdout, "NAMESPACE", "CLUSTER", "LAST MOVE")
+	for _, e := range d.GetNamespaces() {
+		move := ""
+		if m := e.GetMove(); m != nil {
+			move = fmt.Sprintf("%s to %s, %s", m.GetSource(), m.GetTarget(), formatMoveProgress(m))
+		}
+		t.Row(e.GetNamespace(), e.GetCluster(), move)
+	}
+	t.Row("(all others)", d.GetDirectory(), "")
+	return t.Flush()
+}
+
+func newForgetClusterCommand(env *cmdutil.Env) *cobra.Command {
+	var grace time.Duration
+	var confirmed bool
+	cmd := &cobra.Command{
+		Use: "forget-cluster CLUSTER --grace DURATION --yes", Short: "Take over the namespaces of a cluster that is lost for good", Args: cobra.ExactArgs(1),
+		Long: `Give the namespaces of a permanently lost cluster to the directory cluster, which serves
+them after --grace. To replace a lost directory cluster, start an empty one with the same
+settings, and give this command its name.
+
+If the lost cluster is in fact running, two clusters can grant the same lock. Restore it
+from a backup instead if you can, which also brings back its roles and quotas.`,
+		Example: `  holdfast namespace forget-cluster west --grace 5m --yes`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !confirmed {
+				return exit.Usagef("make sure that its nodes can never start again, and add --yes",
+					"if cluster %s is still running, two clusters can grant the same lock", args[0])
+			}
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ForgetClusterResponse, error) {
+				return n.Shards().ForgetCluster(ctx, &holdfastv1.ForgetClusterRequest{Cluster: args[0], Grace: durationpb.New(grace)})
+			})
+			if err != nil {
+				return err
+			}
+			names := ""
+			if len(res.GetNamespaces()) > 0 {
+				names = ": " + output.Printable(strings.Join(res.GetNamespaces(), ", "))
+			}
+			return env.PrintResult(res, "forgot cluster %s; after %s, the directory cluster takes over its namespaces%s", args[0], grace, names)
+		},
+	}
+	cmd.Flags().DurationVar(&grace, "grace", 0, "time without grants; use the longest session TTL plus lock delay (required)")
+	_ = cmd.MarkFlagRequired("grace") // fails only for an unknown flag
+	cmd.Flags().BoolVar(&confirmed, "yes", false, "confirm that the cluster is stopped and will never start again")
+	return cmd
+}
+
+func newForceReconcileCommand(env *cmdutil.Env) *cobra.Command {
+	var confirmed bool
+	cmd := &cobra.Command{
+		Use: "force-reconcile CLUSTER --yes", Short: "Make a recovered cluster serve without consulting the others", Args: cobra.ExactArgs(1),
+		Long: `After a restore, forced recovery or promotion, a sharded cluster grants nothing until it
+has confirmed with the other clusters which namespaces it owns. If they are unreachable,
+this command makes it trust its own state. --endpoints must be those of CLUSTER.
+
+If a namespace has left the cluster since the backup, two clusters can grant the same lock.`,
+		Example: `  holdfast namespace force-reconcile west --endpoints https://west.example.com:7480 --yes`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !confirmed {
+				return exit.Usagef("make sure that none has, and add --yes",
+					"if a namespace has left cluster %s since the backup, two clusters can grant the same lock", args[0])
+			}
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ForceReconcileResponse, error) {
+				return n.Shards().ForceReconcile(ctx, &holdfastv1.ForceReconcileRequest{Cluster: args[0]})
+			})
+			if err != nil {
+				return err
+			}
+			return env.PrintResult(res, "cluster %s serves the namespaces in its own state", args[0])
+		},
+	}
+	cmd.Flags().BoolVar(&confirmed, "yes", false, "confirm that no namespace has left the cluster since the backup")
+	return cmd
+}

@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
+)
+
+type recoverFlags struct {
+	recovery.Options
+	source                string
+	before                uint64
+	force, discardChanges bool
+	graceSet              bool // --grace was given
+}
+
+func newRecoverCommand(env *cmdutil.Env) *cobra.Command {
+	f := recoverFlags{Options: recovery.Options{Key: encryption.KeySource{OpenKMS: awskms.Open}}}
+	cmd := &cobra.Command{
+		Use: "recover --dir DIR", Short: "Rebuild a cluster that cannot continue from one stopped node", Args: cobra.NoArgs,
+		Long: `Rebuild a cluster from the data directory of a surviving node. Use this only if a majority
+of the voters cannot be brought back. All sessions end, and commands that the node did not
+receive are lost. Fencing tokens continue above all earlier ones.
+
+If every node stops because a log entry cannot be applied, --before-index discards that entry
+and all later ones. Without --grace, the grace period then covers the locks that they may
+have granted.
+
+Stop every old node, and compare the survivors with --dry-run. Then recover exactly one: the
+one with the highest term and, among those, the highest index. Start it with its usual flags,
+and start the other nodes with empty data directories.
+
+The old files are kept in a subdirectory. See docs/guides/disaster-recovery.md.`,
+		Example: `  holdfast cluster recover --dir /var/lib/holdfast --dry-run
+  holdfast cluster recover --dir /var/lib/holdfast --grace 2m
+  holdfast cluster recover --dir /var/lib/holdfast --before-index 4711`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if f.source == "" {
+				return exit.Errorf(exit.Usage, "name the data directory of a stopped node", "--dir is required")
+			}
+			f.Key.Location = cmp.Or(f.Key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY"))
+			f.Replace, f.Dir = f.Dir == "", cmp.Or(f.Dir, f.source)
+			f.graceSet = cmd.Flags().Changed("grace")
+			return recoverCluster(cmd.Context(), env, f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.source, "dir", "", "data directory of the surviving node (required)")
+	flags.StringVar(&f.Dir, "to", "", "write the new node to this empty directory, and leave --dir unchanged")
+	flags.Func("before-index", "discard the log entry with this `index` and all later ones", recoverycmd.SetLogIndex(&f.before))
+	flags.BoolVar(&f.discardChanges, "discard-changes", false, "let --before-index discard policy changes, token revocations and other administrative changes")
+	recoverycmd.AddFlags(cmd, &f.Options)
+	flags.BoolVar(&f.force, "force", false, "recover even if the old cluster may be running or has already been recovered")
+	flags.StringVar(&f.Key.Location, "encryption-key", "", "key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
+	return cmd
+}
+
+func recoverCluster(ctx context.Context, env *cmdutil.Env, f recoverFlags) error {
+	source, state, err := recovery.ReadDir(ctx, f.source, f.Key, f.before)
+	if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
+		return exit.Errorf(exit.Failed, fmt.Sprintf("nothing was changed; to discard this entry and all later ones, repeat the command with --before-index %d",
+			failed.Index), "%v", err)
+	}
+	if err != nil {
+		return err
+	}
+	members := probeOldMembers(ctx, state)
+	grace, graceErr := source.Discarded.DefaultGrace()
+	if !f.graceSet {
+		f.Grace = grace
+	}
+	var warnings []string
+	for _, check := range []struct {
+		objection error
+		flag      string
+		overruled bool
+	}{
+		{recoveryObjection(f.source, members), "--force", f.force},
+		{source.Discarded.CheckChanges(), "--discard-changes", f.discardChanges},
+		{graceErr, "--grace", f.graceSet},
+	} {
+		if check.objection == nil {
+			continue
+		}
+		if !check.overruled && !f.DryRun {
+			return check.objection
+		}
+		warnings = append(warnings, fmt.Sprintf("This recovery requires %s, because %v.", check.flag, check.objection))
+	}
+	f.Name = raftnode.Member{ID: state.NodeID}.Name()
+	report, err := recovery.Run(ctx, source, f.Options)
+	if err != nil {
+		return err
+	}
+	report.Warnings = append(report.Warnings, warnings...)
+	if env.Format == output.JSON {
+		described := map[string]any{
+			"nodeId": state.NodeID, "epoch": report.PreviousEpoch, "term": state.Term, "index": state.Index,
+			"time": state.Appended.UTC(), "members": members,
+		}
+		if d := source.Discarded; d != nil {
+			described["discarded"] = map[string]any{
+				"firstIndex": d.First, "lastIndex": d.Last, "commands": d.Commands.Lines(), "changes": d.Changes.Lines(), "unreadable": d.Unreadable,
+			}
+		}
+		return recoverycmd.PrintReportJSON(env, f.Options, report, described)
+	}
+	printSurvivor(env, state, members)
+	printDiscarded(env, source.Discarded)
+	recoverycmd.PrintReport(env, f.Options, report)
+	return nil
+}
+
+func printDiscarded(env *cmdutil.Env, d *recovery.Discarded) {
+	if d == nil {
+		return
+	}
+	fmt.Fprintf(env.Stdout, "discarded:    entries %d to %d\n", d.First, d.Last)
+	for _, line := range d.Commands.Lines() {
+		fmt.Fprintf(env.Stdout, "              %s\n", line)
+	}
+	for _, line := range d.Changes.Lines() {
+		fmt.Fprintf(env.Stdout, "lost change:  %s\n", line)
+	}
+}
+
+// oldMember is a member of the configuration that a recovery replaces.
+type oldMember struct {
+	NodeID    string `json:"nodeId"`
+	Role      string `json:"role"`
+	Address   string `json:"peerAddress"`
+	Listening bool   `json:"listening"`
+}
+
+// probeOldMembers checks which peer ports accept connections, which needs no credentials.
+func probeOldMembers(ctx context.Context, state *raftnode.StoredState) []oldMember {
+	members := make([]oldMember, len(state.Members))
+	var wg sync.WaitGroup
+	for i, description := range state.Members {
+		m := &members[i]
+		_, _ = fmt.Sscan(description, &m.NodeID, &m.Role, &m.Address)
+		if strings.HasSuffix(m.Address, ":0") { // a recovered node has no address until it starts
+			m.Address = ""
+			continue
+		}
+		wg.Go(func() {
+			if conn, err := (&net.Dialer{Timeout: cmdutil.ProbeTimeout}).DialContext(ctx, "tcp", m.Address); err == nil {
+				m.Listening = true
+				_ = conn.Close()
+			}
+		})
+	}
+	wg.Wait()
+	return members
+}
+
+// recoveryObjection returns an error if the recovered node might supersede a working cluster (HF-23.7).
+func recoveryObjection(dir string, members []oldMember) error {
+	if evidence, err := os.ReadFile(filepath.Join(dir, datadir.SupersededMarker)); err == nil {
+		return exit.Errorf(exit.Failed, "join the recovered cluster with an empty data directory, or use --force if that cluster is lost too",
+			"the cluster has already been recovered: %s", output.Printable(strings.TrimSpace(string(evidence))))
+	}
+	var voters, listening int
+	var running []string
+	for _, m := range members {
+		if m.Listening && datadir.KindOf(m.NodeID) == datadir.Regular {
+			running = append(running, m.Address)
+		}
+		if m.Role != "voter" {
+			continue
+		}
+		if voters++; m.Listening {
+			listening++
+		}
+	}
+	if 2*listening > voters {
+		return exit.Errorf(exit.Failed, "check holdfast cluster status; if those nodes have lost their data, stop them or use --force",
+			"the cluster may still have a quorum: %d of %d voters accept connections", listening, voters)
+	}
+	if len(running) > 0 { // a recovered node is a quorum by itself
+		return exit.Errorf(exit.Failed, "check holdfast cluster status there; if it is healthy, join it with an empty data directory; "+
+			"otherwise stop every old node first, or use --force",
+			"the cluster may already have been recovered, or have fewer voters: a node is listening at %s", strings.Join(running, " and "))
+	}
+	return nil
+}
+
+func printSurvivor(env *cmdutil.Env, state *raftnode.StoredState, members []oldMember) {
+	w, written := env.Stdout, ""
+	if !state.Appended.IsZero() {
+		written = fmt.Sprintf(", written %s (%s ago)", state.Appended.UTC().Format(time.RFC3339), time.Since(state.Appended).Round(time.Second))
+	}
+	fmt.Fprintf(w, "source:       node %s of cluster %s, epoch %d\n", state.NodeID, state.Incarnation.ClusterID, state.Incarnation.Epoch)
+	fmt.Fprintf(w, "last entry:   term %d, index %d%s\n", state.Term, state.Index, written)
+	for _, m := range members {
+		if m.Address == "" {
+			fmt.Fprintf(w, "old member:   %s (%s), not started since an earlier recovery\n", m.NodeID, m.Role)
+			continue
+		}
+		status := "not reachable"
+		if m.Listening {
+			status = "STILL LISTENING"
+		}
+		fmt.Fprintf(w, "old member:   %s (%s) at %s, %s\n", m.NodeID, m.Role, m.Address, status)
+	}
+	fmt.Fprintf(w, "may be lost:  grants, policy changes and token revocations that the others committed after index %d\n", state.Index)
+}

@@ -1,0 +1,184 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+func newRevokePrincipalCommand(env *cmdutil.Env, reason *string) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "principal PRINCIPAL",
+		Short: "Revoke all sessions of a principal",
+		Long: `List the principal's sessions and revoke them one by one. Revoke its tokens or remove
+its roles first, or its clients will open new sessions.
+
+If the principal still has a session, a minimum hold or a lock delay afterwards, the
+command lists them and exits with 1.`,
+		Example: `  holdfast revoke principal token:billing --all-namespaces --reason "token leaked"`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmdutil.IsPrincipal(args[0]) {
+				return exit.Usagef("use a principal that 'holdfast sessions' shows, such as token:billing", "invalid principal %q", args[0])
+			}
+			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
+			defer stop()
+			return revokePrincipal(ctx, env, args[0], all, *reason)
+		},
+	}
+	cmdutil.AddAllNamespacesFlag(cmd, &all)
+	return cmd
+}
+
+// revokePrincipal fails if anything of the principal remains afterwards.
+func revokePrincipal(ctx context.Context, env *cmdutil.Env, principal string, all bool, reason string) (err error) {
+	namespaces := []string{cmp.Or(env.Namespace, "default")}
+	scope := "namespace " + namespaces[0] + " (see --all-namespaces)"
+	if all {
+		scope = "all namespaces"
+		namespaces, err = allNamespaces(ctx, env)
+		if err != nil {
+			return err
+		}
+	}
+	var sessions []*holdfastv1.SessionInfo
+	for _, namespace := range namespaces {
+		own, err := sessionsOf(ctx, env, principal, namespace)
+		if err != nil {
+			return err
+		}
+		// With partial access, the listing omits other principals' sessions.
+		allowed, err := isAllowed(ctx, env, policy.Revoke, namespace, "")
+		if err != nil {
+			return err
+		}
+		if !allowed {
+			return exit.Errorf(exit.Denied, exit.DeniedHint, "revoking sessions requires the revoke action on the whole namespace %s", namespace)
+		}
+		sessions = append(sessions, own...)
+	}
+	if env.Format == output.Text {
+		fmt.Fprintf(env.Stderr, "%s has %s in %s\n", output.Printable(principal), output.Pluralize(len(sessions), "session"), scope)
+	}
+	if err := revokeSessions(ctx, env, sessions, reason); err != nil {
+		return err
+	}
+	var left remaining
+	for _, namespace := range namespaces {
+		left.grants = nil // the IDs of different clusters can be equal
+		if err := addRemainsOf(ctx, env, &left, principal, namespace); err != nil {
+			return err
+		}
+	}
+	return left.err(output.Printable(principal) + " still blocks locks")
+}
+
+// allNamespaces returns the namespaces that are in use, including those in the other clusters of a sharded deployment.
+func allNamespaces(ctx context.Context, env *cmdutil.Env) (names []string, err error) {
+	// Unlike ListNamespaces, this fails if the caller cannot see every namespace.
+	_, err = cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListSessionsResponse, error) {
+		return n.Sessions().ListSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: policy.Wildcard, PageSize: 1})
+	})
+	if err != nil {
+		return nil, err
+	}
+	directory, err := cmdutil.Invoke(ctx, env, true, cmdutil.GetDirectory)
+	switch {
+	case isDenied(err):
+		return nil, exit.Errorf(exit.Denied, "use --namespace instead", "--all-namespaces requires the monitor action, to find other clusters")
+	case err != nil:
+		return nil, err
+	case directory.GetCluster() != directory.GetDirectory():
+		return nil, exit.Usagef("use the endpoints of cluster "+directory.GetDirectory(), "--all-namespaces needs the directory cluster")
+	}
+	for _, e := range directory.GetNamespaces() {
+		names = append(names, e.GetNamespace())
+	}
+	for request := (&holdfastv1.ListNamespacesRequest{PageSize: cmdutil.PageSize}); ; {
+		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListNamespacesResponse, error) {
+			return n.Browse().ListNamespaces(ctx, request)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, info := range page.GetNamespaces() {
+			names = append(names, info.GetName())
+		}
+		request.PageToken = page.GetNextPageToken()
+		if request.GetPageToken() == "" {
+			slices.Sort(names)
+			return slices.Compact(names), nil
+		}
+	}
+}
+
+func sessionsOf(ctx context.Context, env *cmdutil.Env, principal, namespace string) ([]*holdfastv1.SessionInfo, error) {
+	listed, err := env.FetchSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize})
+	return slices.DeleteFunc(listed.GetSessions(), func(s *holdfastv1.SessionInfo) bool { return s.GetPrincipal() != principal }), err
+}
+
+// addRemainsOf adds the principal's new sessions and its tombstones. It first waits for the backlog to remove the
+// revoked grants (HF-2.3a), because they may leave lock delays.
+func addRemainsOf(ctx context.Context, env *cmdutil.Env, left *remaining, principal, namespace string) error {
+	for {
+		listed, err := env.FetchLocks(ctx, &holdfastv1.ListLocksRequest{Namespace: namespace}, 0)
+		if err != nil {
+			return err
+		}
+		sessions, err := sessionsOf(ctx, env, principal, namespace)
+		if err != nil {
+			return err
+		}
+		for _, s := range sessions {
+			left.add("revoke its tokens or remove its roles, and repeat the command", "session %d is open in namespace %s", s.GetSessionId(), namespace)
+		}
+		holds := slices.ContainsFunc(listed.GetLocks(), func(l *holdfastv1.Lock) bool {
+			return slices.ContainsFunc(l.GetHolders(), func(h *holdfastv1.Holder) bool { return h.GetPrincipal() == principal })
+		})
+		if len(sessions) > 0 || !holds {
+			left.addTombstones(listed.GetLocks(), " in namespace "+namespace, func(ts *holdfastv1.Tombstone) bool { return ts.GetPrincipal() == principal })
+			left.addUnlistedTombstones(listed.GetLocks(), " in namespace "+namespace)
+			return nil
+		}
+		if err := waitToRecheck(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func isAllowed(ctx context.Context, env *cmdutil.Env, action policy.Action, namespace, name string) (bool, error) {
+	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CheckAccessResponse, error) {
+		return n.Auth().CheckAccess(ctx, &holdfastv1.CheckAccessRequest{Action: action.String(), Namespace: namespace, Name: name})
+	})
+	return res.GetAllowed(), err
+}
+
+// revokeSessions skips the sessions that have ended since they were listed.
+func revokeSessions(ctx context.Context, env *cmdutil.Env, sessions []*holdfastv1.SessionInfo, reason string) error {
+	for _, s := range sessions {
+		request := &holdfastv1.RevokeSessionRequest{SessionId: s.GetSessionId(), Namespace: s.GetNamespace(), Reason: reason}
+		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout,
+			cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeSessionResponse, error) {
+				return n.Admin().RevokeSession(ctx, request)
+			}))
+		switch rejection := apierror.Detail(err).GetReason(); {
+		case err == nil:
+			_ = env.PrintResult(s, "%s session=%d namespace=%s", revokedOrEnded(res.GetStamp()), s.GetSessionId(), s.GetNamespace()) // the root command reports write errors
+		case rejection != holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED &&
+			rejection != holdfastv1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND:
+			return err
+		}
+	}
+	return nil
+}

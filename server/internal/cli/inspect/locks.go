@@ -1,0 +1,252 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+)
+
+func newListCommand(env *cmdutil.Env) *cobra.Command {
+	var stale bool
+	var limit int
+	cmd := &cobra.Command{
+		Use:     "ls [PREFIX]",
+		Aliases: []string{"list"},
+		Short:   "List locks",
+		Long: `List locks that are held, have waiters or are in a lock delay, sorted by name.
+PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
+		Example: `  holdfast ls
+  holdfast ls orders --output json | jq -r '.locks[].name'`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &holdfastv1.ListLocksRequest{Namespace: env.Namespace, Stale: stale}
+			if len(args) == 1 {
+				request.Prefix = strings.TrimSuffix(args[0], "/")
+			}
+			if limit < 0 {
+				return exit.Usagef("omit --limit to list all locks", "--limit must not be negative")
+			}
+			return listLocks(cmd.Context(), env, request, limit)
+		},
+	}
+	cmdutil.AddStaleFlag(cmd, &stale)
+	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of locks to list (default: all)")
+	return cmd
+}
+
+// listLocks prints the locks as one table or JSON object.
+func listLocks(ctx context.Context, env *cmdutil.Env, request *holdfastv1.ListLocksRequest, limit int) error {
+	all, err := env.FetchLocks(ctx, request, limit)
+	if err != nil {
+		return err
+	}
+	if env.Format == output.JSON {
+		return output.PrintJSON(env.Stdout, all)
+	}
+	if len(all.GetLocks()) == 0 {
+		fmt.Fprintln(env.Stderr, "no locks", env.InNamespace())
+		return nil
+	}
+	t := output.NewTable(env.Stdout, "NAME", "MODE", "HOLDERS", "WAITING", "TOKEN", "AGE", "HOLDER")
+	for _, l := range all.GetLocks() {
+		t.Row(lockRow(l)...)
+	}
+	return t.Flush()
+}
+
+// lockRow summarizes a lock using its first explicit holder, or else its first implied holder.
+func lockRow(l *holdfastv1.Lock) []string {
+	row := []string{l.GetName(), formatPermits(l), fmt.Sprint(l.GetHoldersTotal()), fmt.Sprint(l.GetWaitersTotal()), "", "", ""}
+	if len(l.GetHolders()) == 0 {
+		if l.GetFreeze() != nil {
+			row[6] = "(frozen)"
+		}
+		if len(l.GetTombstones()) > 0 {
+			row[6] = "(lock delay)"
+			if l.GetTombstones()[0].GetMinHold() {
+				row[6] = "(minimum hold)"
+			}
+		}
+		return row
+	}
+	first := l.GetHolders()[0]
+	for _, h := range l.GetHolders() {
+		if !h.GetImplied() {
+			first = h
+			break
+		}
+	}
+	row[1] = cmp.Or(row[1], output.ModeName(first.GetMode()))
+	row[4] = formatID(first.GetGrant().GetToken())
+	row[5] = output.Duration(first.GetAge())
+	row[6] = formatHolder(first.GetSessionId(), first.GetOwner(), first.GetMetadata(), first.GetSessionMetadata())
+	return row
+}
+
+// formatHolder returns the owner's name followed by the first non-empty metadata string.
+func formatHolder(session uint64, owner string, metadata ...string) string {
+	name := output.OwnerName(session, owner)
+	for _, m := range metadata {
+		if m != "" {
+			return strings.TrimLeft(name+" "+m, " ")
+		}
+	}
+	return name
+}
+
+func newGetCommand(env *cmdutil.Env) *cobra.Command {
+	var stale bool
+	cmd := &cobra.Command{
+		Use:     "get NAME",
+		Short:   "Show a lock's holders, waiters and lock delays",
+		Example: `  holdfast get orders/42`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &holdfastv1.GetLockRequest{Name: args[0], Namespace: env.Namespace, Stale: stale}
+			res, err := cmdutil.Invoke(cmd.Context(), env, true,
+				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
+					return n.Locks().GetLock(ctx, request)
+				})
+			if err != nil {
+				return err
+			}
+			if env.Format == output.JSON {
+				return output.PrintJSON(env.Stdout, res)
+			}
+			err = printLock(env.Stdout, res.GetLock())
+			printControls(env, res.GetLock(), res.GetStamp())
+			return err
+		},
+	}
+	cmdutil.AddStaleFlag(cmd, &stale)
+	return cmd
+}
+
+func printLock(w io.Writer, l *holdfastv1.Lock) error {
+	fmt.Fprintf(w, "%s: %d holding, %d waiting", output.Printable(l.GetName()), l.GetHoldersTotal(), l.GetWaitersTotal())
+	if l.GetPermits() > 0 {
+		fmt.Fprintf(w, ", %s taken", formatPermits(l))
+	}
+	fmt.Fprintln(w)
+	if len(l.GetHolders()) > 0 {
+		fmt.Fprintln(w)
+		t := output.NewTable(w, "HELD BY", "MODE", "GRANT", "TOKEN", "DEPTH", "AGE", "EXPIRES IN", "PARENTS", "METADATA")
+		for _, h := range l.GetHolders() {
+			mode := formatAmountOn(l, h.GetMode(), h.GetGrant().GetClaims())
+			if h.GetImplied() {
+				mode += " (implied)"
+			}
+			g := h.GetGrant()
+			holder := withPrincipal(output.OwnerName(h.GetSessionId(), h.GetOwner()), h.GetPrincipal())
+			t.Row(holder, mode, output.GrantRef(g.GetId(), h.GetSessionId()), formatID(g.GetToken()),
+				fmt.Sprint(g.GetDepth()), output.Duration(h.GetAge()), output.Duration(g.GetExpiresIn()),
+				formatParents(h.GetParentGrantIds()), formatHolder(0, "", h.GetMetadata(), h.GetSessionMetadata()))
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	if len(l.GetWaiters()) > 0 {
+		fmt.Fprintln(w)
+		t := output.NewTable(w, "WAITING", "MODE", "POSITION", "PRIORITY", "REQUEST", "AGE", "TIMEOUT IN", "CLAIMS", "METADATA")
+		for _, r := range l.GetWaiters() {
+			waiter := withPrincipal(output.OwnerName(r.GetSessionId(), r.GetOwner()), r.GetPrincipal())
+			t.Row(waiter, formatAmountOn(l, r.GetMode(), r.GetClaims()), formatPosition(r),
+				fmt.Sprint(r.GetPriority()), fmt.Sprint(r.GetRequestId()), output.Duration(r.GetAge()),
+				output.Duration(r.GetWaitLeft()), output.Claims(r.GetClaims()), cmp.Or(r.GetMetadata(), r.GetSessionMetadata()))
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	for _, g := range l.GetTombstones() {
+		if g.GetMinHold() {
+			fmt.Fprintf(w, "\nminimum hold (%s): %s remaining after grant %d ended\n",
+				output.Amount(g), output.Duration(g.GetExpiresIn()), g.GetGrantId())
+			continue
+		}
+		fmt.Fprintf(w, "\nlock delay (%s): %s remaining after grant %d ended without a release\n",
+			output.Amount(g), output.Duration(g.GetExpiresIn()), g.GetGrantId())
+	}
+	return nil
+}
+
+// formatPosition shows why a deferred request waits although the lock may be free.
+func formatPosition(w *holdfastv1.Waiter) string {
+	if w.GetDeferred() {
+		return "deferred"
+	}
+	return strconv.Itoa(int(w.GetPosition()))
+}
+
+// withPrincipal appends the principal, if there is one, to the name of a session or owner.
+func withPrincipal(name, principal string) string {
+	if principal == "" {
+		return name
+	}
+	return name + " (" + principal + ")"
+}
+
+func formatID(id int64) string {
+	if id == 0 {
+		return ""
+	}
+	return strconv.FormatInt(id, 10)
+}
+
+// formatParents formats a holder's parent grant IDs for a table.
+func formatParents(ids []int64) string {
+	if len(ids) == 0 {
+		return "-"
+	}
+	items := make([]string, len(ids))
+	for i, id := range ids {
+		items[i] = strconv.FormatInt(id, 10)
+	}
+	return strings.Join(items, ",")
+}
+
+// formatAmountOn is like output.Amount for a holder or waiter that has the given mode on a lock.
+func formatAmountOn(l *holdfastv1.Lock, mode holdfastv1.Mode, claims []*holdfastv1.Claim) string {
+	for _, c := range claims {
+		if c.GetName() == l.GetName() && c.GetTake() > 0 {
+			return output.Amount(c)
+		}
+	}
+	return output.ModeName(mode)
+}
+
+// formatPermits returns the usage of a semaphore, such as "2/5 permits", or "" for another lock.
+func formatPermits(l *holdfastv1.Lock) string {
+	if l.GetPermits() == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d permits", l.GetPermitsTaken(), l.GetPermits())
+}
+
+// printControls prints a lock's freeze, and the minimum holds and release requests of its holders.
+func printControls(env *cmdutil.Env, l *holdfastv1.Lock, now *holdfastv1.Stamp) {
+	if f := l.GetFreeze(); f != nil {
+		fmt.Fprintf(env.Stdout, "\nfreeze of %s: %s\n", output.Prefix(f.GetPrefix()), output.Printable(f.GetReason()))
+	}
+	for _, h := range l.GetHolders() {
+		g := h.GetGrant()
+		if h.GetMinHoldLeft() != nil {
+			fmt.Fprintf(env.Stdout, "\ngrant %d has %s of its minimum hold remaining\n", g.GetId(), output.Duration(h.GetMinHoldLeft()))
+		}
+		if n := g.GetReleaseRequested(); n != nil {
+			fmt.Fprintf(env.Stdout, "\ngrant %d was asked to release (%s)%s\n", g.GetId(),
+				output.JoinDetails(output.Enum(n.GetCause().String(), "RELEASE_CAUSE_"), output.Printable(n.GetReason())), output.Revocation(g, now))
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+)
+
+// shortWho returns the most telling description that fits in a table.
+func shortWho(p output.Party, session uint64) string {
+	return cmp.Or(p.GetSessionMetadata(), p.GetMetadata(), p.GetPrincipal(), output.OwnerName(session, ""))
+}
+
+func newWaitsCommand(env *cmdutil.Env) *cobra.Command {
+	request := &holdfastv1.ListWaitsRequest{}
+	cmd := &cobra.Command{
+		Use:   "waits [PREFIX]",
+		Short: "List the longest current waits and their blockers",
+		Long: `List the requests that have waited longest, each with its first blocker.
+Use 'holdfast explain NAME' to follow a chain of blockers to its cause, and
+'holdfast stats --all-namespaces' to find the namespaces in which requests wait.`,
+		Example: `  holdfast waits
+  holdfast waits orders --limit 5`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if request.GetPageSize() == 0 || request.GetPageSize() > cmdutil.PageSize {
+				return exit.Usagef("narrow the list with PREFIX", "--limit must be between 1 and %d", cmdutil.PageSize)
+			}
+			if request.Namespace = env.Namespace; len(args) == 1 {
+				request.Prefix = strings.TrimSuffix(args[0], "/")
+			}
+			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {
+				return n.Browse().ListWaits(ctx, request)
+			})
+			if err != nil {
+				return err
+			}
+			if env.Format == output.JSON {
+				return output.PrintJSON(env.Stdout, res)
+			}
+			return printWaits(env, res)
+		},
+	}
+	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of waits to list")
+	cmdutil.AddStaleFlag(cmd, &request.Stale)
+	return cmd
+}
+
+func printWaits(env *cmdutil.Env, res *holdfastv1.ListWaitsResponse) error {
+	if res.GetIncomplete() {
+		fmt.Fprintln(env.Stderr, "the namespace has too many waits to examine them all")
+	}
+	if len(res.GetWaits()) == 0 {
+		fmt.Fprintln(env.Stderr, "no waiting requests", env.InNamespace())
+		return nil
+	}
+	if len(res.GetWaits()) < int(res.GetWaitsTotal()) {
+		fmt.Fprintf(env.Stderr, "showing %d of %d waits\n", len(res.GetWaits()), res.GetWaitsTotal())
+	}
+	t := output.NewTable(env.Stdout, "WAITED", "LOCK", "WAITER", "BLOCKED BY")
+	for _, wait := range res.GetWaits() {
+		w := wait.GetWaiter()
+		t.Row(output.Duration(w.GetAge()), output.Claims(w.GetClaims()), shortWho(w, w.GetSessionId()), formatFirstBlocker(wait))
+	}
+	return t.Flush()
+}
+
+func formatFirstBlocker(wait *holdfastv1.Wait) string {
+	if len(wait.GetBlockers()) == 0 { // about to be granted
+		return ""
+	}
+	s, state := wait.GetBlockers()[0], "holding"
+	if s.GetBlocker().GetGrantId() == 0 {
+		state = "queued"
+	}
+	text := output.Blocker(s.GetBlocker())
+	if session := s.GetBlocker().GetSessionId(); session != 0 {
+		text = fmt.Sprintf("%s, %s for %s", shortWho(s, session), state, output.Duration(s.GetAge()))
+	}
+	if others := wait.GetBlockersTotal() - 1; others > 0 {
+		text += fmt.Sprintf(" (and %d more)", others)
+	}
+	return text
+}

@@ -1,0 +1,50 @@
+package inspect
+
+import (
+	"context"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+)
+
+// stallingServer stops sending on its first stream, like a paused or partitioned node.
+type stallingServer struct {
+	holdfastv1connect.UnimplementedLockServiceHandler
+	streams atomic.Int32
+}
+
+func (h *stallingServer) WatchLocks(ctx context.Context, r *holdfastv1.WatchLocksRequest,
+	s *connect.ServerStream[holdfastv1.WatchLocksResponse],
+) error {
+	if h.streams.Add(1) == 1 {
+		err := s.Send(&holdfastv1.WatchLocksResponse{Kind: holdfastv1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, Cursor: "c1"})
+		<-ctx.Done()
+		return err
+	}
+	return s.Send(&holdfastv1.WatchLocksResponse{
+		Kind: holdfastv1.LockEventKind_LOCK_EVENT_KIND_GRANTED, Cursor: "c2", Detail: "after " + r.GetCursor(),
+	})
+}
+
+func TestWatchResumesAfterIdleTimeout(t *testing.T) {
+	_, handler := holdfastv1connect.NewLockServiceHandler(&stallingServer{})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	var out strings.Builder
+	env := &cmdutil.Env{Endpoints: []string{server.URL}, Timeout: 30 * time.Second, Stdout: &out, Stderr: &out}
+	defer env.Close()
+	if err := runWatch(t.Context(), env, &holdfastv1.WatchLocksRequest{}, 1, 50*time.Millisecond); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(out.String(), "detail=after c1") {
+		t.Errorf("watch did not resume from the cursor; output: %q", out.String())
+	}
+}

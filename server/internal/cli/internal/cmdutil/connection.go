@@ -1,0 +1,121 @@
+package cmdutil
+
+import (
+	"context"
+	"net/url"
+	"strings"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+)
+
+// Connection holds validated connection settings.
+type Connection struct {
+	Endpoints []string // base URLs
+	TLS       *credentials.TLSFiles
+	Token     credentials.TokenSource // nil if there is none
+}
+
+// Connection validates --endpoints and loads the credentials.
+func (env *Env) Connection() (conn Connection, err error) {
+	if conn.Endpoints, err = baseURLs(env.Endpoints); err != nil {
+		return conn, err
+	}
+	if conn.TLS, err = env.tls.load(conn.Endpoints); err != nil {
+		return conn, err
+	}
+	if err := credentials.ValidateTrustedHosts(env.auth.trustedHosts); err != nil {
+		return conn, exit.Usagef("", "--trusted-hosts: %v", err)
+	}
+	conn.Token, err = env.auth.load(conn.Endpoints, env.Stderr)
+	return conn, err
+}
+
+// baseURLs validates endpoints. As in the SDKs, host:port is short for http://host:port.
+func baseURLs(endpoints []string) ([]string, error) {
+	if len(endpoints) == 0 {
+		return nil, exit.Usagef("for example --endpoints "+defaultEndpoint, "no endpoints specified")
+	}
+	urls := make([]string, len(endpoints))
+	for i, e := range endpoints {
+		urls[i] = e
+		if !strings.Contains(e, "://") {
+			urls[i] = "http://" + e
+		}
+		u, err := url.Parse(urls[i])
+		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+			return nil, exit.Usagef("endpoints are base URLs, for example "+defaultEndpoint,
+				"invalid endpoint %q", e)
+		}
+	}
+	return urls, nil
+}
+
+// connectionOptions translates the global flags for the SDK.
+func (env *Env) connectionOptions(conn Connection) []holdfast.Option {
+	opts := []holdfast.Option{
+		holdfast.Endpoints(conn.Endpoints...), holdfast.WithTLSFiles(env.tls.caFile, env.tls.certFile, env.tls.keyFile),
+		holdfast.WithAuthTokenSource(conn.Token), holdfast.WithTrustedHosts(env.auth.trustedHosts...),
+		holdfast.WithCallTimeout(env.Timeout),
+	}
+	if env.auth.insecure {
+		opts = append(opts, holdfast.WithInsecureAuth())
+	}
+	if env.Namespace != "" {
+		opts = append(opts, holdfast.WithNamespace(env.Namespace))
+	}
+	return opts
+}
+
+// ConnectSDK creates an SDK client for the commands that need a session: `lock` and `bench`. opts
+// come last, so that a caller with its own transport can clear the TLS files.
+func (env *Env) ConnectSDK(ctx context.Context, conn Connection, opts ...holdfast.Option) (*holdfast.Client, error) {
+	return holdfast.New(ctx, append(env.connectionOptions(conn), opts...)...)
+}
+
+// client returns the client for individual RPCs, creating it on first use. Reusing it preserves what
+// earlier calls have learned about the endpoints.
+func (env *Env) client() (*holdfast.RPCClient, error) {
+	env.rpcMu.Lock()
+	defer env.rpcMu.Unlock()
+	if env.rpc != nil {
+		return env.rpc, nil
+	}
+	conn, err := env.Connection()
+	if err != nil {
+		return nil, err
+	}
+	env.rpc, err = holdfast.NewRPCClient(env.connectionOptions(conn)...)
+	return env.rpc, err
+}
+
+// Nodes returns the endpoints of the current cluster: those of --endpoints, unless a call was redirected.
+func (env *Env) Nodes() ([]*Node, error) {
+	c, err := env.client()
+	if err != nil {
+		return nil, err
+	}
+	var nodes []*Node
+	for _, n := range c.Nodes() {
+		nodes = append(nodes, &Node{n})
+	}
+	return nodes, nil
+}
+
+// certificateRequested reports whether a server has asked for a client certificate.
+func (env *Env) certificateRequested() bool {
+	env.rpcMu.Lock()
+	defer env.rpcMu.Unlock()
+	return env.rpc != nil && env.rpc.CertificateRequested()
+}
+
+// Close closes the connections and stops --auth-token-command.
+func (env *Env) Close() {
+	env.auth.close()
+	env.rpcMu.Lock()
+	defer env.rpcMu.Unlock()
+	if env.rpc != nil {
+		env.rpc.Close()
+	}
+}

@@ -1,0 +1,62 @@
+package cmdutil
+
+import (
+	"context"
+	"time"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+)
+
+// PageSize is the largest page the server allows (HF-12).
+const PageSize = 1000
+
+// FetchLocks returns all pages as one. A limit of 0 means none.
+func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int) (*holdfastv1.ListLocksResponse, error) {
+	all := &holdfastv1.ListLocksResponse{}
+	for {
+		request.PageSize = PageSize
+		if remaining := limit - len(all.GetLocks()); limit > 0 && remaining < PageSize {
+			request.PageSize = uint32(remaining)
+		}
+		page, err := Invoke(ctx, env, true,
+			func(ctx context.Context, n *Node) (*holdfastv1.ListLocksResponse, error) {
+				return n.Locks().ListLocks(ctx, request)
+			})
+		if err != nil {
+			return nil, err
+		}
+		all.Locks = append(all.Locks, page.GetLocks()...)
+		all.Stamp, all.Cluster, all.NextPageToken = page.GetStamp(), page.GetCluster(), page.GetNextPageToken()
+		request.PageToken = page.GetNextPageToken()
+		if request.PageToken == "" || limit > 0 && len(all.GetLocks()) >= limit {
+			return all, nil
+		}
+	}
+}
+
+// GetDirectory is the RPC that reads the directory of a sharded deployment, in the form that Invoke takes.
+func GetDirectory(ctx context.Context, n *Node) (*holdfastv1.GetDirectoryResponse, error) {
+	return n.Shards().GetDirectory(ctx, &holdfastv1.GetDirectoryRequest{})
+}
+
+// FetchSessions returns all pages as one.
+func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) (*holdfastv1.ListSessionsResponse, error) {
+	all := &holdfastv1.ListSessionsResponse{}
+	for {
+		page, err := Invoke(ctx, env, true,
+			func(ctx context.Context, n *Node) (*holdfastv1.ListSessionsResponse, error) {
+				return n.Sessions().ListSessions(ctx, request)
+			})
+		if err != nil {
+			return nil, err
+		}
+		all.Sessions = append(all.Sessions, page.GetSessions()...)
+		all.Stamp, all.Cluster = page.GetStamp(), page.GetCluster()
+		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+			return all, nil
+		}
+	}
+}
+
+// StatusTimeout bounds one GetStatus call. It covers a new connection and the node's poll of its unreachable members.
+const StatusTimeout = 3 * time.Second

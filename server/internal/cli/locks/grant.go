@@ -1,0 +1,102 @@
+package locks
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+)
+
+func newRenewCommand(env *cmdutil.Env) *cobra.Command {
+	var lease, minHold time.Duration
+	cmd := &cobra.Command{
+		Use:   "renew GRANT",
+		Short: "Renew a grant for another TTL",
+		Long: `Renew a grant, identified by the reference that 'acquire' printed. This resets its
+TTL and its lease, if it has one. Prints the time remaining until it expires.`,
+		Example: `  holdfast renew 35-7301948265530412877`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			grant, err := cmdutil.ParseGrant(args[0])
+			if err != nil {
+				return err
+			}
+			request := &holdfastv1.RenewRequest{
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, RequestId: newRequestID(),
+				Lease: cmdutil.OptionalDuration(lease), MinHold: cmdutil.OptionalDuration(minHold),
+			}
+			res, err := cmdutil.Invoke(cmd.Context(), env, true,
+				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RenewResponse, error) {
+					return n.Locks().Renew(ctx, request)
+				})
+			if err != nil {
+				return err
+			}
+			if env.Format == output.JSON {
+				return output.PrintJSON(env.Stdout, res)
+			}
+			fmt.Fprintf(env.Stdout, "renewed grant=%s token=%d expires_in=%s\n", grant,
+				res.GetGrant().GetToken(), output.Duration(res.GetGrant().GetExpiresIn()))
+			return nil
+		},
+	}
+	cmd.Flags().DurationVar(&lease, "lease", 0, "new duration of the grant's lease, if it has one")
+	cmd.Flags().DurationVar(&minHold, "min-hold", 0, "new minimum hold, counted from now")
+	return cmd
+}
+
+func newReleaseCommand(env *cmdutil.Env) *cobra.Command {
+	var waive bool
+	cmd := &cobra.Command{
+		Use:   "release GRANT",
+		Short: "Release a grant",
+		Long: `Release a grant by the reference that 'acquire' printed. The command fails and changes
+nothing if the reference is mistyped, the grant has ended, or --namespace names another
+namespace. To take a lock away from another client, use 'revoke'.`,
+		Example: `  holdfast release 35-7301948265530412877`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			grant, err := cmdutil.ParseGrant(args[0])
+			if err != nil {
+				return err
+			}
+			request := &holdfastv1.ReleaseRequest{
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, RequestId: newRequestID(),
+				WaiveMinHold: waive,
+			}
+			res, err := cmdutil.Invoke(cmd.Context(), env, true,
+				cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ReleaseResponse, error) {
+					return n.Locks().Release(ctx, request)
+				}))
+			if err != nil {
+				return err
+			}
+			if env.Format == output.JSON {
+				return output.PrintJSON(env.Stdout, res)
+			}
+			if res.GetDepth() > 0 {
+				fmt.Fprintf(env.Stdout, "released grant=%s, remaining depth %d\n", grant, res.GetDepth())
+				return nil
+			}
+			fmt.Fprintf(env.Stdout, "released grant=%s\n", grant)
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&waive, "waive-min-hold", false, "free the lock at once, even if its minimum hold has not ended")
+	return cmd
+}
+
+// newRequestID returns an ID that lets the server deduplicate retries in an implicit session. It is
+// random because separate CLI invocations cannot share a counter.
+func newRequestID() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return binary.BigEndian.Uint64(b[:])>>2 | 1<<32
+}

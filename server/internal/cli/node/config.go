@@ -1,0 +1,107 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
+)
+
+func newConfigCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{Use: "config", Short: "Work with a node's configuration"}
+	cmdutil.HelpOnly(cmd)
+	cmd.AddCommand(newConfigCheckCommand(env))
+	return cmd
+}
+
+func newConfigCheckCommand(env *cmdutil.Env) *cobra.Command {
+	var skipFiles, show bool
+	cmd := &cobra.Command{
+		Use:   "check [FILE]",
+		Short: "Validate a node's configuration without starting it",
+		Long: `Validate the settings that 'holdfast server' would use, and the certificates, keys and
+other files that they refer to. The command reads the same environment variables and
+accepts the same flags as the server. FILE is short for --config FILE.
+
+It opens no port and writes no file, so it is safe to run beside a running node.`,
+		Example: `  holdfast config check /etc/holdfast/holdfast.yaml
+  holdfast config check holdfast.yaml --name n1 --skip-files --print`,
+		Args: cobra.MaximumNArgs(1), PreRunE: rejectTLSFlags,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				if cmd.Flags().Changed("config") {
+					return exit.Usagef("a node reads one configuration file", "FILE cannot be combined with --config")
+				}
+				_ = cmd.Flags().Set("config", args[0]) // a string flag accepts any value
+			}
+			for _, warning := range config.CheckEnvironment(os.Environ()) {
+				fmt.Fprintln(env.Stderr, "warning:", output.Printable(warning))
+			}
+			settings, _, err := loadSettings(cmd.Flags())
+			if err == nil && !skipFiles {
+				err = settings.CheckFiles()
+			}
+			if err != nil {
+				return err
+			}
+			warnings := settings.Warnings(!skipFiles)
+			if !skipFiles && !settings.Bootstrap && len(settings.Join) == 0 && isMissingOrEmpty(settings.Dir) {
+				warnings = append(warnings, "the data directory is empty, so the node will not start until you set bootstrap or join")
+			}
+			for _, warning := range warnings {
+				fmt.Fprintln(env.Stderr, "warning:", output.Printable(warning))
+			}
+			return printCheckedSettings(env, settings, show)
+		},
+	}
+	config.AddFlags(cmd.Flags())
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // listed under `server`
+	cmd.Flags().BoolVar(&skipFiles, "skip-files", false, "do not read the files that the settings refer to")
+	cmd.Flags().BoolVar(&show, "print", false, "print the effective settings, without secrets")
+	return cmd
+}
+
+func isMissingOrEmpty(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0
+}
+
+// loadSettings reads and validates the settings of `server`.
+func loadSettings(flags *pflag.FlagSet) (*config.Config, serve.Config, error) {
+	settings, err := config.Load(flags, os.Getenv)
+	if err == nil {
+		_, err = settings.Tracing.Resolve(os.Getenv)
+	}
+	if err != nil {
+		return nil, serve.Config{}, exit.Usagef(exit.From(err).Hint, "%v", err)
+	}
+	node, err := serve.NewConfig(settings)
+	return settings, node, err
+}
+
+func printCheckedSettings(env *cmdutil.Env, settings *config.Config, show bool) error {
+	switch {
+	case show && env.Format == output.JSON:
+		return json.NewEncoder(env.Stdout).Encode(settings.Redacted())
+	case show:
+		encoder := yaml.NewEncoder(env.Stdout)
+		encoder.SetIndent(2)
+		return encoder.Encode(settings.Redacted())
+	case env.Format == output.JSON:
+		fmt.Fprintln(env.Stdout, `{"valid":true}`)
+	default:
+		fmt.Fprintln(env.Stdout, "configuration is valid")
+	}
+	return nil
+}

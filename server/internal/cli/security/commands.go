@@ -1,0 +1,19 @@
+// Package security implements the commands auth, policy, cert, audit and encryption.
+package security
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+)
+
+// Commands returns the top-level commands of this group.
+func Commands(env *cmdutil.Env) []*cobra.Command {
+	return []*cobra.Command{
+		newAuthCommand(env),
+		newPolicyCommand(env),
+		newCertCommand(env),
+		newAuditCommand(env),
+		newEncryptionCommand(env),
+	}
+}

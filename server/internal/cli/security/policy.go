@@ -1,0 +1,181 @@
+package security
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+)
+
+func newPolicyCommand(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "policy",
+		Short: "Manage roles, quotas, audit rules and lock policies",
+		Long: `The policy is one replicated document, written in YAML or JSON:
+
+  roles:
+    - name: billing
+      subjects: ["token:billing"]
+      rules:
+        - {actions: [lock], namespace: default, prefix: invoices}
+  quotas:
+    - {principal: "token:billing", max_sessions: 100}
+  audit:
+    - {namespace: default, prefix: invoices}
+  locks:
+    - {namespace: default, prefix: invoices, max_hold: 10m, lock_delay: 5s}`,
+		Example: `  holdfast policy get > policy.yaml
+  holdfast policy apply -f policy.yaml`,
+	}
+	cmdutil.HelpOnly(cmd)
+	cmd.AddCommand(newPolicyApplyCommand(env), newPolicyGetCommand(env), newPolicyCheckCommand(env))
+	return cmd
+}
+
+func newPolicyGetCommand(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "get",
+		Short:   "Print the policy in a form that 'apply' accepts",
+		Example: `  holdfast policy get > policy.yaml`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := getPolicy(cmd.Context(), env)
+			if err != nil {
+				return err
+			}
+			if env.Format == output.JSON {
+				return output.PrintJSON(env.Stdout, res)
+			}
+			text, err := formatPolicy(res.GetPolicy())
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(env.Stdout, "# revision %d\n%s", res.GetRevision(), text)
+			return err
+		},
+	}
+}
+
+func getPolicy(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetPolicyResponse, error) {
+	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetPolicyResponse, error) {
+		return n.Auth().GetPolicy(ctx, &holdfastv1.GetPolicyRequest{})
+	})
+}
+
+func newPolicyCheckCommand(env *cmdutil.Env) *cobra.Command {
+	var file policyFile
+	cmd := &cobra.Command{
+		Use:     "check -f FILE",
+		Short:   "Validate a policy file without contacting a cluster",
+		Example: `  holdfast policy check -f policy.yaml`,
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			p, err := file.read(env.Stdin)
+			if err != nil {
+				return err
+			}
+			return env.PrintResult(p, "valid: %s, %s, %s, %s", output.Pluralize(len(p.GetRoles()), "role"),
+				output.Pluralize(len(p.GetQuotas()), "quota"), output.Pluralize(len(p.GetAudit()), "audit rule"), output.Pluralize(len(p.GetLocks()), "lock rule"))
+		},
+	}
+	file.addFlags(cmd)
+	return cmd
+}
+
+func newPolicyApplyCommand(env *cmdutil.Env) *cobra.Command {
+	var (
+		file     policyFile
+		dryRun   bool
+		revision uint64
+	)
+	cmd := &cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Replace the policy",
+		Long: `Atomically replace the whole policy and print the difference. Anything that the file
+omits is removed. Clients that lose access keep the locks that they hold.
+
+To avoid overwriting someone else's change, pass the revision that 'get' or --dry-run
+printed to --expected-revision.`,
+		Example: `  holdfast policy apply -f policy.yaml --dry-run
+  holdfast policy apply -f policy.yaml --expected-revision 7`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			desired, err := file.read(env.Stdin)
+			if err != nil {
+				return err
+			}
+			current, err := getPolicy(cmd.Context(), env)
+			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("expected-revision") && current.GetRevision() != revision {
+				return exit.Errorf(exit.Failed, "review the current policy with: holdfast policy get",
+					"the policy is at revision %d, not %d", current.GetRevision(), revision)
+			}
+			return applyPolicy(cmd.Context(), env, current, desired, dryRun)
+		},
+	}
+	file.addFlags(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the difference, but change nothing")
+	cmd.Flags().Uint64Var(&revision, "expected-revision", 0, "fail unless this is the current revision")
+	return cmd
+}
+
+// policyChange is the result of `policy apply`.
+type policyChange struct {
+	Revision uint64 `json:"revision,string"`
+	Applied  bool   `json:"applied"`
+	Diff     string `json:"diff"`
+}
+
+// applyPolicy makes the write conditional on the revision of current. The printed difference is
+// therefore exact, and a retry cannot undo a later change.
+func applyPolicy(ctx context.Context, env *cmdutil.Env, current *holdfastv1.GetPolicyResponse, desired *holdfastv1.Policy, dryRun bool) error {
+	difference, err := diffPolicies(current.GetPolicy(), desired)
+	if err != nil {
+		return err
+	}
+	change, status := policyChange{Revision: current.GetRevision(), Diff: difference}, "unchanged"
+	if dryRun {
+		status = "not applied (dry run)"
+	} else {
+		request := &holdfastv1.SetPolicyRequest{Policy: desired, ExpectedRevision: proto.Uint64(current.GetRevision())}
+		res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.SetPolicyResponse, error) {
+			return n.Auth().SetPolicy(ctx, request)
+		})
+		if err != nil {
+			return err
+		}
+		if res.GetRevision() != change.Revision {
+			change.Revision, change.Applied, status = res.GetRevision(), true, "applied"
+			noteNewMaxHolds(env, current.GetPolicy(), desired)
+		}
+	}
+	if env.Format == output.JSON {
+		return json.NewEncoder(env.Stdout).Encode(change)
+	}
+	_, err = fmt.Fprintf(env.Stdout, "%s%s revision=%d\n", change.Diff, status, change.Revision)
+	return err
+}
+
+// noteNewMaxHolds points out the limits that current holders escape, because they rely on their deadlines (HF-28.5).
+func noteNewMaxHolds(env *cmdutil.Env, before, after *holdfastv1.Policy) {
+	for _, l := range after.GetLocks() {
+		known := slices.ContainsFunc(before.GetLocks(), func(old *holdfastv1.LockPolicy) bool {
+			return old.GetNamespace() == l.GetNamespace() && old.GetPrefix() == l.GetPrefix() &&
+				old.GetMaxHold() != nil && old.GetMaxHold().AsDuration() <= l.GetMaxHold().AsDuration()
+		})
+		if l.GetMaxHold() != nil && !known && env.Format == output.Text {
+			fmt.Fprintf(env.Stderr, "note: the new max_hold of %s does not apply to current holders; limit them with: holdfast request-release --revoke-after %s\n",
+				output.Prefix(l.GetPrefix()), output.Duration(l.GetMaxHold()))
+		}
+	}
+}
