@@ -31,7 +31,7 @@ func rejection(t *testing.T, want *v1.Error) error {
 // callFailing makes a call whose attempts fail with the given errors, and returns the URL of the next one.
 func callFailing(t *testing.T, idempotent bool, failures []error, opts ...Option) (string, error) {
 	t.Helper()
-	c, err := NewRPCClient(opts...)
+	c, err := NewRPCClient(append(opts, withClock(fakeClock{time.Now()}))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func callFailing(t *testing.T, idempotent bool, failures []error, opts ...Option
 // A later NO_QUORUM means "no effect" and must not hide that the first attempt may have succeeded.
 func TestCallPreservesUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := NewRPCClient(Endpoints("a", "b"))
+		c, err := NewRPCClient(Endpoints("a", "b"), withClock(fakeClock{time.Now()}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,6 +64,28 @@ func TestCallPreservesUnknownOutcome(t *testing.T) {
 			t.Errorf("got %v, want OUTCOME_UNKNOWN", err)
 		}
 	})
+}
+
+func TestCallToOneNodeKeepsTheOrderOfEndpoints(t *testing.T) {
+	c, err := NewRPCClient(Endpoints("a", "b"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	first := c.Nodes()[0]
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err = Call(ctx, c, CallOptions{Only: &first}, func(context.Context, Node) (struct{}, error) {
+		cancel()
+		return struct{}{}, ctx.Err()
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want context.Canceled", err)
+	}
+	got, err := Call(t.Context(), c, CallOptions{Idempotent: true}, func(_ context.Context, n Node) (string, error) { return n.URL(), nil })
+	if got != first.URL() || err != nil {
+		t.Errorf("the next call went to %s (error %v), want %s", got, err, first.URL())
+	}
 }
 
 // HF-11.11: behind a TLS proxy, leader hints contain the leader's plaintext address.

@@ -51,7 +51,9 @@ func Invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(
 			}
 			e := apierror.From(err)
 			if ctx.Err() != nil {
-				t.rotate(ep, e)
+				if opts.Only == nil {
+					t.rotate(ep, e)
+				}
 				return zero, interruption(ctx, cmp.Or(last, err))
 			}
 			if !isRepeatable(err, opts.Idempotent) || opts.Only != nil && e.Reason == apierror.WrongCluster {
