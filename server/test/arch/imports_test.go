@@ -25,7 +25,7 @@ var layers = [][]string{
 	{"cmd/holdfast", "cmd/gendocs"},
 	{"internal/cli"},
 	{"internal/dev/devcluster", "holdfasttest", "internal/dev/loadgen", "internal/dev/demo"},
-	{"internal/cluster/doctor"},
+	{"internal/cluster/doctor", "internal/cluster/rehearsal", "internal/cluster/promotion", "internal/policy/policyfile"},
 	{"internal/serve"},
 	{"internal/config", "console"},
 	{"internal/cluster/standby", "internal/cluster/keyrotation", "internal/cluster/capacity"},

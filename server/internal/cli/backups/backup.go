@@ -26,6 +26,9 @@ import (
 // backupIdleTimeout is added to --timeout for each part of a backup. The first has to wait for a snapshot.
 const backupIdleTimeout = 2 * time.Minute
 
+// statusTimeout covers a new connection and the node's poll of its unreachable members.
+const statusTimeout = 3 * time.Second
+
 func newBackupCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Save, check and restore backups",
@@ -114,7 +117,7 @@ func explainSaveError(ctx context.Context, env *cmdutil.Env, err error) error {
 	if exit.From(err).Hint != exit.UnreachableHint {
 		return err
 	}
-	status, statusErr := cmdutil.CallWithRetry(ctx, env, cmdutil.StatusTimeout,
+	status, statusErr := cmdutil.CallWithRetry(ctx, env, statusTimeout,
 		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
 			return n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 		})

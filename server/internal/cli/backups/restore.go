@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"strconv"
 	"time"
@@ -19,15 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/rehearsal"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
-	"github.com/holdfast-dev/holdfast/server/internal/serve"
-)
-
-const (
-	rehearsalTimeout      = 2 * time.Minute // for the restored node to become ready
-	rehearsalPollInterval = 20 * time.Millisecond
 )
 
 // addLoadFlags adds the flags that select a state in a backup.
@@ -128,7 +122,7 @@ check fails.`,
 			}
 			summary := summarizeBackup(state)
 			if summary.Rehearsed = rehearse; rehearse {
-				if err := rehearseRestore(ctx, state, load.Key); err != nil {
+				if err := rehearsal.Run(ctx, state, load.Key); err != nil {
 					return fmt.Errorf("the rehearsal failed: %w", err)
 				}
 			}
@@ -148,41 +142,6 @@ func checkBackupState(state *backup.State, maxAge time.Duration) error {
 	}
 	if err := state.Table.CheckInvariants(); err != nil {
 		return fmt.Errorf("the state at %v is inconsistent: %w", state.Point, err)
-	}
-	return nil
-}
-
-// rehearseRestore starts a node that knows no peer and no store, and grants nothing (HF-24.10).
-func rehearseRestore(ctx context.Context, state *backup.State, key encryption.KeySource) error {
-	dir, err := os.MkdirTemp("", "holdfast-rehearsal-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	// Any epoch is safe, because the node issues no tokens.
-	opts := recovery.Options{Dir: dir, Key: key, Grace: recovery.MaxGrace, Epoch: state.Table.MinNextEpoch(), AllowFutureEpoch: true}
-	if _, err := recovery.Run(ctx, state.RecoverySource(), opts); err != nil {
-		return err
-	}
-	state.Table = nil // the node loads its own copy
-	ctx, cancel := context.WithTimeoutCause(ctx, rehearsalTimeout, fmt.Errorf("the node was not ready within %v", rehearsalTimeout))
-	defer cancel()
-	node, err := serve.Start(ctx, serve.Config{
-		Dir: dir, EncryptionKey: key, ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", Authenticate: true,
-		Logger: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		return err
-	}
-	defer node.Kill()
-	for !node.Ready() {
-		select {
-		case <-time.After(rehearsalPollInterval):
-		case <-node.Done():
-			return cmp.Or(node.Wait(), errors.New("the node stopped"))
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
 	}
 	return nil
 }

@@ -5,11 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"path/filepath"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )
@@ -83,7 +78,7 @@ func recoverCluster(ctx context.Context, env *cmdutil.Env, f recoverFlags) error
 	if err != nil {
 		return err
 	}
-	members := probeOldMembers(ctx, state)
+	members := recovery.ProbeOldMembers(ctx, state)
 	grace, graceErr := source.Discarded.DefaultGrace()
 	if !f.graceSet {
 		f.Grace = grace
@@ -94,7 +89,7 @@ func recoverCluster(ctx context.Context, env *cmdutil.Env, f recoverFlags) error
 		flag      string
 		overruled bool
 	}{
-		{recoveryObjection(f.source, members), "--force", f.force},
+		{recovery.CheckClusterLost(f.source, members), "--force", f.force},
 		{source.Discarded.CheckChanges(), "--discard-changes", f.discardChanges},
 		{graceErr, "--grace", f.graceSet},
 	} {
@@ -143,68 +138,7 @@ func printDiscarded(env *cmdutil.Env, d *recovery.Discarded) {
 	}
 }
 
-// oldMember is a member of the configuration that a recovery replaces.
-type oldMember struct {
-	NodeID    string `json:"nodeId"`
-	Role      string `json:"role"`
-	Address   string `json:"peerAddress"`
-	Listening bool   `json:"listening"`
-}
-
-// probeOldMembers checks which peer ports accept connections, which needs no credentials.
-func probeOldMembers(ctx context.Context, state *raftnode.StoredState) []oldMember {
-	members := make([]oldMember, len(state.Members))
-	var wg sync.WaitGroup
-	for i, description := range state.Members {
-		m := &members[i]
-		_, _ = fmt.Sscan(description, &m.NodeID, &m.Role, &m.Address)
-		if strings.HasSuffix(m.Address, ":0") { // a recovered node has no address until it starts
-			m.Address = ""
-			continue
-		}
-		wg.Go(func() {
-			if conn, err := (&net.Dialer{Timeout: cmdutil.ProbeTimeout}).DialContext(ctx, "tcp", m.Address); err == nil {
-				m.Listening = true
-				_ = conn.Close()
-			}
-		})
-	}
-	wg.Wait()
-	return members
-}
-
-// recoveryObjection returns an error if the recovered node might supersede a working cluster (HF-23.7).
-func recoveryObjection(dir string, members []oldMember) error {
-	if evidence, err := os.ReadFile(filepath.Join(dir, datadir.SupersededMarker)); err == nil {
-		return exit.Errorf(exit.Failed, "join the recovered cluster with an empty data directory, or use --force if that cluster is lost too",
-			"the cluster has already been recovered: %s", output.Printable(strings.TrimSpace(string(evidence))))
-	}
-	var voters, listening int
-	var running []string
-	for _, m := range members {
-		if m.Listening && datadir.KindOf(m.NodeID) == datadir.Regular {
-			running = append(running, m.Address)
-		}
-		if m.Role != "voter" {
-			continue
-		}
-		if voters++; m.Listening {
-			listening++
-		}
-	}
-	if 2*listening > voters {
-		return exit.Errorf(exit.Failed, "check holdfast cluster status; if those nodes have lost their data, stop them or use --force",
-			"the cluster may still have a quorum: %d of %d voters accept connections", listening, voters)
-	}
-	if len(running) > 0 { // a recovered node is a quorum by itself
-		return exit.Errorf(exit.Failed, "check holdfast cluster status there; if it is healthy, join it with an empty data directory; "+
-			"otherwise stop every old node first, or use --force",
-			"the cluster may already have been recovered, or have fewer voters: a node is listening at %s", strings.Join(running, " and "))
-	}
-	return nil
-}
-
-func printSurvivor(env *cmdutil.Env, state *raftnode.StoredState, members []oldMember) {
+func printSurvivor(env *cmdutil.Env, state *raftnode.StoredState, members []recovery.OldMember) {
 	w, written := env.Stdout, ""
 	if !state.Appended.IsZero() {
 		written = fmt.Sprintf(", written %s (%s ago)", state.Appended.UTC().Format(time.RFC3339), time.Since(state.Appended).Round(time.Second))

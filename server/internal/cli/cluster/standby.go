@@ -1,11 +1,9 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,18 +14,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/promotion"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
-const (
-	promotionPollInterval = 200 * time.Millisecond
-	// promotedVoters is how many voters a promotion waits for. Further ones must first prove stable.
-	promotedVoters = 3
-
-	promotionCredentials = "without the primary's quorum, use the admin token (--admin-token-file on the nodes) " +
-		"or another member of system:admins; API tokens and roles cannot be confirmed"
-)
+const promotionCredentials = "without the primary's quorum, use the admin token (--admin-token-file on the nodes) " +
+	"or another member of system:admins; API tokens and roles cannot be confirmed"
 
 func newStandbyCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
@@ -78,16 +71,20 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 	if err != nil {
 		return err
 	}
-	node, status, err := findStandby(ctx, nodes, env.Timeout)
+	var clients []promotion.StatusClient
+	for _, n := range nodes {
+		clients = append(clients, n.Cluster())
+	}
+	found, status, err := promotion.FindStandby(ctx, clients, env.Timeout)
 	switch {
 	case err != nil:
 		return explainPromotionError(err)
-	case status.GetPromoted() && !slices.ContainsFunc(status.GetMembers(), isStandby):
+	case promotion.IsComplete(status):
 		if !status.GetHealthy() {
 			return exit.Errorf(exit.Unavailable, "check `holdfast cluster status`", "the standbys have been promoted, but the cluster cannot commit")
 		}
 		return env.PrintResult(status, "already promoted: %s", formatPromoted(status))
-	case !fromStandby(status):
+	case !promotion.FromStandby(status):
 		return exit.Errorf(exit.Failed, "add a standby's client URL to --endpoints; `holdfast cluster status` lists them",
 			"none of the responding endpoints is a standby")
 	}
@@ -97,7 +94,7 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 	}
 	call, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	started, err := node.Cluster().PromoteStandby(call, req)
+	started, err := nodes[found].Cluster().PromoteStandby(call, req)
 	if err != nil {
 		return explainPromotionError(err)
 	}
@@ -109,7 +106,14 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 		return env.PrintResult(started, "would promote %s", formatCandidate(started))
 	}
 	fmt.Fprintf(env.Stderr, "promoting %s\n", formatCandidate(started))
-	if status, err = awaitPromotion(ctx, node, started, wait); err != nil {
+	status, err = promotion.Await(ctx, clients[found], started, wait)
+	switch {
+	case errors.Is(err, promotion.ErrAbandoned):
+		return exit.Errorf(exit.Failed, "the standbys are unchanged; correct the problem and run the command again", "%v", err)
+	case errors.Is(err, promotion.ErrUnfinished):
+		return exit.Errorf(exit.Unavailable, "check `holdfast cluster status` and the log of "+started.GetNodeId()+"; it is safe to repeat the command",
+			"the promotion has not finished after %s, but may still do so", wait)
+	case err != nil:
 		return err
 	}
 	return env.PrintResult(status, "promoted: %s", formatPromoted(status))
@@ -117,103 +121,14 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 
 func explainPromotionError(err error) error {
 	switch detail := apierror.Detail(err); {
+	case errors.Is(err, promotion.ErrMixedClusters):
+		return exit.Errorf(exit.Failed, "`holdfast cluster status` names them", "%v", err)
 	case detail.GetReason() == holdfastv1.ErrorReason_ERROR_REASON_NO_QUORUM:
 		return exit.Errorf(exit.Unavailable, promotionCredentials, "%s", detail.GetMessage())
 	case detail.GetReason() == holdfastv1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT && detail.GetField() == "":
 		return exit.Errorf(exit.Failed, detail.GetHint(), "%s", detail.GetMessage())
 	}
 	return err
-}
-
-// findStandby returns an endpoint in the highest epoch, and its status. It prefers a standby.
-func findStandby(ctx context.Context, nodes []*cmdutil.Node, timeout time.Duration) (node *cmdutil.Node, best *holdfastv1.GetStatusResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	mixed := false
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, n := range nodes {
-		wg.Go(func() {
-			status, callErr := n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-			mu.Lock()
-			defer mu.Unlock()
-			epoch, highest := status.GetCluster().GetEpoch(), best.GetCluster().GetEpoch()
-			switch {
-			case callErr != nil:
-				if apierror.Detail(callErr) != nil || apierror.Detail(err) == nil { // a node explains more than the network
-					err = callErr
-				}
-			case best != nil && status.GetCluster().GetClusterId() != best.GetCluster().GetClusterId():
-				mixed = true
-			case best == nil || epoch > highest || epoch == highest && !fromStandby(best):
-				node, best = n, status
-			}
-			if fromStandby(status) { // the primary's endpoints may never respond
-				time.AfterFunc(cmdutil.ClusterCheckGrace, cancel)
-			}
-		})
-	}
-	wg.Wait()
-	switch {
-	case best == nil:
-		return nil, nil, err
-	case mixed:
-		return nil, nil, exit.Errorf(exit.Failed, "`holdfast cluster status` names them", "endpoints belong to different clusters")
-	}
-	return node, best, nil
-}
-
-// awaitPromotion polls a standby until it is in a later epoch that has enough voters.
-func awaitPromotion(ctx context.Context, node *cmdutil.Node, started *holdfastv1.PromoteStandbyResponse, wait time.Duration,
-) (*holdfastv1.GetStatusResponse, error) {
-	want, abandoned := min(len(started.GetStandbyIds()), promotedVoters), 0
-	for deadline := time.Now().Add(wait); time.Now().Before(deadline); {
-		call, cancel := context.WithTimeout(ctx, cmdutil.StatusTimeout)
-		status, _ := node.Cluster().GetStatus(call, &holdfastv1.GetStatusRequest{}) // fails while the node restarts
-		cancel()
-		if status.GetCluster().GetEpoch() > started.GetPreviousEpoch() && status.GetHealthy() && countVoters(status) >= want {
-			return status, nil
-		}
-		if candidate := memberByID(status, started.GetNodeId()).GetStandby(); candidate != nil && !candidate.GetPromoting() {
-			if abandoned++; abandoned > 1 { // the first report could predate the promotion
-				return nil, exit.Errorf(exit.Failed, "the standbys are unchanged; correct the problem and run the command again",
-					"%s was not promoted: %s", started.GetNodeId(), cmp.Or(candidate.GetPromotionError(), "its process was restarted"))
-			}
-		}
-		select {
-		case <-time.After(promotionPollInterval):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-	return nil, exit.Errorf(exit.Unavailable, "check `holdfast cluster status` and the log of "+started.GetNodeId()+"; it is safe to repeat the command",
-		"the promotion has not finished after %s, but may still do so", wait)
-}
-
-func isStandby(m *holdfastv1.Member) bool {
-	return m.GetKind() == holdfastv1.MemberKind_MEMBER_KIND_STANDBY
-}
-
-func fromStandby(status *holdfastv1.GetStatusResponse) bool {
-	return isStandby(memberByID(status, status.GetNodeId()))
-}
-
-func memberByID(status *holdfastv1.GetStatusResponse, id string) *holdfastv1.Member {
-	for _, m := range status.GetMembers() {
-		if m.GetNodeId() == id {
-			return m
-		}
-	}
-	return nil
-}
-
-func countVoters(status *holdfastv1.GetStatusResponse) (voters int) {
-	for _, m := range status.GetMembers() {
-		if m.GetRole() != holdfastv1.MemberRole_MEMBER_ROLE_LEARNER {
-			voters++
-		}
-	}
-	return voters
 }
 
 func formatCandidate(r *holdfastv1.PromoteStandbyResponse) string {
@@ -226,7 +141,7 @@ func formatCandidate(r *holdfastv1.PromoteStandbyResponse) string {
 
 func formatPromoted(status *holdfastv1.GetStatusResponse) string {
 	text := fmt.Sprintf("cluster %s, epoch %d, voters: %d, %s",
-		status.GetCluster().GetClusterId(), status.GetCluster().GetEpoch(), countVoters(status), formatHealth(status))
+		status.GetCluster().GetClusterId(), status.GetCluster().GetEpoch(), promotion.CountVoters(status), formatHealth(status))
 	if grace := status.GetGraceRemaining(); grace != nil {
 		text += "; grants resume in " + output.Duration(grace)
 	}

@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
-	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -43,12 +39,15 @@ With --add, the key is inserted before the keys of an existing file, and the nex
 		Example: `  holdfast encryption keygen /etc/holdfast/encryption.key
   holdfast encryption keygen --add /etc/holdfast/encryption.key`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			write := createKeyFile
+			write := encryption.CreateKeyFile
 			if add {
-				write = prependKey
+				write = encryption.PrependKey
 			}
-			line, id := encryption.GenerateKey()
-			if err := write(args[0], fmt.Sprintf("# %s\n%s\n", id, line)); err != nil {
+			id, err := write(args[0])
+			if errors.Is(err, fs.ErrExist) && !add {
+				return exit.Usagef("to prepare a rotation, use --add", "%s already exists", args[0])
+			}
+			if err != nil {
 				return err
 			}
 			if env.Format == output.JSON {
@@ -60,59 +59,6 @@ With --add, the key is inserted before the keys of an existing file, and the nex
 	}
 	cmd.Flags().BoolVar(&add, "add", false, "add the key to an existing key file, as its first key")
 	return cmd
-}
-
-func createKeyFile(path, entry string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return exit.Usagef("to prepare a rotation, use --add", "%s already exists", path)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(entry)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
-	}
-	return fsutil.SyncDir(filepath.Dir(path))
-}
-
-// prependKey replaces a key file atomically. It keeps the owner and mode, so that the server can
-// still read a file that root has updated.
-func prependKey(path, entry string) error {
-	if _, err := (encryption.KeySource{Location: path}).IDs(); err != nil {
-		return err
-	}
-	path, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return err
-	}
-	old, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".key")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.WriteString(entry + string(old))
-	if err := errors.Join(err, copyPermissions(path, tmp), tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
-		return err
-	}
-	return fsutil.SyncDir(filepath.Dir(path))
-}
-
-func copyPermissions(from string, to *os.File) error {
-	info, err := os.Stat(from)
-	if err != nil {
-		return err
-	}
-	owner := info.Sys().(*syscall.Stat_t)
-	return errors.Join(to.Chown(int(owner.Uid), int(owner.Gid)), to.Chmod(info.Mode().Perm()))
 }
 
 func newEncryptionStatusCommand(env *cmdutil.Env) *cobra.Command {

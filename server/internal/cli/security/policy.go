@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/policyfile"
 )
 
 func newPolicyCommand(env *cmdutil.Env) *cobra.Command {
@@ -54,7 +55,7 @@ func newPolicyGetCommand(env *cmdutil.Env) *cobra.Command {
 			if env.Format == output.JSON {
 				return output.PrintJSON(env.Stdout, res)
 			}
-			text, err := formatPolicy(res.GetPolicy())
+			text, err := policyfile.Format(res.GetPolicy())
 			if err != nil {
 				return err
 			}
@@ -139,7 +140,7 @@ type policyChange struct {
 // applyPolicy makes the write conditional on the revision of current. The printed difference is
 // therefore exact, and a retry cannot undo a later change.
 func applyPolicy(ctx context.Context, env *cmdutil.Env, current *holdfastv1.GetPolicyResponse, desired *holdfastv1.Policy, dryRun bool) error {
-	difference, err := diffPolicies(current.GetPolicy(), desired)
+	difference, err := policyfile.Diff(current.GetPolicy(), desired)
 	if err != nil {
 		return err
 	}

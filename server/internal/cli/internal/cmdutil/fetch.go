@@ -2,7 +2,6 @@ package cmdutil
 
 import (
 	"context"
-	"time"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -57,6 +56,3 @@ func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessi
 		}
 	}
 }
-
-// StatusTimeout bounds one GetStatus call. It covers a new connection and the node's poll of its unreachable members.
-const StatusTimeout = 3 * time.Second

@@ -1,0 +1,79 @@
+package encryption
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+)
+
+// CreateKeyFile writes a new key to a file that only its owner can read, and returns the key's ID. The
+// error matches fs.ErrExist if the file exists.
+func CreateKeyFile(path string) (id string, err error) {
+	entry, id := newKeyEntry()
+	return id, createWithEntry(path, entry)
+}
+
+// PrependKey inserts a new key before those of a key file, and returns its ID.
+func PrependKey(path string) (id string, err error) {
+	entry, id := newKeyEntry()
+	return id, prependEntry(path, entry)
+}
+
+func newKeyEntry() (entry, id string) {
+	line, id := GenerateKey()
+	return fmt.Sprintf("# %s\n%s\n", id, line), id
+}
+
+func createWithEntry(path, entry string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(entry)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return fsutil.SyncDir(filepath.Dir(path))
+}
+
+// prependEntry replaces a key file atomically. It keeps the owner and mode, so that the server can
+// still read a file that root has updated.
+func prependEntry(path, entry string) error {
+	if _, err := (KeySource{Location: path}).IDs(); err != nil {
+		return err
+	}
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	old, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	tmp, err := os.CreateTemp(filepath.Dir(path), ".key")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(tmp.Name())
+	_, err = tmp.WriteString(entry + string(old))
+	if err := errors.Join(err, copyPermissions(path, tmp), tmp.Sync(), tmp.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(tmp.Name(), path); err != nil {
+		return err
+	}
+	return fsutil.SyncDir(filepath.Dir(path))
+}
+
+func copyPermissions(from string, to *os.File) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	return errors.Join(to.Chown(int(owner.Uid), int(owner.Gid)), to.Chmod(info.Mode().Perm()))
+}
