@@ -61,13 +61,24 @@ func gracePeriod(f *acquireFlags, killAfter time.Duration) time.Duration {
 	return max(grace, 0)
 }
 
+// processTree is the subset of *supervise.Tree that the watchdog uses. Tests substitute a fake.
+type processTree interface {
+	Changed() <-chan os.Signal
+	Poll() bool
+	Status() (status syscall.WaitStatus, exited bool)
+	Interrupted() bool
+	Signal(syscall.Signal)
+	Terminate()
+	Kill()
+}
+
 // watchdog ensures that a command and its workers exit before their lock expires.
 //
 // With the defaults (--ttl 30s, --kill-after 5s), it sends TERM when 5s of the lock remain and KILL
 // when 500ms remain. Renewals every 10s normally keep the lock far from either deadline.
 type watchdog struct {
 	lock   lockHandle
-	tree   *supervise.Tree
+	tree   processTree
 	name   string
 	flags  *lockFlags
 	stderr io.Writer
@@ -87,7 +98,7 @@ type watchdog struct {
 	terminate, kill, notice <-chan time.Time
 }
 
-func newWatchdog(lock lockHandle, tree *supervise.Tree, name string, f *lockFlags, stderr io.Writer) *watchdog {
+func newWatchdog(lock lockHandle, tree processTree, name string, f *lockFlags, stderr io.Writer) *watchdog {
 	w := &watchdog{lock: lock, tree: tree, name: name, flags: f, stderr: stderr}
 	w.margin = min(maxKillMargin, gracePeriod(&f.acquireFlags, f.ttl)/4)
 	w.grace = max(gracePeriod(&f.acquireFlags, f.killAfter), w.margin)
@@ -111,7 +122,7 @@ func (w *watchdog) run(signals <-chan os.Signal) syscall.WaitStatus {
 			next = supervise.PollInterval
 		}
 		select {
-		case <-w.tree.Changed:
+		case <-w.tree.Changed():
 		case sig := <-signals:
 			if sig == syscall.SIGKILL { // not a real signal: reports that the parent holdfast process died
 				w.wrapperDied = true

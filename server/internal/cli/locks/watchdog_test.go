@@ -19,6 +19,7 @@ import (
 )
 
 // The watchdog reaps every child of the test process, so these tests must not run in parallel.
+// They check its effect on real processes. watchdog_timing_test.go checks its deadlines in virtual time.
 
 // testTimeout bounds every wait for a real process.
 const testTimeout = 30 * time.Second
@@ -65,16 +66,17 @@ func (l *fakeLock) Err() error {
 	return nil
 }
 
+func (l *fakeLock) renewFor(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expiry = time.Now().Add(d)
+}
+
 func (l *fakeLock) lose(reason holdfast.LostReason) {
 	l.mu.Lock()
 	l.reason = reason
 	l.mu.Unlock()
 	close(l.lost)
-}
-
-// loseOnExpiry marks the lock as lost at its deadline, as the SDK does.
-func (l *fakeLock) loseOnExpiry() {
-	time.AfterFunc(time.Until(l.expiry), func() { l.lose(holdfast.LostExpired) })
 }
 
 // watchdogFixture is a command supervised under a fake lock.
@@ -117,11 +119,6 @@ func (f *watchdogFixture) waitForFile(t *testing.T, file string) {
 	}
 }
 
-const (
-	exitOnTermScript = "trap 'exit 3' TERM; echo > started; while :; do sleep 0.02; done"
-	ignoreTermScript = "trap '' TERM; echo > started; while :; do sleep 0.02; done"
-)
-
 func TestWatchdogReturnsCommandStatus(t *testing.T) {
 	f := startScript(t, newFakeLock(time.Hour), time.Second, "exit 7")
 	if status := f.watchdog.run(f.signals); status.ExitStatus() != 7 || f.watchdog.lost {
@@ -139,69 +136,11 @@ func TestWatchdogForwardsSignals(t *testing.T) {
 	}
 }
 
-func TestWatchdogTerminatesBeforeExpiry(t *testing.T) {
-	l := newFakeLock(600 * time.Millisecond)
-	l.loseOnExpiry()
-	f := startScript(t, l, 500*time.Millisecond, exitOnTermScript)
-	f.waitForFile(t, "started")
-	status := f.watchdog.run(f.signals)
-	if status.ExitStatus() != 3 || !f.watchdog.lost || l.Remaining() == 0 {
-		t.Errorf("exit status %d, lost %v, %v left", status.ExitStatus(), f.watchdog.lost, l.Remaining())
-	}
-	if !strings.Contains(f.stderr.String(), "error: orders/42 could not be renewed and expires in ") {
-		t.Errorf("unexpected stderr: %q", f.stderr)
-	}
-}
-
-// The lock never reports its loss here: the kill must not wait for that.
-func TestWatchdogKillsBeforeExpiry(t *testing.T) {
-	l := newFakeLock(300 * time.Millisecond)
-	fallback := time.AfterFunc(testTimeout, func() { l.lose(holdfast.LostExpired) })
-	f := startScript(t, l, 200*time.Millisecond, ignoreTermScript)
-	f.waitForFile(t, "started")
-	status := f.watchdog.run(f.signals)
-	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !f.watchdog.lost {
-		t.Errorf("status %v, lost %v; want killed", status, f.watchdog.lost)
-	}
-	if !fallback.Stop() {
-		t.Error("the command was killed only after the lock was lost")
-	}
-}
-
-func TestWatchdogHonorsRenewal(t *testing.T) {
-	l := newFakeLock(time.Hour)
-	f := startScript(t, l, 9*time.Second, "echo > started; while [ ! -e finish ]; do sleep 0.02; done")
-	f.waitForFile(t, "started")
-	setRemaining := func(remaining time.Duration) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.expiry = time.Now().Add(remaining)
-	}
-	setRemaining(10 * time.Second) // TERM is due in one second
-	time.AfterFunc(10*time.Millisecond, func() { setRemaining(time.Hour) })
-	time.AfterFunc(1200*time.Millisecond, func() { _ = os.WriteFile(filepath.Join(f.dir, "finish"), nil, 0o600) })
-	if status := f.watchdog.run(f.signals); status.ExitStatus() != 0 || f.watchdog.lost {
-		t.Errorf("status %v, lost %v, stderr %q", status, f.watchdog.lost, f.stderr)
-	}
-}
-
-func TestWatchdogAllowsGracePeriodAfterRevocation(t *testing.T) {
-	l := newFakeLock(time.Hour)
-	f := startScript(t, l, 300*time.Millisecond, ignoreTermScript)
-	f.waitForFile(t, "started")
-	l.lose(holdfast.LostRevoked)
-	start := time.Now()
-	status := f.watchdog.run(f.signals)
-	if elapsed := time.Since(start); !status.Signaled() || elapsed < 250*time.Millisecond || elapsed > 5*time.Second {
-		t.Errorf("status %v after %v, want a kill after the 300ms grace period", status, elapsed)
-	}
-}
-
 func TestWatchdogTerminatesSuspendedCommand(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	f := startScript(t, l, time.Second, "trap 'exit 3' TERM; echo > started; kill -STOP $$; while :; do sleep 0.02; done")
+	f := startScript(t, l, testTimeout, "trap 'exit 3' TERM; (kill -STOP $$; echo > started) & while :; do sleep 0.02; done")
 	f.waitForFile(t, "started")
-	time.AfterFunc(50*time.Millisecond, func() { l.lose(holdfast.LostRevoked) })
+	l.lose(holdfast.LostRevoked)
 	if status := f.watchdog.run(f.signals); status.ExitStatus() != 3 {
 		t.Errorf("status %v, want exit status 3 from the TERM trap", status)
 	}
@@ -213,14 +152,15 @@ func TestWatchdogReportsLossAfterCommandExit(t *testing.T) {
 	l := newFakeLock(time.Hour)
 	l.reason = holdfast.LostExpired // the Lost channel is not closed yet
 	f := startScript(t, l, time.Second, "exit 0")
-	if f.watchdog.run(f.signals); !f.watchdog.lost || !strings.Contains(f.stderr.String(), "was lost") {
+	f.watchdog.run(f.signals)
+	if !f.watchdog.lost || !strings.Contains(f.stderr.String(), "was lost") {
 		t.Errorf("lost %v, stderr %q", f.watchdog.lost, f.stderr)
 	}
 }
 
 func TestWatchdogKillsWhileStderrIsBlocked(t *testing.T) {
 	l := newFakeLock(time.Hour)
-	f := startScript(t, l, 50*time.Millisecond, ignoreTermScript)
+	f := startScript(t, l, 50*time.Millisecond, "trap '' TERM; echo > started; while :; do sleep 0.02; done")
 	reader, writer := io.Pipe()
 	f.watchdog.stderr = writer
 	unblock := time.AfterFunc(testTimeout, func() { _ = reader.Close() })

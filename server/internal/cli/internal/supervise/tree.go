@@ -14,9 +14,7 @@ const PollInterval = 100 * time.Millisecond
 
 // Tree is a command and its workers. It is not safe for concurrent use.
 type Tree struct {
-	// Changed receives a value when Poll should be called.
-	Changed chan os.Signal
-
+	changed    chan os.Signal
 	supervisor *Supervisor
 	cancelKill func()
 	pid        int // the command's PID, which is also its process group ID
@@ -38,15 +36,15 @@ func (s *Supervisor) Start(cmd *exec.Cmd) (*Tree, error) {
 	if err := adoptOrphans(); err != nil {
 		return nil, err
 	}
-	t := &Tree{supervisor: s, Changed: make(chan os.Signal, 1)}
-	signal.Notify(t.Changed, syscall.SIGCHLD)
+	t := &Tree{supervisor: s, changed: make(chan os.Signal, 1)}
+	signal.Notify(t.changed, syscall.SIGCHLD)
 	cmd.SysProcAttr = commandAttr()
 	if signal.Ignored(syscall.SIGTTOU) { // the command must not inherit that
 		discard(syscall.SIGTTOU)
 		defer signal.Ignore(syscall.SIGTTOU)
 	}
 	if err := cmd.Start(); err != nil {
-		signal.Stop(t.Changed)
+		signal.Stop(t.changed)
 		return nil, err
 	}
 	t.pid, t.group = cmd.Process.Pid, cmd.Process.Pid
@@ -54,6 +52,9 @@ func (s *Supervisor) Start(cmd *exec.Cmd) (*Tree, error) {
 	send(s.socket, message{Group: t.group})
 	return t, nil
 }
+
+// Changed receives a value when Poll should be called.
+func (t *Tree) Changed() <-chan os.Signal { return t.changed }
 
 // Poll reaps children, delivers pending signals, and reports whether any process of the tree remains.
 func (t *Tree) Poll() bool {
@@ -131,7 +132,7 @@ func (t *Tree) Kill() {
 
 // Close ends the supervision. Workers that remain keep running.
 func (t *Tree) Close() {
-	signal.Stop(t.Changed)
+	signal.Stop(t.changed)
 	t.cancelKill()
 	t.takeTerminal()
 	if t.keyboard != 0 {
