@@ -252,7 +252,7 @@ func TestSDKAndCheckersDoNotImportServer(t *testing.T) {
 func TestLoadGeneratorUsesOnlyPublicAPI(t *testing.T) {
 	for _, name := range imports(t)["internal/dev/loadgen"] {
 		sdk := name == repoPrefix+"sdk-go" || name == repoPrefix+"sdk-go/credentials"
-		if strings.HasPrefix(name, repoPrefix) && !sdk && !strings.HasPrefix(name, repoPrefix+"proto/gen/go/holdfast/v1") {
+		if strings.HasPrefix(name, repoPrefix) && !sdk {
 			t.Errorf("internal/dev/loadgen imports %s", name)
 		}
 	}

@@ -57,6 +57,11 @@ const (
 	AfterSilence Metric = "after_silence_ms"
 	Surviving    Metric = "surviving_locks"
 	PeakRSS      Metric = "peak_rss_mib"
+	Cycles       Metric = "cycles_per_second"
+	ResolveP50   Metric = "resolve_p50_ms"
+	ResolveP99   Metric = "resolve_p99_ms"
+	Transactions Metric = "transactions_per_second"
+	Victims      Metric = "victim_fraction" // of the transactions that started
 )
 
 // Values are the results of one measurement.

@@ -29,6 +29,12 @@ var sections = map[string]func(*Suite, context.Context) error{
 	"shards":     (*Suite).shards,
 	"revision":   (*Suite).revision,
 	"profile":    (*Suite).profile,
+
+	"deadlock":     (*Suite).deadlock,
+	"depth":        (*Suite).depth,
+	"transactions": (*Suite).transactions,
+	"turnover":     (*Suite).turnover,
+	"unary":        (*Suite).unary,
 }
 
 // Exists reports whether name is that of a section.

@@ -183,7 +183,11 @@ func (h *Holdfast) Leader(ctx context.Context) (int, error) {
 	})
 }
 
-func (h *Holdfast) newClient(ctx context.Context) (*holdfast.Client, error) {
+// URL returns the client URL of a node.
+func (h *Holdfast) URL(node int) string { return h.addresses[node] }
+
+// NewClient creates an SDK client.
+func (h *Holdfast) NewClient(ctx context.Context) (*holdfast.Client, error) {
 	opts := []holdfast.Option{holdfast.Endpoints(h.addresses...), holdfast.WithNamespace(h.namespace), holdfast.WithAuthToken(h.token)}
 	if h.Secured {
 		opts = append(opts, holdfast.WithTLS(h.credentials.tlsConfig()))
@@ -193,7 +197,7 @@ func (h *Holdfast) newClient(ctx context.Context) (*holdfast.Client, error) {
 
 // Connect implements System.
 func (h *Holdfast) Connect(ctx context.Context, _, callers int) (Client, error) {
-	client, err := h.newClient(ctx)
+	client, err := h.NewClient(ctx)
 	if err != nil {
 		return Client{}, err
 	}
@@ -216,7 +220,7 @@ func (h *Holdfast) Crash(ctx context.Context) error {
 
 // CountHeld returns the number of held locks.
 func (h *Holdfast) CountHeld(ctx context.Context) (held int, err error) {
-	client, err := h.newClient(ctx)
+	client, err := h.NewClient(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -58,15 +58,6 @@ are granted in FIFO order.`,
 		flags: []string{"rate", "depth"}, example: `  holdfast bench one --output json`,
 	},
 	{
-		scenario: loadgen.Unary, short: "Send one RPC per operation, without the SDK",
-		long: `Send each operation as a separate RPC through the generated API clients, bypassing
-the SDK's batching. Each worker has its own session.`,
-		example: `  holdfast bench unary --protocol json       # Connect with JSON over HTTP/1.1
-  holdfast bench unary --protocol connect    # Connect with protobuf over HTTP/1.1
-  holdfast bench unary --protocol grpc       # gRPC over HTTP/2`,
-		flags: []string{"rate", "depth", "protocol", "http"},
-	},
-	{
 		scenario: loadgen.Sessions, short: "Run 10,000 sessions with one worker each",
 		long: `Run many clients, each with its own session and one worker. With --idle, the sessions
 are only kept alive.
@@ -88,35 +79,6 @@ after --ttl instead.`,
 		example: `  holdfast bench hold --locks 1000000 --clients 10000 --connections 100
   holdfast bench hold --locks 1000000 --clients 10000 --at-end abandon --ttl 30s --duration 1m`,
 		flags: []string{"locks", "depth", "at-end"},
-	},
-	{
-		scenario: loadgen.Turnover, short: "Hold many locks and continuously replace them",
-		long: `Acquire --locks locks with random names. Each worker then repeatedly acquires a new
-lock and releases a random one held by its client. This models applications that lock
-each job or order for minutes.`,
-		example: `  holdfast bench turnover --locks 1000000 --duration 30s`,
-		flags:   []string{"rate", "locks"},
-	},
-	{
-		scenario: loadgen.Deadlock, short: "Create deadlock cycles and time their resolution",
-		long: `Repeatedly create cycles of --shortest to --longest owners, in which each owner holds
-one lock and waits for the next owner's. Verifies that each cycle has exactly one victim
-and that all other waits are granted.`,
-		example: `  holdfast bench deadlock --owners 1000 --shortest 2 --longest 32`,
-		flags:   []string{"owners"},
-	},
-	{
-		scenario: loadgen.Transactions, short: "Simulate transactions with row and table locks",
-		long: `Each transaction locks three of --locks rows one at a time, in shared or exclusive mode,
-and then releases them. A fraction (--table-ratio) locks the whole table for 5 ms instead.
-Deadlock victims start a new transaction. Verifies that conflicting locks never overlap.`,
-		example: `  holdfast bench transactions --clients 10 --outstanding 1000 --locks 30000 --table-ratio 0.001`,
-		flags:   []string{"locks", "table-ratio"},
-	},
-	{
-		scenario: loadgen.Depth, short: "Compare lock names of one to eight segments",
-		long:  "Run 'uncontended' once for each name depth from 1 to 8, splitting --duration evenly.",
-		flags: []string{"rate"}, example: `  holdfast bench depth --duration 40s --output json`,
 	},
 	{
 		scenario: loadgen.Failover, short: "Record gaps in availability",
@@ -172,18 +134,14 @@ func newScenarioCommand(env *cmdutil.Env, s benchScenario) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&c.Clients, "clients", c.Clients, "number of clients, each with its own session")
-	if s.scenario != loadgen.Deadlock {
-		flags.IntVar(&c.Outstanding, "outstanding", c.Outstanding, "workers per client (an upper limit with --rate)")
-	}
+	flags.IntVar(&c.Outstanding, "outstanding", c.Outstanding, "workers per client (an upper limit with --rate)")
 	flags.DurationVar(&c.Duration, "duration", c.Duration, "length of the measurement")
 	if s.scenario != loadgen.Hold {
 		flags.DurationVar(&c.WarmUp, "warm-up", c.WarmUp, "how long to run before measuring")
 	}
 	flags.StringVar(&c.Prefix, "prefix", c.Prefix, "lock name prefix; a random run ID is appended")
 	flags.DurationVar(&c.TTL, "ttl", c.TTL, "session TTL")
-	if s.scenario != loadgen.Unary {
-		flags.IntVar(&c.Connections, "connections", 0, "number of connection pools shared by the clients (default: no sharing)")
-	}
+	flags.IntVar(&c.Connections, "connections", 0, "number of connection pools shared by the clients (default: no sharing)")
 	flags.BoolVar(&c.NoFollowLeader, "no-follow-leader", false,
 		"send all requests to --endpoints, as behind a load balancer")
 	for _, name := range s.flags {
@@ -217,26 +175,12 @@ var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
 	"watch": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().IntVar(&c.Watch, "watch", c.Watch, "number of locks checked for FIFO order")
 	},
-	"table-ratio": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().Float64Var(&c.TableRatio, "table-ratio", c.TableRatio, "fraction of transactions that lock the whole table (0 to 1)")
-	},
-	"protocol": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().StringVar(&c.Protocol, "protocol", c.Protocol, "RPC protocol: json, connect or grpc")
-	},
-	"http": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.HTTP, "http", 0, "HTTP version: 1 or 2 (default: 2 for gRPC, otherwise 1)")
-	},
 	"idle": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().BoolVar(&c.Idle, "idle", false, "only keep the sessions alive")
 	},
 	"at-end": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().StringVar(&c.AtEnd, "at-end", c.AtEnd, "what to do with the locks on exit: release or abandon")
 		cmd.Flags().Lookup("duration").Usage = "how long to hold the locks (default: until interrupted)"
-	},
-	"owners": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Owners, "owners", c.Owners, "total number of owners across all cycles")
-		cmd.Flags().IntVar(&c.Shortest, "shortest", c.Shortest, "minimum cycle length")
-		cmd.Flags().IntVar(&c.Longest, "longest", c.Longest, "maximum cycle length")
 	},
 }
 
@@ -245,14 +189,15 @@ func runBench(ctx context.Context, env *cmdutil.Env, c loadgen.Config) error {
 	if err != nil {
 		return err
 	}
-	// Some scenarios bypass the SDK or look for the leader, so all of them start at the home.
+	// The load generator looks for the leader itself, so it starts at the home.
 	if conn.Endpoints, err = homeEndpoints(ctx, env); err != nil {
 		return err
 	}
-	c.Endpoints, c.TLS, c.Namespace, c.Timeout = conn.Endpoints, conn.TLS.Config(), env.Namespace, env.Timeout
-	c.Proxy, c.Token, c.Metadata = httpsProxy, conn.Token, cmdutil.ProcessMetadata("bench")
+	c.Endpoints, c.TLS, c.Timeout = conn.Endpoints, conn.TLS.Config(), env.Timeout
+	c.Proxy, c.HasToken = httpsProxy, conn.Token != nil
+	metadata := cmdutil.ProcessMetadata("bench")
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return env.ConnectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(c.Metadata))...)
+		return env.ConnectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(metadata))...)
 	}
 	c.Ready = func(r loadgen.Ready) { printBenchReady(env, c, r) }
 	tty := output.IsTerminal(env.Stderr)
@@ -297,8 +242,6 @@ func printBenchReady(env *cmdutil.Env, c loadgen.Config, ready loadgen.Ready) {
 	switch {
 	case c.Idle:
 		load = output.Pluralize(c.Clients, "session")
-	case c.Scenario == loadgen.Deadlock:
-		load = fmt.Sprintf("%d owners in %s", c.Owners, output.Pluralize(c.Clients, "client"))
 	case c.Rate > 0:
 		load = fmt.Sprintf("%.0f operations/s from %s", c.Rate, output.Pluralize(c.Clients, "client"))
 	}

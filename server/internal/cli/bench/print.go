@@ -46,10 +46,7 @@ func printBenchLoad(w io.Writer, r *loadgen.Report) error {
 	if r.Operations == 0 {
 		return nil
 	}
-	switch {
-	case r.Acquire == nil: // the depth scenario reports latency per level
-		fmt.Fprintf(w, "%.0f operations/s\n", r.PerSecond)
-	case r.Hold == nil:
+	if r.Hold == nil {
 		fmt.Fprintf(w, "%.0f operations/s (%d acquires and %d releases in %.1f s)\n", r.PerSecond,
 			r.Acquire.Count, r.Release.Count, r.Seconds)
 	}
@@ -64,13 +61,6 @@ func printBenchLoad(w io.Writer, r *loadgen.Report) error {
 	row("acquire", r.Acquire)
 	row("release", r.Release)
 	row("(start delay)", r.StartDelay)
-	if r.Deadlock != nil {
-		row("resolve", r.Deadlock.Resolve)
-	}
-	for _, l := range r.Levels {
-		row(fmt.Sprintf("acquire, depth %d", l.Depth), l.Acquire)
-		row(fmt.Sprintf("release, depth %d", l.Depth), l.Release)
-	}
 	return t.Flush()
 }
 
@@ -90,12 +80,6 @@ func printBenchScenario(w io.Writer, r *loadgen.Report) {
 		} else {
 			fmt.Fprintf(w, "released in %.1f s\n", h.EndSeconds)
 		}
-	}
-	if d := r.Deadlock; d != nil {
-		fmt.Fprintf(w, "%d cycles, %d victims (%.0f cycles/s)\n", d.Cycles, d.Victims, d.PerSecond)
-	}
-	if t := r.Transactions; t != nil {
-		fmt.Fprintf(w, "%d transactions completed (%.0f/s), %d deadlock victims\n", t.Done, t.PerSecond, t.Victims)
 	}
 	if f := r.Failover; f != nil {
 		fmt.Fprintf(w, "%d gaps of at least 50 ms, longest %.0f ms\n", len(f.Gaps), f.LongestGap)

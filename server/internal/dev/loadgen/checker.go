@@ -9,7 +9,7 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// handle is a held lock: a *holdfast.Handle or a scenario-specific equivalent.
+// handle is a held lock: a *holdfast.Handle, or a fake in tests.
 type handle interface {
 	Token() int64
 	Check() error // returns nil unless the lock has been lost
@@ -131,8 +131,7 @@ func (c *fifoChecker) ended(grant int64) {
 	c.grant = 0
 }
 
-func (c *fifoChecker) grantCount() int64 { return c.grants }
-
+// handleGap discards the state that missed events may have invalidated.
 func (c *fifoChecker) handleGap() { c.queue, c.grant, c.complete = nil, 0, false }
 
 // dequeue removes a request from the queue. A granted request must be at the head or, if it never

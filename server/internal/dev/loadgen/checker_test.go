@@ -81,47 +81,6 @@ func TestLockCheckerAcceptsGrantAfterLoss(t *testing.T) {
 	wantViolations(t, v)
 }
 
-func TestTableCheckerDetectsConflicts(t *testing.T) {
-	v := &violationLog{}
-	checker := &tableChecker{name: "t", violations: v, rows: map[string][]holder{}}
-	grant := func(name string, mode holdfast.Mode) holder {
-		h := holder{&lockStub{}, holdfast.Claim{Name: name, Mode: mode}}
-		checker.granted(h)
-		return h
-	}
-	checker.releasing(grant("t", holdfast.Exclusive))
-	grant("t/lost", holdfast.Exclusive).grant.(*lockStub).lost = errors.New("lost")
-	grant("t/1", holdfast.Shared)
-	tableHolder := grant("t", holdfast.Shared)
-	wantViolations(t, v)
-	grant("t/2", holdfast.Exclusive)
-	checker.releasing(tableHolder)
-	checker.releasing(grant("t/1", holdfast.Exclusive))
-	grant("t", holdfast.Shared)
-	wantViolations(t, v, "t/2 was granted (exclusive) while t is still held (shared)", "t/1 was granted (exclusive) while t/1 is",
-		"t was granted (shared) while t/2 is")
-}
-
-func TestTableEventCheckerDetectsConflicts(t *testing.T) {
-	v := &violationLog{}
-	checker := &tableEventChecker{tableChecker: newTableChecker(&keyspace{root: "r", violations: v})}
-	emit := func(kind holdfast.LockEventKind, grant int64, name string, mode holdfast.Mode) {
-		checker.observe(holdfast.LockEvent{Kind: kind, GrantID: grant, Claims: []holdfast.Claim{{Name: "r/table" + name, Mode: mode}}})
-	}
-	emit(holdfast.EventGranted, 1, "/1", holdfast.Exclusive)
-	emit(holdfast.EventQueued, 0, "", holdfast.Shared)
-	emit(holdfast.EventExpired, 1, "/1", holdfast.Exclusive)
-	emit(holdfast.EventGranted, 2, "", holdfast.Shared)
-	checker.handleGap() // the release of grant 2 may have been missed
-	emit(holdfast.EventGranted, 3, "/1", holdfast.Exclusive)
-	wantViolations(t, v)
-	emit(holdfast.EventGranted, 4, "", holdfast.Shared)
-	wantViolations(t, v, "r/table was granted (shared) while r/table/1 is still held (exclusive)")
-	if checker.grantCount() != 4 {
-		t.Errorf("counted %d grants, want 4", checker.grantCount())
-	}
-}
-
 func TestViolationLogLimitsExamples(t *testing.T) {
 	v := &violationLog{}
 	for range 100 {

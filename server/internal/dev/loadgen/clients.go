@@ -120,7 +120,7 @@ func leaderURL(ctx context.Context, observer *holdfast.Client, c Config) (string
 // mayFollow reports whether connecting to leader neither bypasses TLS nor exposes the token.
 func (c Config) mayFollow(leader string) bool {
 	hasTLS := func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https://") }
-	return hasTLS(leader) || !slices.ContainsFunc(c.Endpoints, hasTLS) && (c.Token == nil || credentials.Confidential(leader))
+	return hasTLS(leader) || !slices.ContainsFunc(c.Endpoints, hasTLS) && (!c.HasToken || credentials.Confidential(leader))
 }
 
 // reservedFiles is the allowance for file descriptors other than client connections.
@@ -131,10 +131,6 @@ func checkFileLimit(c Config, limit uint64) error {
 	batches := c.Clients * min(2, c.Outstanding) // maximum in flight
 	connections, advice := 2*c.Clients+batches, "share them with --connections"
 	switch {
-	case c.Scenario == Unary && c.httpVersion() == 2:
-		return nil // HTTP/2 multiplexes all calls over a few connections
-	case c.Scenario == Unary:
-		connections, advice = c.Clients*c.Outstanding, "reduce --clients"
 	case c.Scenario == Hold && c.Connections > 0: // only fillConcurrency clients are active at a time
 		connections, advice = 2*c.Connections+min(batches, 2*fillConcurrency), "reduce --connections"
 	case c.Connections > 0:

@@ -22,8 +22,6 @@ func TestCheckFileLimit(t *testing.T) {
 		{Config{Clients: 4900, Outstanding: 16}, true},
 		{Config{Clients: 6700, Outstanding: 1, Connections: 10_000}, false},
 		{Config{Clients: 10_000, Outstanding: 1, Connections: 100}, true},
-		{Config{Scenario: Unary, Clients: 200, Outstanding: 100, HTTP: 1}, false},
-		{Config{Scenario: Unary, Clients: 200, Outstanding: 100, HTTP: 2}, true},
 		{Config{Scenario: Hold, Clients: 10_000, Outstanding: 100, Connections: 100}, true},
 	} {
 		err := checkFileLimit(c.config, 20_000)

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // Scenario names a workload.
@@ -18,18 +16,13 @@ type Scenario string
 
 // The supported scenarios.
 const (
-	Uncontended  Scenario = "uncontended"  // each worker has its own lock
-	Hot          Scenario = "hot"          // workers contend for a few locks
-	ManyHot      Scenario = "many-hot"     // workers contend for many locks
-	One          Scenario = "one"          // one client with one operation outstanding
-	Unary        Scenario = "unary"        // one call per operation, without the SDK
-	Sessions     Scenario = "sessions"     // many sessions with one worker each, or idle
-	Hold         Scenario = "hold"         // many locks are acquired and kept
-	Turnover     Scenario = "turnover"     // many held locks are continuously replaced
-	Deadlock     Scenario = "deadlock"     // deliberate wait cycles
-	Transactions Scenario = "transactions" // random row and table locks
-	Depth        Scenario = "depth"        // Uncontended at each name depth
-	Failover     Scenario = "failover"     // Uncontended, recording gaps in availability
+	Uncontended Scenario = "uncontended" // each worker has its own lock
+	Hot         Scenario = "hot"         // workers contend for a few locks
+	ManyHot     Scenario = "many-hot"    // workers contend for many locks
+	One         Scenario = "one"         // one client with one operation outstanding
+	Sessions    Scenario = "sessions"    // many sessions with one worker each, or idle
+	Hold        Scenario = "hold"        // many locks are acquired and kept
+	Failover    Scenario = "failover"    // Uncontended, recording gaps in availability
 )
 
 // Values of Config.AtEnd.
@@ -58,30 +51,20 @@ type Config struct {
 	Timeout        time.Duration // timeout for the first request to the cluster
 	Connections    int           // number of shared connection pools; 0 disables sharing
 	NoFollowLeader bool          // use the endpoints instead of the leader's own address
-	Locks          int           // number of contended locks, held locks or table rows
+	Locks          int           // number of contended or held locks
 	Watch          int           // Hot, ManyHot: number of locks checked for FIFO order
 	Depth          int           // segments per lock name
-	Protocol       string        // Unary: json, connect or grpc
-	HTTP           int           // Unary: HTTP version 1 or 2; 0 for the protocol's default
 	Idle           bool          // Sessions: send only keepalives
 	AtEnd          string        // Hold: EndRelease or EndAbandon
-	Shortest       int           // Deadlock: minimum cycle length
-	Longest        int           // Deadlock: maximum cycle length
-	Owners         int           // Deadlock: total number of owners
-	TableRatio     float64       // Transactions: fraction that locks the whole table
 
-	// Endpoints are the base URLs of the nodes, for calls without the SDK.
+	// Endpoints are the base URLs of the nodes.
 	Endpoints []string
-	// TLS configures https endpoints. Nil uses the system roots.
+	// TLS configures the shared connection pools. Nil uses the system roots.
 	TLS *tls.Config
-	// Token authenticates calls made without the SDK. Nil means none.
-	Token credentials.TokenSource
 	// Proxy selects a proxy for each request, as in http.Transport. Nil means none.
 	Proxy func(*http.Request) (*url.URL, error)
-	// Metadata describes the sessions that are opened without the SDK.
-	Metadata string
-	// Namespace applies to calls made without the SDK. Empty selects the default namespace.
-	Namespace string
+	// HasToken is set if the clients send an auth token, which must not reach a leader in plaintext.
+	HasToken bool
 	// Connect creates an SDK client.
 	Connect func(...holdfast.Option) (*holdfast.Client, error)
 	// Ready, if set, is called when setup is complete: sessions are open and any initial locks are
@@ -111,22 +94,11 @@ func Default(s Scenario) Config {
 		c.Clients, c.Outstanding, c.Locks, c.Watch = 50, 200, 1000, 1
 	case One:
 		c.Clients, c.Outstanding = 1, 1
-	case Unary:
-		c.Clients, c.Protocol = 64, ProtocolConnect
-		c.Outstanding = 1
 	case Sessions:
 		c.Clients, c.Outstanding = 10_000, 1
 	case Hold:
 		c.Clients, c.Outstanding, c.Locks, c.Depth, c.AtEnd = 1000, 128, 100_000, 3, EndRelease
 		c.Duration, c.WarmUp = 0, 0
-	case Turnover:
-		c.Clients, c.Outstanding, c.Locks = 16, 400, 100_000
-	case Deadlock:
-		c.Clients, c.Owners, c.Shortest, c.Longest = 50, 1000, 2, 32
-	case Transactions:
-		c.Clients, c.Outstanding, c.Locks, c.TableRatio = 10, 100, 3000, 0.01
-	case Depth:
-		c.Duration = 16 * time.Second
 	case Failover:
 		c.Clients, c.Outstanding, c.Duration = 50, 128, 30*time.Second
 	}
@@ -152,7 +124,7 @@ func (c Config) Validate() error {
 		return fmt.Errorf("--warm-up must not be negative")
 	case c.Rate < 0:
 		return fmt.Errorf("--rate must not be negative")
-	case c.Rate > 0 && (c.Scenario == Hold || c.Scenario == Deadlock || c.Scenario == Transactions || c.Idle):
+	case c.Rate > 0 && (c.Scenario == Hold || c.Idle):
 		return fmt.Errorf("--rate is not supported in this scenario")
 	case c.Connections < 0 || c.Watch < 0:
 		return fmt.Errorf("--connections and --watch must not be negative")
@@ -160,41 +132,8 @@ func (c Config) Validate() error {
 		return fmt.Errorf("--depth must be between 1 and %d", maxDepth)
 	case c.Prefix == "":
 		return fmt.Errorf("--prefix must not be empty")
-	}
-	return c.validateScenario()
-}
-
-func (c Config) validateScenario() error {
-	switch c.Scenario {
-	case Hold:
-		if c.AtEnd != EndRelease && c.AtEnd != EndAbandon {
-			return fmt.Errorf("--at-end %q: must be %s or %s", c.AtEnd, EndRelease, EndAbandon)
-		}
-	case Turnover:
-		if c.Locks < c.Clients {
-			return fmt.Errorf("--locks must be at least --clients (%d)", c.Clients)
-		}
-	case Transactions:
-		if c.Locks < rowsPerTransaction {
-			return fmt.Errorf("--locks must be at least %d", rowsPerTransaction)
-		}
-		if c.TableRatio < 0 || c.TableRatio > 1 {
-			return fmt.Errorf("--table-ratio must be between 0 and 1")
-		}
-	case Unary:
-		if !slices.Contains([]string{ProtocolJSON, ProtocolConnect, ProtocolGRPC}, c.Protocol) {
-			return fmt.Errorf("--protocol %q: must be %s, %s or %s", c.Protocol, ProtocolJSON, ProtocolConnect, ProtocolGRPC)
-		}
-		if c.HTTP < 0 || c.HTTP > 2 {
-			return fmt.Errorf("--http must be 1 or 2")
-		}
-		if c.Protocol == ProtocolGRPC && c.HTTP == 1 {
-			return fmt.Errorf("gRPC requires --http 2")
-		}
-	case Deadlock:
-		if c.Shortest < 2 || c.Longest < c.Shortest || c.Owners < c.Longest {
-			return fmt.Errorf("flags must satisfy 2 <= --shortest <= --longest <= --owners")
-		}
+	case c.Scenario == Hold && c.AtEnd != EndRelease && c.AtEnd != EndAbandon:
+		return fmt.Errorf("--at-end %q: must be %s or %s", c.AtEnd, EndRelease, EndAbandon)
 	}
 	return nil
 }
@@ -206,23 +145,11 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	switch c.Scenario {
-	case Unary:
-		return runUnary(ctx, c)
-	case Hold:
+	switch {
+	case c.Scenario == Hold:
 		return runHold(ctx, c)
-	case Turnover:
-		return runTurnover(ctx, c)
-	case Deadlock:
-		return runDeadlock(ctx, c)
-	case Transactions:
-		return runTransactions(ctx, c)
-	case Depth:
-		return runDepth(ctx, c)
-	case Sessions:
-		if c.Idle {
-			return runIdle(ctx, c)
-		}
+	case c.Scenario == Sessions && c.Idle:
+		return runIdle(ctx, c)
 	}
 	return runSteady(ctx, c)
 }

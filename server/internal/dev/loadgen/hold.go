@@ -26,7 +26,7 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 	}
 	violations := &violationLog{}
 	keys := newKeyspace(c, violations)
-	locks := newLockSet(c, clients, keys, keys.workerLock)
+	locks := newLockSet(c, clients, keys)
 	startCPU := cpuTime()
 	elapsed, err := locks.fill(ctx)
 	if err != nil && ctx.Err() == nil {
@@ -64,22 +64,21 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 	return r, nil
 }
 
-// lockSet is the large set of locks held by the Hold and Turnover scenarios.
+// lockSet is the large set of locks that the Hold scenario holds.
 type lockSet struct {
 	config  Config
 	clients *clientSet
 	keys    *keyspace
-	name    func(client, number int) string
 	window  *window
 	rec     *recorder
 	handles [][]*holdfast.Handle // by client
 	count   atomic.Int64
 }
 
-func newLockSet(c Config, clients *clientSet, keys *keyspace, name func(client, number int) string) *lockSet {
+func newLockSet(c Config, clients *clientSet, keys *keyspace) *lockSet {
 	w := &window{from: time.Now()}
 	w.until = w.from.Add(24 * time.Hour)
-	return &lockSet{config: c, clients: clients, keys: keys, name: name, window: w,
+	return &lockSet{config: c, clients: clients, keys: keys, window: w,
 		rec: newRecorder(w, c.Clients), handles: make([][]*holdfast.Handle, c.Clients)}
 }
 
@@ -94,7 +93,7 @@ func (locks *lockSet) fill(ctx context.Context) (elapsed time.Duration, err erro
 		handles := make([]*holdfast.Handle, locks.locksFor(client))
 		locks.handles[client] = handles
 		return forEach(ctx, len(handles), locks.config.Outstanding, func(_ context.Context, i int) error {
-			checker := locks.keys.newChecker(locks.name(client, i))
+			checker := locks.keys.newChecker(locks.keys.workerLock(client, i))
 			start := time.Now()
 			h, err := locks.clients.all[client].Lock(checker.name).Acquire(ctx)
 			if err != nil {

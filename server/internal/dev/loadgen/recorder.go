@@ -162,14 +162,11 @@ func (s *shard) recordLost() {
 func reasonOf(err error) string {
 	var e *holdfast.Error
 	var lost *holdfast.LostError
-	var named interface{ ReasonName() string }
 	switch {
 	case errors.As(err, &lost):
 		return "LOST_" + string(lost.Reason)
 	case errors.As(err, &e):
 		return string(e.Reason)
-	case errors.As(err, &named):
-		return named.ReasonName()
 	}
 	return "OTHER"
 }

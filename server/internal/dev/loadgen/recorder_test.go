@@ -82,7 +82,7 @@ func TestErrorsAreCountedByReason(t *testing.T) {
 	r := newRecorder(testWindow(), 1)
 	first := &holdfast.Error{Reason: holdfast.ReasonQueueFull}
 	for _, err := range []error{first, first, &holdfast.LostError{Reason: holdfast.LostExpired},
-		unaryError{errors.New("?")}, errors.New("?")} {
+		errors.New("?"), errors.New("?")} {
 		r.shardFor(0).recordError(err)
 	}
 	got := r.totals()

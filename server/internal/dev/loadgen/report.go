@@ -48,14 +48,10 @@ type Report struct {
 	Generator  Generator        `json:"generator"`
 	Series     []Second         `json:"series,omitempty"`
 
-	Hot          *HotReport          `json:"hot,omitempty"`
-	Unary        *UnaryReport        `json:"unary,omitempty"`
-	Sessions     *SessionsReport     `json:"sessions,omitempty"`
-	Hold         *HoldReport         `json:"hold,omitempty"`
-	Deadlock     *DeadlockReport     `json:"deadlock,omitempty"`
-	Transactions *TransactionsReport `json:"transactions,omitempty"`
-	Levels       []Level             `json:"levels,omitempty"`
-	Failover     *Timeline           `json:"failover,omitempty"`
+	Hot      *HotReport      `json:"hot,omitempty"`
+	Sessions *SessionsReport `json:"sessions,omitempty"`
+	Hold     *HoldReport     `json:"hold,omitempty"`
+	Failover *Timeline       `json:"failover,omitempty"`
 
 	firstError error
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -80,15 +79,10 @@ func TestScenarios(t *testing.T) {
 		{"depth of one", loadgen.Uncontended, steady(func(c *loadgen.Config) { c.Depth = 1 })},
 		{"one", loadgen.One, steady(func(c *loadgen.Config) { c.Clients, c.Outstanding = 1, 1 })},
 		{"sessions", loadgen.Sessions, steady(func(c *loadgen.Config) { c.Clients, c.Outstanding = 40, 1 })},
-		{"JSON", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolJSON })},
-		{"Connect", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolConnect })},
-		{"Connect over HTTP/2", loadgen.Unary, steady(func(c *loadgen.Config) { c.HTTP = 2 })},
-		{"gRPC", loadgen.Unary, steady(func(c *loadgen.Config) { c.Protocol = loadgen.ProtocolGRPC })},
 		{"hot", loadgen.Hot, testHot}, {"many hot", loadgen.ManyHot, testManyHot}, {"idle", loadgen.Sessions, testIdle},
-		{"hold", loadgen.Hold, testHold}, {"deadlock", loadgen.Deadlock, testDeadlock}, {"depth", loadgen.Depth, testDepth},
-		{"failover", loadgen.Failover, testFailover}, {"turnover", loadgen.Turnover, testTurnover},
-		{"hold, interrupted", loadgen.Hold, testInterruptedFill}, {"turnover, interrupted", loadgen.Turnover, testInterruptedFill},
-		{"transactions", loadgen.Transactions, testTransactions},
+		{"hold", loadgen.Hold, testHold},
+		{"failover", loadgen.Failover, testFailover},
+		{"hold, interrupted", loadgen.Hold, testInterruptedFill},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -186,60 +180,6 @@ func testInterruptedFill(t *testing.T, c loadgen.Config) {
 	}
 }
 
-// After each acquire, the single worker must release an older lock.
-func testTurnover(t *testing.T, c loadgen.Config) {
-	c.Clients, c.Outstanding, c.Locks = 1, 1, 5
-	next := watchAll(t, c)
-	r := runUntil(t, c, func(r *loadgen.Report) bool { return r.Checks.Grants > 0 })
-	var held []int64
-	for exchanges := int64(0); exchanges < r.Checks.Grants; {
-		switch e := next(); e.Kind {
-		case holdfast.EventGranted:
-			held = append(held, e.GrantID)
-		case holdfast.EventReleased:
-			at := slices.Index(held, e.GrantID)
-			if at < 0 || at >= c.Locks {
-				t.Fatalf("held grants are %v and %d was released, want one of the older grants", held, e.GrantID)
-			}
-			if len(held) == c.Locks+1 {
-				exchanges++
-			}
-			held = slices.Delete(held, at, at+1)
-		}
-	}
-}
-
-func testDeadlock(t *testing.T, c loadgen.Config) {
-	c.Owners, c.Shortest, c.Longest, c.Duration = 20, 2, 6, 1500*time.Millisecond
-	d := runUntil(t, c, func(r *loadgen.Report) bool { return r.Deadlock.Cycles > 0 }).Deadlock
-	if d.Cycles == 0 || d.Cycles != d.Victims || d.Resolve.Count != d.Cycles || len(d.ByLength) != 5 {
-		t.Errorf("deadlock %+v", d)
-	}
-}
-
-func testTransactions(t *testing.T, c loadgen.Config) {
-	c.Locks, c.TableRatio = 8, 0.1
-	both := func(r *loadgen.Report) bool { return r.Transactions.Done > 0 && r.Transactions.Victims > 0 }
-	if r := runUntil(t, c, both); !both(r) || r.Transactions.PerSecond == 0 {
-		t.Errorf("transactions %+v", r.Transactions)
-	}
-}
-
-func testDepth(t *testing.T, c loadgen.Config) {
-	c.Duration = 2400 * time.Millisecond
-	r := runUntil(t, c, func(r *loadgen.Report) bool {
-		return !slices.ContainsFunc(r.Levels, func(l loadgen.Level) bool { return l.Acquire.Count == 0 || l.PerSecond == 0 })
-	})
-	if len(r.Levels) != 8 {
-		t.Fatalf("levels %+v", r.Levels)
-	}
-	for i, l := range r.Levels {
-		if l.Depth != i+1 || l.Acquire.Count == 0 || l.PerSecond == 0 {
-			t.Errorf("level %+v", l)
-		}
-	}
-}
-
 func testFailover(t *testing.T, c loadgen.Config) {
 	completed := func(r *loadgen.Report) (sum uint32) {
 		for _, n := range r.Failover.Completed {
@@ -287,7 +227,7 @@ func TestFailoverRecordsGapOnRestart(t *testing.T) {
 
 func TestRunFailsIfServerIsUnreachable(t *testing.T) {
 	t.Parallel()
-	for _, s := range []loadgen.Scenario{loadgen.Uncontended, loadgen.Unary, loadgen.Hold, loadgen.Deadlock} {
+	for _, s := range []loadgen.Scenario{loadgen.Uncontended, loadgen.Hold} {
 		c := testConfig(s, "http://127.0.0.1:1")
 		c.Timeout = 50 * time.Millisecond
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // shorter than the SDK's 30s default
@@ -315,12 +255,6 @@ func TestConfigValidation(t *testing.T) {
 		{loadgen.Hot, func(c *loadgen.Config) { c.Watch = -1 }, "--connections and --watch must not be negative"},
 		{loadgen.Sessions, func(c *loadgen.Config) { c.Rate, c.Idle = 1, true }, "--rate is not supported in this scenario"},
 		{loadgen.Hold, func(c *loadgen.Config) { c.AtEnd = "x" }, `--at-end "x": must be release or abandon`},
-		{loadgen.Turnover, func(c *loadgen.Config) { c.Locks = 15 }, "--locks must be at least --clients (16)"},
-		{loadgen.Unary, func(c *loadgen.Config) { c.Protocol = "x" }, `--protocol "x": must be json, connect or grpc`},
-		{loadgen.Unary, func(c *loadgen.Config) { c.HTTP = 3 }, "--http must be 1 or 2"},
-		{loadgen.Unary, func(c *loadgen.Config) { c.Protocol, c.HTTP = "grpc", 1 }, "gRPC requires --http 2"},
-		{loadgen.Deadlock, func(c *loadgen.Config) { c.Longest = 1 },
-			"flags must satisfy 2 <= --shortest <= --longest <= --owners"},
 	} {
 		config := loadgen.Default(c.scenario)
 		if err := config.Validate(); err != nil {

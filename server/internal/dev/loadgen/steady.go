@@ -108,7 +108,7 @@ func runHot(ctx context.Context, c Config, clients *clientSet, keys *keyspace) (
 		shared[i] = keys.newChecker(keys.hotLock(i))
 	}
 	watched := shared[:min(c.Watch, c.Locks)]
-	checkers := map[string]eventChecker{}
+	checkers := map[string]*fifoChecker{}
 	for _, checker := range watched {
 		checkers[checker.name] = &fifoChecker{name: checker.name, violations: keys.violations, complete: true}
 	}

@@ -55,7 +55,7 @@ func TestWatcherDetectsMissingEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := &fifoChecker{violations: &violationLog{}, complete: true}
-		w := &watcher{checkers: map[string]eventChecker{"a": o}}
+		w := &watcher{checkers: map[string]*fifoChecker{"a": o}}
 		feedEvents(o, "g1 r1 g2 r2")
 		if !w.catchUp(2) {
 			t.Error("catchUp(2) = false after two grant events")

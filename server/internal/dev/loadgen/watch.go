@@ -14,28 +14,18 @@ const (
 	catchUpTimeout    = 5 * time.Second  // wait for trailing events and releases after the run
 )
 
-// eventChecker verifies the events of a lock and its descendants.
-type eventChecker interface {
-	// observe processes the next event.
-	observe(holdfast.LockEvent)
-	// handleGap discards the state that missed events may have invalidated.
-	handleGap()
-	// grantCount returns the number of grant events observed.
-	grantCount() int64
-}
-
 // watcher streams lock events to their checkers.
 type watcher struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
 	mu       sync.Mutex
-	checkers map[string]eventChecker // keyed by watched prefix
+	checkers map[string]*fifoChecker // keyed by lock name
 	gaps     int                     // number of times events were missed
 }
 
 // startWatcher opens one stream per checker and returns once all streams are established.
-func startWatcher(ctx context.Context, client *holdfast.Client, checkers map[string]eventChecker) (*watcher, error) {
+func startWatcher(ctx context.Context, client *holdfast.Client, checkers map[string]*fifoChecker) (*watcher, error) {
 	watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	w := &watcher{cancel: cancel, checkers: checkers}
 	established := make(chan struct{}, len(checkers))
@@ -87,7 +77,7 @@ func (w *watcher) counts() (grants int64, gaps int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, checker := range w.checkers {
-		grants += checker.grantCount()
+		grants += checker.grants
 	}
 	return grants, w.gaps
 }
