@@ -74,10 +74,13 @@ func TestScripts(t *testing.T) {
 	})
 }
 
+// ignoredAtStart is read early, because signal.Ignored is false once a command in this process has handled the signal.
+var ignoredAtStart = map[os.Signal]bool{syscall.SIGINT: signal.Ignored(syscall.SIGINT), syscall.SIGHUP: signal.Ignored(syscall.SIGHUP)}
+
 // restoreDefaultSignals keeps children from inheriting an ignored INT or HUP when the tests run in the background.
 func restoreDefaultSignals() {
-	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
-		if signal.Ignored(sig) {
+	for sig, ignored := range ignoredAtStart {
+		if ignored {
 			signal.Notify(make(chan os.Signal, 1), sig)
 		}
 	}

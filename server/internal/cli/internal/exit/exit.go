@@ -62,7 +62,7 @@ type Error struct {
 	silent  bool   // exit without printing anything
 	Detail  *holdfastv1.Error
 
-	Multiline bool   // the line breaks in message are printed instead of being escaped
+	Multiline bool   // the line breaks in Message are printed instead of being escaped
 	BlockedOn string // lock that prevented an acquire; may be empty
 }
 
