@@ -145,8 +145,7 @@ func TestPackagesImportDownwardsOnly(t *testing.T) {
 			}
 			to, known := layer(imported)
 			if !known || to < from {
-				t.Errorf("%s must not import %s: the import direction is %s", pkg, imported, "cmd -> serve -> rpc -> "+
-					"{proposer, waiters, watch} -> raftnode -> locktable")
+				t.Errorf("%s must not import %s, which is in a higher layer", pkg, imported)
 			}
 		}
 	}
