@@ -1,6 +1,7 @@
 package modelcheck
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"os"
@@ -15,9 +16,8 @@ import (
 
 var (
 	commandsFlag = flag.Int("commands", envInt("MODELCHECK_COMMANDS", 0),
-		"number of commands to compare (default: run for -budget)")
-	budgetFlag = flag.Duration("budget", 12*time.Second, "run time if -commands is not set")
-	seedFlag   = flag.Uint64("seed", uint64(envInt("MODELCHECK_SEED", 0)),
+		"number of commands to compare (default: 30000, or 5000 with -short)")
+	seedFlag = flag.Uint64("seed", uint64(envInt("MODELCHECK_SEED", 0)),
 		"first seed (default: current time)")
 	replayFlag = flag.Uint64("replay", 0, "replay only the scenario with this seed")
 	shardsFlag = flag.Int("shards", 1, "number of scenarios to run in parallel")
@@ -28,6 +28,15 @@ func envInt(name string, fallback int) int {
 		return n
 	}
 	return fallback
+}
+
+// defaultCommands is a count and not a duration, so that a busy machine checks as much as an idle one. One core
+// compares about 2,500 commands per second.
+func defaultCommands() int {
+	if testing.Short() {
+		return 5_000
+	}
+	return 30_000
 }
 
 // TestTableAndModelAgree compares the table and the model on random scenarios (sections 1 to 8 of
@@ -42,11 +51,8 @@ func TestTableAndModelAgree(t *testing.T) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
-	budget := *budgetFlag
-	if testing.Short() {
-		budget = 2 * time.Second
-	}
-	t.Logf("first seed: %d", seed)
+	commands := cmp.Or(*commandsFlag, defaultCommands())
+	t.Logf("first seed: %d; to repeat this run: -seed %[1]d -commands %d", seed, commands)
 	var next, done atomic.Uint64
 	var failed atomic.Pointer[failure]
 	var mu sync.Mutex
@@ -55,11 +61,7 @@ func TestTableAndModelAgree(t *testing.T) {
 	for range *shardsFlag {
 		wg.Go(func() {
 			cov := newCoverage()
-			for failed.Load() == nil {
-				if *commandsFlag == 0 && time.Since(start) > budget ||
-					*commandsFlag > 0 && done.Load() >= uint64(*commandsFlag) {
-					break
-				}
+			for failed.Load() == nil && done.Load() < uint64(commands) {
 				before := cov.commands
 				if f := runSeed(seed+next.Add(1)-1, cov); f != nil {
 					failed.CompareAndSwap(nil, f)
@@ -75,8 +77,8 @@ func TestTableAndModelAgree(t *testing.T) {
 	t.Logf("%d commands/s", int(float64(total.commands)/time.Since(start).Seconds()))
 	total.print(os.Stdout)
 	report(t, failed.Load())
-	if *commandsFlag >= 1_000_000 { // require each outcome once per 1,000 commands
-		for _, gap := range total.missing(*commandsFlag / 1_000) {
+	if commands >= 1_000_000 { // require each outcome once per 1,000 commands
+		for _, gap := range total.missing(commands / 1_000) {
 			t.Error(gap)
 		}
 	}

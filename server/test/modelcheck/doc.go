@@ -3,7 +3,8 @@
 // state and read views, and checks the table's invariants. It also periodically restores the table
 // from a snapshot. Scenarios are deterministic, so a seed reproduces a failure exactly.
 //
-// By default the comparison runs for 12 seconds with seeds based on the current time. Other modes:
+// By default the comparison runs 30,000 commands, with seeds that start at the current time. It logs
+// the first seed, which -seed accepts. Other modes:
 //
 //	go test -run TableAndModel -commands 10000000 -shards 2 -timeout 2h
 //	go test -run TableAndModel -replay SEED
