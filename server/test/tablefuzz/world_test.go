@@ -143,8 +143,12 @@ func (w *world) commit() []locktable.Result {
 	must("decode the entry", err)
 	batch := locktable.Batch{Index: w.table.Index() + 1, Stamp: decoded.Stamp, Version: decoded.Version, Commands: decoded.Commands}
 	w.logBatch(batch)
+	predicted := w.predict(proposals, batch)
 	effects := w.table.Apply(batch)
 	w.logEffects(&effects)
+	if predicted != nil {
+		predicted.check(&effects)
+	}
 	if len(entry.Commands) > 0 && !reflect.DeepEqual(entry.Commands, decoded.Commands) {
 		failf("the log codec or Apply changed the commands from %s to %s", describe(entry.Commands), describe(decoded.Commands))
 	}

@@ -1,0 +1,152 @@
+package tablefuzz
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// prediction is the result of Classify for a command that is about to be applied (HF-16.4).
+type prediction struct {
+	locktable.Classification
+	command  locktable.Command
+	access   *policy.Access
+	sessions []*session        // known before the command
+	claims   []locktable.Claim // of the grant that the command names
+}
+
+// predict classifies the first command of an entry. It returns nil unless a client sent that command and
+// it will meet the table's current state, with no expiry, eviction or backlog work in between.
+func (w *world) predict(proposals []proposal, batch locktable.Batch) *prediction {
+	if len(proposals) == 0 || proposals[0].call == nil || len(proposals[0].commands) == 0 ||
+		w.backlog || batch.Stamp > w.table.Time() || w.tuning.RetainedSessions < locktable.DefaultTuning.RetainedSessions {
+		return nil
+	}
+	p := &prediction{command: batch.Commands[0], sessions: w.sessions}
+	p.access = w.table.AdmissionState().Policy.For(p.command.Sender())
+	p.Classification = w.table.Classify(p.command, p.access)
+	p.claims = w.table.ClaimsOf(p.command.Subject().Session, p.command.Subject().Grant)
+	return p
+}
+
+// check compares the prediction with what the command did.
+func (p *prediction) check(effects *locktable.Effects) {
+	r := &effects.Results[0]
+	if r.Rejection == locktable.Throttled || r.Rejection == locktable.NotServed || r.Rejection == locktable.InvalidVersion {
+		return // the command was not examined
+	}
+	if want := p.classesOf(r, effects.Events); !slices.Contains(want, p.Class) {
+		failf("Classify returned class %d for %s, but the result %s needs one of %v", p.Class, describe(p.command), describe(r), want)
+	}
+	isTenant := p.Class != locktable.ClassDenied && p.Class != locktable.ClassAdmin
+	if isTenant && r.Namespace != "" && p.Namespace != r.Namespace {
+		failf("Classify charges %s to namespace %q, but the result is %s", describe(p.command), p.Namespace, describe(r))
+	}
+	if _, ok := p.command.(*locktable.Release); ok && p.Class == locktable.ClassCleanup && p.Repeats != int(r.Grant.Depth) {
+		failf("Classify allows %d further releases, but the result is %s", p.Repeats, describe(r))
+	}
+}
+
+// classesOf derives the acceptable classes from the command's result.
+func (p *prediction) classesOf(r *locktable.Result, events []locktable.Event) []locktable.Class {
+	class := p.classOf(r, events)
+	classes := []locktable.Class{class}
+	// A sender who has lost access pays for whatever has no effect.
+	acquire, isAcquire := p.command.(*locktable.Acquire)
+	lostAccess := !p.access.AllowsAny(policy.Lock, r.Namespace, "") || isAcquire && acquire.DeniedClaim(p.access, r.Namespace).Name != ""
+	if lostAccess && (class == locktable.ClassRedundant || class == locktable.ClassRetry) {
+		classes = append(classes, locktable.ClassDenied)
+	}
+	// A command that acknowledges its own ID is stale, but looks like a retry until it is applied.
+	if r.Rejection == locktable.StaleRequest && acknowledgesItself(p.command) {
+		classes = append(classes, locktable.ClassRetry)
+	}
+	// Whatever reuses the ID of a denied request is charged as a denial.
+	if r.Rejection == locktable.RequestIDReused {
+		classes = append(classes, locktable.ClassDenied)
+	}
+	// Known defect: a renewal that is denied a longer minimum hold is exempt like any other.
+	if _, ok := p.command.(*locktable.Renew); ok && r.Rejection == locktable.AccessDenied {
+		classes = append(classes, locktable.ClassRenewal)
+	}
+	// Known defect: weakening a claim for permits is rejected (HF-27.4), but is exempt like a downgrade.
+	if r.Rejection == locktable.ConvertsPermits && class == locktable.ClassRedundant {
+		classes = append(classes, locktable.ClassCleanup)
+	}
+	return classes
+}
+
+func acknowledgesItself(command locktable.Command) bool {
+	acked := reflect.ValueOf(command).Elem().FieldByName("Acked")
+	return acked.IsValid() && acked.Uint() >= command.Subject().Request
+}
+
+func (p *prediction) classOf(r *locktable.Result, events []locktable.Event) locktable.Class {
+	rejectedAs := func(reasons ...locktable.Rejection) bool { return slices.Contains(reasons, r.Rejection) }
+	switch p.command.(type) {
+	case *locktable.RecordAction:
+		return locktable.ClassAdmin
+	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken:
+		return classIf(rejectedAs(locktable.AccessDenied), locktable.ClassDenied, locktable.ClassAdmin)
+	case *locktable.RevokeGrant, *locktable.RevokeSession:
+		return classIf(r.Outcome == locktable.Done, locktable.ClassCleanup, locktable.ClassDenied)
+	case *locktable.Freeze, *locktable.Thaw, *locktable.RequestRelease, *locktable.ClearTombstone:
+		if p.access.AllowsCluster(policy.Admin) {
+			return locktable.ClassAdmin
+		}
+		return classIf(rejectedAs(locktable.AccessDenied, locktable.NotHolder, locktable.NoSuchTombstone), locktable.ClassDenied, locktable.ClassWork)
+	}
+	_, isRenew := p.command.(*locktable.Renew)
+	inEndedSession := p.command.Subject().Session != 0 && r.SessionDeadline == 0
+	switch {
+	case isRenew && (p.isRetry(r) || rejectedAs(locktable.StaleRequest)):
+		return classIf(p.claims != nil, locktable.ClassRenewal, locktable.ClassRedundant) // the request ID does not matter
+	case rejectedAs(locktable.AccessDenied, locktable.PermissionDenied, locktable.SessionNotFound):
+		return locktable.ClassDenied
+	case p.isRetry(r):
+		return classIf(inEndedSession && r.First != 0, locktable.ClassRedundant, locktable.ClassRetry)
+	case rejectedAs(locktable.SessionExpired, locktable.StaleRequest, locktable.NotHolder):
+		return locktable.ClassRedundant
+	}
+	switch c := p.command.(type) {
+	case *locktable.RenewSession, *locktable.Renew:
+		return locktable.ClassRenewal
+	case *locktable.CloseSession, *locktable.Release:
+		return locktable.ClassCleanup
+	case *locktable.Cancel:
+		endedWait := slices.ContainsFunc(events, func(e locktable.Event) bool { return e.Kind == locktable.EventOutcome && e.At == r.At })
+		return classIf(endedWait, locktable.ClassCleanup, locktable.ClassRedundant)
+	case *locktable.Convert:
+		return p.classOfConversion(c, r)
+	}
+	return locktable.ClassWork
+}
+
+func (p *prediction) classOfConversion(c *locktable.Convert, r *locktable.Result) locktable.Class {
+	i := slices.IndexFunc(p.claims, func(held locktable.Claim) bool { return held.Name == c.Name || c.Name == "" && len(p.claims) == 1 })
+	switch {
+	case i < 0:
+		return locktable.ClassRedundant
+	case !p.claims[i].Mode.Covers(c.Mode): // an upgrade is charged even if it is rejected
+		isDenied := r.Outcome == locktable.Rejected && !p.access.Allows(policy.Lock, r.Namespace, p.claims[i].Name)
+		return classIf(isDenied, locktable.ClassDenied, locktable.ClassWork)
+	case r.Outcome == locktable.Rejected || p.claims[i].Mode == c.Mode:
+		return locktable.ClassRedundant
+	}
+	return locktable.ClassCleanup
+}
+
+// isRetry reports whether the table recognized the command's request ID or nonce.
+func (p *prediction) isRetry(r *locktable.Result) bool {
+	foundByNonce := p.command.Subject().Session == 0 && slices.ContainsFunc(p.sessions, func(s *session) bool { return s.id == r.Session })
+	return foundByNonce || r.First != 0 || r.Rejection == locktable.RequestIDReused || r.Outcome == locktable.Queued && r.Arrival != r.At
+}
+
+func classIf(condition bool, then, otherwise locktable.Class) locktable.Class {
+	if condition {
+		return then
+	}
+	return otherwise
+}
