@@ -47,6 +47,13 @@ RACE_TEST    := CGO_ENABLED=1 xargs -r $(GO_TEST) -race -count=1 -timeout 30m
 race-test     = $(TEST_IMPORTS) $(1) | grep -v '^[^ ]*$(DEPLOY_PACKAGES)' | awk '!/testing\/synctest/ { print $$1 }' | $(RACE_TEST) || status=1; \
                 $(TEST_IMPORTS) $(1) | awk '/testing\/synctest/ { print $$1 }' | $(RACE_TEST) -cpu 1 || status=1
 
+# CI checks the product's packages that share state between goroutines. go-race checks all packages.
+CONCURRENT_PACKAGES := ./sdk-go/... $(patsubst %,./server/internal/%/...,serve rpc replication journal cluster security telemetry)
+
+.PHONY: go-race-concurrent
+go-race-concurrent:
+	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
+
 .PHONY: go-race
 go-race:
 	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
