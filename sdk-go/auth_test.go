@@ -67,7 +67,8 @@ func TestCredentialVectors(t *testing.T) {
 func TestEnvironmentTokenIsSentButNotRedirected(t *testing.T) {
 	requests := make(chan string, 100)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if requests <- filepath.Base(r.URL.Path) + " " + r.Header.Get("Authorization"); len(requests) == 1 {
+		requests <- filepath.Base(r.URL.Path) + " " + r.Header.Get("Authorization")
+		if len(requests) == 1 {
 			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 			return
 		}

@@ -213,7 +213,8 @@ func TestDeadlineErrorIncludesLastFailure(t *testing.T) {
 			if call.method != "GetLock" {
 				return fault{}
 			}
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{
 					Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM, Message: "there is no quorum"})}
 			}

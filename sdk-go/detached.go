@@ -71,7 +71,8 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 		if !clock.Sleep(ctx, transport.Backoff(failures)) {
 			return nil, contextError(ctx, l.label(), nil)
 		}
-		if cfg.waitLimit = time.Until(waitDeadline); cfg.hasLimit && cfg.waitLimit <= 0 {
+		cfg.waitLimit = time.Until(waitDeadline)
+		if cfg.hasLimit && cfg.waitLimit <= 0 {
 			out.kind = v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED
 			return nil, (&op{label: l.label()}).outcomeError(out)
 		}

@@ -30,7 +30,8 @@ func TestLeadCampaignsAgainAfterLoss(t *testing.T) {
 				defer cancel()
 				var tokens []int64
 				err := c.Election("scheduler").Lead(ctx, "one", func(ctx context.Context, h *Handle) error {
-					if tokens = append(tokens, h.Token()); len(tokens) == 1 {
+					tokens = append(tokens, h.Token())
+					if len(tokens) == 1 {
 						lose(f, h)
 						<-ctx.Done()
 						wantErr(t, context.Cause(ctx), ErrLost)

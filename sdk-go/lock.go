@@ -254,7 +254,8 @@ func (l *Lock) request(ctx context.Context, own *owner, cfg *acquireConfig, allo
 		case errors.As(err, &pending):
 			pending.wait(ctx, l.c.responseTimeout(ctx, cfg))
 		case errors.Is(err, errGrantExpiring):
-			if expiredRetries++; expiredRetries > 1 { // an orphan is released only while its owner is idle
+			expiredRetries++
+			if expiredRetries > 1 { // an orphan is released only while its owner is idle
 				clock.Sleep(ctx, transport.Backoff(expiredRetries-1))
 			}
 		case reasonOf(err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil:

@@ -118,12 +118,14 @@ func TestInvalidAcquireNamesTheField(t *testing.T) {
 		_, detached := c.AcquireDetached(t.Context(), c.Lock("a"), WithOwner(c.NewOwner()))
 		_, tooMany := c.Lock("a").Acquire(t.Context(), WithParents(make([]GrantRef, maxParents+1)...))
 		for err, field := range map[error]string{foreign: "owner", detached: "owner", tooMany: "parents"} {
-			if wantErr(t, err, ErrInvalidArgument); asError(err).Field != field {
+			wantErr(t, err, ErrInvalidArgument)
+			if asError(err).Field != field {
 				t.Errorf("%v: want field %s", err, field)
 			}
 		}
 		_, err := c.Lock("\xff").Acquire(t.Context())
-		if wantErr(t, err, ErrInvalidName); !strings.Contains(asError(err).Hint, "EscapeSegment") {
+		wantErr(t, err, ErrInvalidName)
+		if !strings.Contains(asError(err).Hint, "EscapeSegment") {
 			t.Errorf("%v: want a hint to EscapeSegment", err)
 		}
 	})

@@ -42,7 +42,8 @@ func TestRunRetriesAfterLosingALockOfAnotherOwnerInside(t *testing.T) {
 		attempts := 0
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
 			return c.Lock("a").Do(ctx, func(ctx context.Context, h *Handle) error {
-				if attempts++; attempts == 1 {
+				attempts++
+				if attempts == 1 {
 					f.endAsVictim(h.GrantID())
 					<-ctx.Done()
 				}

@@ -120,7 +120,8 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 						req.Cursor = e.GetCursor()
 					}
 					event := lockEventFromProto(e)
-					if source = at; moved {
+					source = at
+					if moved {
 						event.Kind, moved = EventMoved, false
 					}
 					more = yield(event, nil)

@@ -124,7 +124,8 @@ func TestUntrustedLeaderOfHomeIsIgnored(t *testing.T) {
 	withHomes(t, map[string]string{"n1": "west"}, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.leader = "http://stranger"
 		_, err := c.GetLock(t.Context(), "a")
-		if synctest.Wait(); err != nil || f.dials["stranger"] > 0 {
+		synctest.Wait()
+		if err != nil || f.dials["stranger"] > 0 {
 			t.Errorf("error %v, dials %v, want none to the leader", err, f.dials)
 		}
 	})

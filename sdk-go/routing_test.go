@@ -94,7 +94,8 @@ func TestUnreachableLeaderDoesNotDelayCalls(t *testing.T) {
 				t.Fatalf("took %v", took)
 			}
 			time.Sleep(time.Second)
-			if synctest.Wait(); c.transport.Timeouts.Level.Load() > 0 {
+			synctest.Wait()
+			if c.transport.Timeouts.Level.Load() > 0 {
 				t.Fatal("a probe raised the adaptive timeout")
 			}
 		}
@@ -119,7 +120,8 @@ func TestFailedLeaderIsProbedBeforeReuse(t *testing.T) {
 		late := 0
 		for range 60 {
 			start := time.Now()
-			if cycle(); time.Since(start) > 0 {
+			cycle()
+			if time.Since(start) > 0 {
 				late++
 			}
 			time.Sleep(time.Second)
@@ -172,7 +174,8 @@ func TestStreamFailsOverAfterRejection(t *testing.T) {
 		synctest.Wait()
 		var first string
 		f.inject(func(call fakeCall) fault {
-			if first = cmp.Or(first, call.host); call.host == first {
+			first = cmp.Or(first, call.host)
+			if call.host == first {
 				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
 			}
 			return fault{}

@@ -119,7 +119,8 @@ func TestRunRetriesWhenLossPrecedesOutcome(t *testing.T) {
 		attempts := 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			a := must[*Handle](t)(c.Lock("a").Acquire(ctx))
-			if attempts++; attempts > 1 {
+			attempts++
+			if attempts > 1 {
 				return nil
 			}
 			time.AfterFunc(time.Second, func() { f.endAsVictim(a.GrantID()) })
@@ -140,7 +141,8 @@ func TestRunDoesNotRetryUnrelatedLoss(t *testing.T) {
 		<-other.Lost()
 		attempts := 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
-			if attempts++; attempts > 1 {
+			attempts++
+			if attempts > 1 {
 				return nil
 			}
 			must[*Handle](t)(c.Lock("a").Acquire(ctx))

@@ -81,7 +81,8 @@ func TestBadRequestFailsAlone(t *testing.T) {
 		}
 		wantErr(t, errs[13], ErrInvalidName)
 		var e *Error
-		if errors.As(errs[13], &e); e.Field != "name" {
+		errors.As(errs[13], &e)
+		if e.Field != "name" {
 			t.Errorf("field %q", e.Field)
 		}
 	})

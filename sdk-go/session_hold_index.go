@@ -44,7 +44,8 @@ func (idx *holdIndex) remove(h *hold) {
 		idx.unindexed = slices.Delete(idx.unindexed, i, i+1)
 	}
 	for _, c := range h.indexed {
-		if delete(idx.byName[c.Name], h); len(idx.byName[c.Name]) == 0 {
+		delete(idx.byName[c.Name], h)
+		if len(idx.byName[c.Name]) == 0 {
 			delete(idx.byName, c.Name)
 		}
 	}

@@ -27,7 +27,8 @@ func TestOpIsReusableOnlyWhenUnreferenced(t *testing.T) {
 			{"abandoned", op{abandoned: true}, nil, false},
 			{"stale", op{waiting: true}, &Error{Reason: ReasonStaleRequest}, false},
 		} {
-			if s.finishLocked(&x.op, x.err); x.op.reusable != x.free {
+			s.finishLocked(&x.op, x.err)
+			if x.op.reusable != x.free {
 				t.Errorf("%s: reusable = %v", x.name, x.op.reusable)
 			}
 		}

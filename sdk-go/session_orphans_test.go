@@ -93,7 +93,8 @@ func TestExpiringOrphanDoesNotLivelockAcquire(t *testing.T) {
 		defer cancel()
 		calls := f.count("Execute")
 		_, err := c.Lock("a").Acquire(ctx, WithOwner(b.Owner()))
-		if calls = f.count("Execute") - calls; err != nil || calls > 100 {
+		calls = f.count("Execute") - calls
+		if err != nil || calls > 100 {
 			t.Errorf("after %d calls: %v", calls, err)
 		}
 	})
@@ -184,7 +185,8 @@ func TestLateGrantOfStaleRequestIsReleased(t *testing.T) {
 			if entered && (f.held() != 2 || h.Check() != nil) {
 				t.Error("the re-entered grant was released")
 			}
-			if _ = h.Release(t.Context()); f.held() != 1 {
+			_ = h.Release(t.Context())
+			if f.held() != 1 {
 				t.Error("the grant was leaked")
 			}
 		})

@@ -38,7 +38,8 @@ func (s *session) opFailedLocked(o *op, err *Error) {
 	case s.throttled[o.id] == o && !o.mayBeApplied() && !o.abandoned:
 		s.renumberLocked(o)
 	default:
-		if o.staleCount++; !s.expectsEventLocked(o) {
+		o.staleCount++
+		if !s.expectsEventLocked(o) {
 			s.finishLocked(o, err)
 		}
 	}
@@ -129,7 +130,8 @@ func (s *session) retryLaterLocked(ops []*op, err error) {
 	for _, o := range ops {
 		o.lastErr = err
 		o.rejections++
-		if o.parked = o.acquires() && !o.mayBeApplied(); o.parked && o.abandoned {
+		o.parked = o.acquires() && !o.mayBeApplied()
+		if o.parked && o.abandoned {
 			s.finishLocked(o, err)
 		}
 	}
@@ -137,7 +139,8 @@ func (s *session) retryLaterLocked(ops []*op, err error) {
 		s.lock()
 		defer s.unlock()
 		for _, o := range ops {
-			if o.parked = false; !o.obsolete() {
+			o.parked = false
+			if !o.obsolete() {
 				s.enqueueLocked(o)
 			}
 		}

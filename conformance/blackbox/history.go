@@ -228,7 +228,8 @@ func (b *builder) addAcquire(r request, responses []check.Attempt) error {
 func (b *builder) addAwait(lock string, r request, in Input, response check.Attempt) error {
 	from := r.attempts[0].Call
 	if response.Result.Outcome == "WAIT_LIMIT_REACHED" {
-		if from = b.earliestTimeout(r); response.Return < from {
+		from = b.earliestTimeout(r)
+		if response.Return < from {
 			return fmt.Errorf("request %s should have waited until %v but timed out at %v", r.key, from, response.Return)
 		}
 	}

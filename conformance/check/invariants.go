@@ -54,13 +54,15 @@ func (c *permitChecker) observe(e model.Event) error {
 	for _, claim := range c.grants[g.ID] {
 		c.held[[2]string{e.Namespace, claim.Name}] -= claim.Take
 	}
-	if delete(c.grants, g.ID); e.Kind == "grant ended" {
+	delete(c.grants, g.ID)
+	if e.Kind == "grant ended" {
 		return nil
 	}
 	c.grants[g.ID] = g.Claims
 	for _, claim := range g.Claims {
 		key := [2]string{e.Namespace, claim.Name}
-		if c.held[key] += claim.Take; claim.Take > 0 && c.held[key] > claim.Permits {
+		c.held[key] += claim.Take
+		if claim.Take > 0 && c.held[key] > claim.Permits {
 			return fmt.Errorf("with grant %d, %d of the %d permits of %s are held", g.ID, c.held[key], claim.Permits, claim.Name)
 		}
 	}

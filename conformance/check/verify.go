@@ -308,7 +308,8 @@ func (v *verifier) checkOutcomeEvents() error {
 	for _, h := range v.history.OutcomeEvents {
 		v.summary.OutcomeEvents++
 		want, ok := v.outcomes[[2]uint64{h.Session, h.Request}]
-		if want = wireFields("Acquire", want); !ok || !reflect.DeepEqual(h.Result, want) {
+		want = wireFields("Acquire", want)
+		if !ok || !reflect.DeepEqual(h.Result, want) {
 			return fmt.Errorf("%s: outcome event differs for request %d of session %d (-client +model):\n%s", h.Client,
 				h.Request, h.Session, diffFields(h.Result, want))
 		}

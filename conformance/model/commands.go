@@ -325,7 +325,8 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 		}
 		g.renewWith(t.T, c)
 	default:
-		if g.Depth--; g.Depth == 0 && c.WaiveMinHold {
+		g.Depth--
+		if g.Depth == 0 && c.WaiveMinHold {
 			g.TakenUntil = 0
 		}
 	}

@@ -61,7 +61,8 @@ func pruneAcyclic(edges []edge) []edge {
 	for i := 0; i < len(sinks); i++ {
 		removed[sinks[i]] = true
 		for _, from := range predecessors[sinks[i]] {
-			if outDegree[from]--; outDegree[from] == 0 {
+			outDegree[from]--
+			if outDegree[from] == 0 {
 				sinks = append(sinks, from)
 			}
 		}

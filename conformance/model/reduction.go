@@ -54,7 +54,8 @@ func (x reduction) stuck() []*Request {
 		if next == nil {
 			return unfinished
 		}
-		if waiting = drop(waiting, next); !hasOwner(waiting, next.Owner) {
+		waiting = drop(waiting, next)
+		if !hasOwner(waiting, next.Owner) {
 			unfinished = without(unfinished, func(r *Request) bool { return r.Owner == next.Owner })
 		}
 	}

@@ -73,7 +73,8 @@ func (t *Table) permitBlockers(r *Request, index int) (all []blockerInfo) {
 			continue
 		}
 		add := func(b Blocker, namespace string, claims []Claim) {
-			if b.Name, b.Mode, b.Take = c.Name, IX, claimOn(claims, c.Name).Take; b.Take > 0 && namespace == r.Session.Namespace {
+			b.Name, b.Mode, b.Take = c.Name, IX, claimOn(claims, c.Name).Take
+			if b.Take > 0 && namespace == r.Session.Namespace {
 				all = append(all, blockerInfo{Blocker: b, permits: true})
 			}
 		}

@@ -83,7 +83,8 @@ func LoadTLSFiles(caFile, certFile, keyFile string) (*TLSFiles, error) {
 	files, err := watchFiles([]string{caFile, certFile, cmp.Or(keyFile, certFile)}, func(pem [][]byte) (*tls.Config, error) {
 		config := &tls.Config{}
 		if caFile != "" {
-			if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem[0]) {
+			config.RootCAs = x509.NewCertPool()
+			if !config.RootCAs.AppendCertsFromPEM(pem[0]) {
 				return nil, fmt.Errorf("%s contains no PEM-encoded certificate", caFile)
 			}
 		}

@@ -95,7 +95,8 @@ func TestLocks(t *testing.T) {
 		_, err := other.Lock("try").Acquire(testContext(t), holdfast.WithWaitLimit(300*time.Millisecond))
 		wantErr(t, err, holdfast.ErrWaitLimit)
 		var e *holdfast.Error
-		if errors.As(err, &e); len(e.Blockers) != 1 || e.Blockers[0].GrantID != h.GrantID() {
+		errors.As(err, &e)
+		if len(e.Blockers) != 1 || e.Blockers[0].GrantID != h.GrantID() {
 			t.Errorf("blockers: %+v", e.Blockers)
 		}
 		if took := time.Since(start); took < 300*time.Millisecond {

@@ -168,7 +168,8 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 		rival, attempts := make(chan error, 1), 0
 		right := acquire(t, c.Lock("right"))
 		wantErr(t, nest(c.Run, withDo(c.Lock("left")))(testContext(t), func(ctx context.Context) error {
-			if attempts++; attempts == 1 {
+			attempts++
+			if attempts == 1 {
 				go func() {
 					defer right.Release(t.Context())
 					rival <- withDo(c.Lock("left"))(right.Context(), func(context.Context) error { return nil })
@@ -239,7 +240,8 @@ func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
 			wantErr(t, c.Run(testContext(t), func(ctx context.Context) error {
 				runOwner = c.RunOwner(ctx)
 				return steps[0](ctx, func(ctx context.Context) error {
-					if attempts++; attempts == 1 {
+					attempts++
+					if attempts == 1 {
 						go func() { done <- errors.Join(withDo(a)(rival.Context(), noop), rival.Release(t.Context())) }()
 						waitFor(t, func() bool { return waiters(t, c, "a") == 1 })
 					}

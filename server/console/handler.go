@@ -70,7 +70,8 @@ func newHandler(files fs.FS, connectOrigins []string) *handler {
 			"script-src 'self'; img-src 'self' data:; font-src 'self'; " +
 			strings.Join(append([]string{"connect-src 'self'"}, connectOrigins...), " ") + "; style-src 'self'",
 	}
-	if h.index, _ = fs.ReadFile(files, appDir+"index.html"); len(h.index) == 0 {
+	h.index, _ = fs.ReadFile(files, appDir+"index.html")
+	if len(h.index) == 0 {
 		h.index, _ = embedded.ReadFile("dist/placeholder.html")
 	}
 	_ = fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {

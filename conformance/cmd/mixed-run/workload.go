@@ -56,7 +56,8 @@ type resource struct {
 func (r *resource) enter(n int, token int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.inUse += n; r.inUse > r.capacity {
+	r.inUse += n
+	if r.inUse > r.capacity {
 		return fmt.Errorf("%s: %d in use, but the limit is %d", r.name, r.inUse, r.capacity)
 	}
 	if r.tokens[token] {

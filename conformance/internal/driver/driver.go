@@ -71,7 +71,8 @@ func Start(ctx context.Context, name string, argv []string) (*Driver, error) {
 		p.Kill()
 		return nil, fmt.Errorf("driver %s did not respond to Hello: %w\n%s", name, err, p.LogTail())
 	}
-	if d.Info = r.GetDriver(); len(d.Info.GetFlavors()) == 0 {
+	d.Info = r.GetDriver()
+	if len(d.Info.GetFlavors()) == 0 {
 		p.Kill()
 		return nil, fmt.Errorf("driver %s declared no flavors in its response to Hello", name)
 	}

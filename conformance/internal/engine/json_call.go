@@ -31,7 +31,8 @@ func (ex *execution) callServer(s *scenario.Step) error {
 	}
 	node := ex.env.Servers.Nodes[0]
 	if name := s.Opt("node"); name != "" {
-		if node = ex.env.Servers.Node(name); node == nil {
+		node = ex.env.Servers.Node(name)
+		if node == nil {
 			return fmt.Errorf("unknown node %s", name)
 		}
 	}

@@ -62,7 +62,8 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 			r.Action, r.Delay = name, scenario.Duration(text)
 		}
 	}
-	if r.Reason = s.Opt("error"); r.Reason != "" {
+	r.Reason = s.Opt("error")
+	if r.Reason != "" {
 		r.Action = "error"
 		if !proxy.CanInject(r.Reason) {
 			return fmt.Errorf("error reason %s cannot be injected", r.Reason)
@@ -117,7 +118,8 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 			}
 		}
 		if matched {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				first = c.At
 			}
 			if c.Done {

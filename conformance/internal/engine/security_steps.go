@@ -74,7 +74,8 @@ func (id *identity) close() {
 
 // configure adds the credentials that an open step selects.
 func (id *identity) configure(o *pb.Open, s *scenario.Step) error {
-	if id.direct = s.Opt("direct") != "" || s.Opt("auth") == "cert"; id.direct {
+	id.direct = s.Opt("direct") != "" || s.Opt("auth") == "cert"
+	if id.direct {
 		o.Endpoints, o.CaFile = nil, id.path(caFile)
 		for _, n := range id.cluster.Nodes {
 			o.Endpoints = append(o.Endpoints, n.URL)
@@ -239,7 +240,8 @@ func (id *identity) allow(ctx context.Context, namespace string, prefixes []stri
 	for _, prefix := range prefixes {
 		role.Rules = append(role.Rules, &v1.Rule{Actions: []string{"lock"}, Namespace: namespace, Prefix: strings.TrimSuffix(prefix, "*")})
 	}
-	if id.policy.Roles = nil; len(prefixes) > 0 {
+	id.policy.Roles = nil
+	if len(prefixes) > 0 {
 		id.policy.Roles = []*v1.Role{role}
 	}
 	return id.applyPolicy(ctx)

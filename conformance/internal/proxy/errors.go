@@ -93,7 +93,8 @@ func (ep *endpoint) failOperations(w http.ResponseWriter, r *http.Request, raw [
 				rest.Operations = append(rest.Operations, req.GetOperations()[i])
 			}
 		}
-		if resp = new(v1.ExecuteResponse); len(rest.GetOperations()) > 0 {
+		resp = new(v1.ExecuteResponse)
+		if len(rest.GetOperations()) > 0 {
 			if resp, err = backend.Execute(ctx, rest); err != nil {
 				return nil, err
 			}

@@ -115,7 +115,8 @@ func (l *Link) begin(c *Call) *Rule {
 			continue
 		}
 		if r.Times > 0 {
-			if r.Times--; r.Times == 0 {
+			r.Times--
+			if r.Times == 0 {
 				r.Times = -1 // used up
 			}
 		}

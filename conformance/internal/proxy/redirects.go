@@ -62,7 +62,8 @@ func (l *Link) rewriteRedirect(response *http.Response, body []byte) (_ []byte, 
 	if encoded == "" {
 		return body, false
 	}
-	if body = slices.Concat(body[:at[2]], []byte(encoded), body[at[3]:]); body[0] != '{' {
+	body = slices.Concat(body[:at[2]], []byte(encoded), body[at[3]:])
+	if body[0] != '{' {
 		binary.BigEndian.PutUint32(body[1:], uint32(len(body)-5)) // the length of the frame
 	}
 	return body, true
@@ -80,7 +81,8 @@ func (l *Link) rewriteEncoded(encoded string) string {
 		}
 		value, _ := protowire.ConsumeBytes(rest[1:])
 		if detail := (&anypb.Any{}); number == 3 && proto.Unmarshal(value, detail) == nil {
-			if detail.Value = l.rewriteError(detail.GetValue()); detail.Value != nil {
+			detail.Value = l.rewriteError(detail.GetValue())
+			if detail.Value != nil {
 				value, _ = proto.Marshal(detail) // it was just decoded
 				rewritten = protowire.AppendBytes(raw[:len(raw)-len(rest)+1], value)
 			}

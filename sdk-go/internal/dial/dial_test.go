@@ -41,7 +41,8 @@ func TestEveryAddressIsTried(t *testing.T) {
 				t.Fatalf("took %v, tried %v, got %v", took, tried, err)
 			}
 			triedFirst[tried[0]] = true
-			if slices.Sort(tried[:3]); !slices.Equal(tried, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "[::1]:1"}) {
+			slices.Sort(tried[:3])
+			if !slices.Equal(tried, []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "[::1]:1"}) {
 				t.Fatalf("tried %v", tried)
 			}
 		}

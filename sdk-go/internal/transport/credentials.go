@@ -67,7 +67,8 @@ func (t *Transport) credential(ctx context.Context, opts CallOptions, rejected *
 	if rejected != nil && t.cfg.TLSFiles != nil {
 		t.cfg.TLSFiles.Reload()
 	}
-	if c.tls = t.tlsConfig(); t.cfg.Token == nil {
+	c.tls = t.tlsConfig()
+	if t.cfg.Token == nil {
 		return c, nil
 	}
 	if credentials.MayBlock(t.cfg.Token) && t.cfg.Generic == nil {

@@ -26,7 +26,8 @@ func TestPoolResetsBackOff(t *testing.T) {
 	failFor := func(start, duration time.Duration) (resets []float64) {
 		for elapsed := time.Duration(0); elapsed < duration; elapsed += 100 * time.Millisecond {
 			before := ep.services(DataPool)
-			if ep.recordFailure(start+elapsed, DataPool); ep.services(DataPool) != before {
+			ep.recordFailure(start+elapsed, DataPool)
+			if ep.services(DataPool) != before {
 				resets = append(resets, elapsed.Seconds())
 			}
 		}
@@ -47,7 +48,8 @@ func TestOtherPoolsDoNotExtendResetInterval(t *testing.T) {
 		ep.recordFailure(time.Hour, kind)
 	}
 	before := ep.services(ControlPool)
-	if ep.recordFailure(time.Hour+minResetInterval, ControlPool); ep.services(ControlPool) == before {
+	ep.recordFailure(time.Hour+minResetInterval, ControlPool)
+	if ep.services(ControlPool) == before {
 		t.Error("control pool was not reset after its own interval")
 	}
 }

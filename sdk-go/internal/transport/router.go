@@ -108,7 +108,8 @@ func (r *Router) resolveLocked(from *Transport, home *v1.NamespaceHome) (*Transp
 	cfg.Endpoints, cfg.permit = nil, func(baseURL string) error { return policy.Check(baseURL, fromTLS) }
 	refusal := errors.New("its endpoints are unknown")
 	for _, endpoint := range home.GetEndpoints() {
-		if refusal = cfg.permit(endpoint); refusal == nil {
+		refusal = cfg.permit(endpoint)
+		if refusal == nil {
 			cfg.Endpoints = append(cfg.Endpoints, endpoint)
 		}
 	}

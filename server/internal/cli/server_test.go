@@ -57,7 +57,8 @@ func TestServerReservesFileDescriptors(t *testing.T) {
 	}
 	eventually := func(what string, done func() bool) {
 		for start := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
-			if closeAll(); time.Since(start) > testTimeout {
+			closeAll()
+			if time.Since(start) > testTimeout {
 				t.Fatal("timed out waiting until ", what)
 			}
 		}

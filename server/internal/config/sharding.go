@@ -119,7 +119,8 @@ func (s Sharding) TLSConfig() (*tls.Config, error) {
 		if err != nil {
 			return nil, Errorf(shardingHint, "--sharding-ca-file: %v", err)
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(data) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(data) {
 			return nil, Errorf(shardingHint, "--sharding-ca-file %s: the file has no PEM certificate", s.CAFile)
 		}
 	}

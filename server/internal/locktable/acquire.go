@@ -93,7 +93,8 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 	ns := s.ns
 	named := sortClaims(c.Claims)
 	if hasPermits(named) {
-		if named = t.resolvePermits(ns, named); named == nil {
+		named = t.resolvePermits(ns, named)
+		if named == nil {
 			t.recordResult(s, &c.Caller, digest, dedupWaitable)
 			return
 		}

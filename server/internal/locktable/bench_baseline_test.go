@@ -131,7 +131,8 @@ func BenchmarkBaseline(b *testing.B) {
 				session := round % 1000
 				for i, name := range &names[round%batchSets] {
 					request++
-					if refs[i] = m.acquire(session, request, name); refs[i] == 0 {
+					refs[i] = m.acquire(session, request, name)
+					if refs[i] == 0 {
 						b.Fatalf("%s is already held", name)
 					}
 				}

@@ -156,7 +156,8 @@ func (c *clientLoad) batch(b *testing.B) {
 		if r.Outcome != want {
 			b.Fatalf("worker %d: unexpected result %v", workers[i], r)
 		}
-		if c.held[workers[i]] = r.Grant.ID; want == Done {
+		c.held[workers[i]] = r.Grant.ID
+		if want == Done {
 			c.held[workers[i]] = 0
 		}
 	}
@@ -285,7 +286,8 @@ func (q *queueLoad) handOff(b *testing.B) {
 		commands = append(commands, &Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.newAcquire(e.Session, e.Claims[0].Name))
 	}
 	q.holders = q.holders[batchCommands:]
-	if q.collectGrants(q.apply(commands)); len(q.holders) != held {
+	q.collectGrants(q.apply(commands))
+	if len(q.holders) != held {
 		b.Fatalf("%d of %d locks are held", len(q.holders), held)
 	}
 }

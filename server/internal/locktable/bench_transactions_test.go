@@ -103,7 +103,8 @@ func (ts *transactions) next(number int) Command {
 	}
 	acquire := ts.acquireIn(t.wanted[0].Mode, session, strconv.Itoa(number), t.wanted[0].Name)
 	acquire.Priority = ts.rng.Int32N(ts.priorities + 1)
-	if t.wanted = t.wanted[1:]; len(t.held) == 0 && ts.combined > 0 && ts.rng.Float64() < ts.combined {
+	t.wanted = t.wanted[1:]
+	if len(t.held) == 0 && ts.combined > 0 && ts.rng.Float64() < ts.combined {
 		all := sortClaims(append(acquire.Claims, t.wanted...))
 		acquire.Claims, t.wanted = slices.CompactFunc(all, func(c, d Claim) bool { return c.Name == d.Name }), nil
 	}

@@ -129,13 +129,16 @@ func (qe *queueEntry) eachBlockingHold(remaining int32) iter.Seq[*hold] {
 				front, back = earliest, 0
 			}
 			h := t.holds.At(front)
-			if front = h.links.Next; blocks(h) {
-				if remaining--; !yield(h) {
+			front = h.links.Next
+			if blocks(h) {
+				remaining--
+				if !yield(h) {
 					return
 				}
 			}
 			if back != 0 && behind < remaining {
-				if h = t.holds.At(back); blocks(h) {
+				h = t.holds.At(back)
+				if blocks(h) {
 					behind, earliest = behind+1, back
 				}
 				back = h.links.Prev

@@ -50,7 +50,8 @@ func (l *lock) blockingGrant(r *request, mode Mode) *grant {
 		if g := t.grantOf(h); !compatible[mode][h.mode] && !r.isRelatedTo(g) {
 			return g
 		}
-		if n = h.links.Next; n != 0 && seen == maxBlockingScan {
+		n = h.links.Next
+		if n != 0 && seen == maxBlockingScan {
 			n = l.holds.Last
 		}
 	}
@@ -144,7 +145,8 @@ func (l *lock) waitingFor(g *grant, held Mode) (requests int, total Millis) {
 			if qe.satisfied {
 				continue
 			}
-			if rest--; qe.request.isRelatedTo(g) {
+			rest--
+			if qe.request.isRelatedTo(g) {
 				continue
 			}
 			last = qe.request.timeBlockedBy(g)

@@ -46,7 +46,8 @@ func TestOneRequestCausesManyVictims(t *testing.T) {
 			if e.Outcome != DeadlockVictim {
 				continue
 			}
-			if victims = append(victims, e.Owner); e.Cycle[0].Owner != min(e.Owner, table.Owner) {
+			victims = append(victims, e.Owner)
+			if e.Cycle[0].Owner != min(e.Owner, table.Owner) {
 				t.Errorf("cycle does not start at its smallest owner: %v", e.Cycle)
 			}
 		}

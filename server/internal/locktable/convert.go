@@ -180,7 +180,8 @@ func (t *Table) setClaim(g *grant, to Claim) {
 			continue
 		}
 		mode := path[0].Mode
-		if path = path[1:]; len(path) == 0 {
+		path = path[1:]
+		if len(path) == 0 {
 			h.named = to.Mode
 			if l := t.lockOf(h); l.semaphore != nil { // the hold may remain for a descendant
 				l.semaphore.removeHolder(g)

@@ -20,7 +20,8 @@ func (ns *namespace) mayHavePermitDeadlock() bool {
 		if len(o.requests) == 0 || len(o.requests) == 1 && !o.mayBeWaitedFor() {
 			continue
 		}
-		if searches++; searches > maxPermitSearches || o.mayBeOnPermitCycle() {
+		searches++
+		if searches > maxPermitSearches || o.mayBeOnPermitCycle() {
 			return true
 		}
 	}

@@ -72,7 +72,8 @@ func (s schedules) mayGrant(r observedRequest, held uint) bool {
 				if has.Name != want.Name {
 					continue
 				}
-				if taken += has.Take; want.Take > 0 && taken > want.Permits ||
+				taken += has.Take
+				if want.Take > 0 && taken > want.Permits ||
 					!has.Mode.Compatible(want.Mode) && holder.Owner != r.Owner && !r.isNestedIn(holder) {
 					return false
 				}
@@ -146,7 +147,8 @@ func (o *permitOracle) run(c Command) int {
 			o.fail(fmt.Sprintf("request %d is a needless victim", victim))
 		}
 	}
-	if o.victims += len(states); len(states) > 1 {
+	o.victims += len(states)
+	if len(states) > 1 {
 		o.multiple++
 	}
 	return len(victims)
@@ -187,7 +189,8 @@ func TestPermitDeadlocksExhaustive(t *testing.T) {
 			o.acquire(&c)
 		}
 		o.drain(scenarios)
-		if scenarios++; len(sequence) == 5 {
+		scenarios++
+		if len(sequence) == 5 {
 			return
 		}
 		for owner := range min(owners+1, 3) { // owners are interchangeable
@@ -197,7 +200,8 @@ func TestPermitDeadlocksExhaustive(t *testing.T) {
 		}
 	}
 	extend(nil, 0)
-	if t.Logf("%d scenarios, %d victims", scenarios, o.victims); o.victims == 0 {
+	t.Logf("%d scenarios, %d victims", scenarios, o.victims)
+	if o.victims == 0 {
 		t.Error("no scenario had a victim")
 	}
 }
@@ -220,13 +224,15 @@ func TestPermitDeadlocksRandom(t *testing.T) {
 				c.Owner = fmt.Sprint("task", step)
 				c.Parents = append(slices.Clone(o.requests[i].Parents), GrantRef{Grant: o.requests[i].grant})
 			}
-			if o.acquire(c); rng.IntN(8) == 0 {
+			o.acquire(c)
+			if rng.IntN(8) == 0 {
 				o.release(rng.IntN(16))
 			}
 		}
 		o.drain(rng.IntN(16))
 	}
-	if t.Logf("%d victims; %d commands had several", o.victims, o.multiple); o.multiple == 0 {
+	t.Logf("%d victims; %d commands had several", o.victims, o.multiple)
+	if o.multiple == 0 {
 		t.Error("no command had several victims")
 	}
 }

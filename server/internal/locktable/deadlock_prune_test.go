@@ -111,7 +111,8 @@ func TestReorderVisitsEachWaiterOnce(t *testing.T) {
 	}
 	counted := &countingGraph{Graph: f.search.Graph}
 	f.search.Graph = counted
-	if f.mustApply(t, all(S, "active"), Granted); counted.n > 10_000 {
+	f.mustApply(t, all(S, "active"), Granted)
+	if counted.n > 10_000 {
 		t.Errorf("got %d owner visits, want at most 10,000", counted.n)
 	}
 }

@@ -254,7 +254,8 @@ func (x *reduction) turnOf(qe *queueEntry, turns map[*queueEntry]*milestone) *mi
 		x.meter.visit(lookupSteps)
 		switch w := other.request.owner; {
 		case other.conflicts(qe):
-			if turn.requires(x.parties[w].finished); other.mode.Covers(qe.mode) {
+			turn.requires(x.parties[w].finished)
+			if other.mode.Covers(qe.mode) {
 				return turn
 			}
 		case !other.satisfied && other.mode == qe.mode && (w == o || len(w.requests) == 1 && len(o.requests) == 1):
@@ -342,10 +343,12 @@ func (x *reduction) run() []*request {
 	for len(x.agenda) > 0 {
 		m := x.agenda[len(x.agenda)-1]
 		x.agenda = x.agenda[:len(x.agenda)-1]
-		if m.missing--; m.missing > 0 {
+		m.missing--
+		if m.missing > 0 {
 			continue
 		}
-		if x.agenda = append(x.agenda, m.dependents...); m.action != nil {
+		x.agenda = append(x.agenda, m.dependents...)
+		if m.action != nil {
 			m.action()
 		}
 	}

@@ -52,7 +52,8 @@ func softEdges(cycle []*owner) (edges []softEdge) {
 		w.ns.t.meter.visit(len(w.entries) + entrySteps*len(ahead))
 		slices.SortFunc(ahead, byLabel)
 		for _, r := range slices.Compact(ahead) {
-			if edges = append(edges, softEdge{w.request, r}); len(edges) == maxReorderAttempts {
+			edges = append(edges, softEdge{w.request, r})
+			if len(edges) == maxReorderAttempts {
 				return edges
 			}
 		}

@@ -70,7 +70,8 @@ func (t *Table) checkPrevention(spec *grantSpec, wait Millis) bool {
 		spec.Declaration = nil
 		return true
 	}
-	if spec.Declaration = t.resolveDeclaration(spec); spec.Declaration == nil {
+	spec.Declaration = t.resolveDeclaration(spec)
+	if spec.Declaration == nil {
 		return false
 	}
 	return t.checkDeclared(spec.owner.session, spec.Declaration, spec.expanded)
@@ -81,7 +82,8 @@ func (t *Table) checkUpgradePrevention(r *request, wait Millis) bool {
 	if wait > 0 && !t.checkRanks(r.owner, r.parents, r.named) {
 		return false
 	}
-	if r.Declaration = r.grant.Declaration; r.Declaration == nil {
+	r.Declaration = r.grant.Declaration
+	if r.Declaration == nil {
 		return true
 	}
 	return t.checkDeclared(r.session, r.Declaration, expandClaims(nil, r.named))
@@ -123,7 +125,8 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 	claims = cloneClaims(claims)
 	for i := range claims {
 		if c := &claims[i]; c.Take > 0 && c.Permits == 0 {
-			if c.Permits = t.admission.Policy.Lock(s.namespace, c.Name).Permits; c.Take > c.Permits {
+			c.Permits = t.admission.Policy.Lock(s.namespace, c.Name).Permits
+			if c.Take > c.Permits {
 				t.rejectBecause(DeclarationViolated, newCause(DeclaresTooMany, c.Name, int64(c.Take), int64(c.Permits)))
 				return nil
 			}

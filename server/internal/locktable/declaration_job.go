@@ -107,7 +107,8 @@ func (ds *declarations) removeIfIdle(j *job) {
 		return
 	}
 	for _, n := range j.needs {
-		if delete(n.resource.needs, j); len(n.resource.needs) == 0 {
+		delete(n.resource.needs, j)
+		if len(n.resource.needs) == 0 {
 			delete(ds.resources, n.Name)
 		}
 	}
@@ -192,7 +193,8 @@ func (ds *declarations) deferredIndex(arrival Index) int {
 func (j *job) update(o *owner, grants, requests int) {
 	ds := &o.session.ns.declarations
 	m := ds.owners[o]
-	if m = (membership{j, m.grants + grants, m.requests + requests}); m.grants+m.requests > 0 {
+	m = (membership{j, m.grants + grants, m.requests + requests})
+	if m.grants+m.requests > 0 {
 		ds.owners[o] = m
 	} else {
 		delete(ds.owners, o)

@@ -29,7 +29,8 @@ func dine(t *testing.T, rng *rand.Rand, diners []*diner, nested bool) (victims i
 				commands = append(commands, d.next(SessionID(i+1), nested)...)
 			}
 		}
-		if idle++; commands != nil {
+		idle++
+		if commands != nil {
 			idle = 0
 		} else if idle > len(diners) {
 			t.Fatalf("undetected deadlock:\n%s", f.Dump())
@@ -43,7 +44,8 @@ func dine(t *testing.T, rng *rand.Rand, diners []*diner, nested bool) (victims i
 				continue
 			}
 			d := diners[e.Session-1]
-			if d.waiting, d.aborted = false, e.Outcome == DeadlockVictim; d.aborted {
+			d.waiting, d.aborted = false, e.Outcome == DeadlockVictim
+			if d.aborted {
 				victims++
 			} else {
 				d.held = append(d.held, GrantRef{Grant: e.Grant.ID})
@@ -60,7 +62,8 @@ func dine(t *testing.T, rng *rand.Rand, diners []*diner, nested bool) (victims i
 func (d *diner) next(s SessionID, nested bool) (commands []Command) {
 	if n := len(d.held); n < len(d.steps) && !d.aborted {
 		a := &Acquire{Caller: Caller{Session: s}, Claims: d.steps[n : n+1], WaitLimit: day}
-		if a.Declaration, d.waiting = d.declaration, true; nested {
+		a.Declaration, d.waiting = d.declaration, true
+		if nested {
 			a.Owner, a.Parents = fmt.Sprint(n), d.held
 		}
 		return []Command{a}
@@ -83,13 +86,15 @@ func TestDiningPhilosophers(t *testing.T) {
 			diners := make([]*diner, 2+seed%5)
 			for i := range diners {
 				forks := []Claim{{Name: fmt.Sprint("forks/", i), Mode: X}, {Name: fmt.Sprint("forks/", (i+1)%len(diners)), Mode: X}}
-				if diners[i] = (&diner{steps: forks}); declared {
+				diners[i] = (&diner{steps: forks})
+				if declared {
 					diners[i].declaration = &Declaration{ID: fmt.Sprint(i), Claims: forks}
 				}
 			}
 			victims += dine(t, rand.New(rand.NewPCG(uint64(seed), 1)), diners, seed%2 == 0)
 		}
-		if t.Logf("declared=%v: %d victims", declared, victims); (victims == 0) != declared {
+		t.Logf("declared=%v: %d victims", declared, victims)
+		if (victims == 0) != declared {
 			t.Error("want victims only without declarations")
 		}
 	}
@@ -150,7 +155,8 @@ func isLegal(diners []*diner, progress [4]int) bool {
 			own = append(own, expandClaims(nil, []Claim{step})...)
 		}
 		for _, c := range own {
-			if taken[c.Name] += c.Take; taken[c.Name] > c.Permits ||
+			taken[c.Name] += c.Take
+			if taken[c.Name] > c.Permits ||
 				slices.ContainsFunc(others, func(o Claim) bool { return o.Name == c.Name && !o.Mode.Compatible(c.Mode) }) {
 				return false
 			}
@@ -168,7 +174,8 @@ func canAllFinish(diners []*diner, progress [4]int, visited map[[4]int]bool) boo
 	visited[progress] = true
 	for i, d := range diners {
 		next := progress
-		if next[i]++; next[i] > len(d.steps) {
+		next[i]++
+		if next[i] > len(d.steps) {
 			next[i] = -1
 		}
 		if progress[i] >= 0 && canAllFinish(diners, next, visited) {
@@ -207,7 +214,8 @@ func TestSafetyMatchesBruteForce(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%+v", seen); min(seen[kind{free: true}], seen[kind{permits: true, free: true}]) < 100 {
+	t.Logf("%+v", seen)
+	if min(seen[kind{free: true}], seen[kind{permits: true, free: true}]) < 100 {
 		t.Error("want at least 100 requests for locks, and for permits, that are free but unsafe")
 	}
 }

@@ -9,7 +9,8 @@ func TestSimultaneousLeaseExpiryOrder(t *testing.T) {
 	f.index = day / 2
 	for more := true; more; more = f.hasBacklog() {
 		for _, e := range f.apply(nil).Events {
-			if ended++; e.Grant.ID != ended || e.Ended != LeaseExpired {
+			ended++
+			if e.Grant.ID != ended || e.Ended != LeaseExpired {
 				t.Fatalf("expected the expiry of grant %d, got %+v", ended, e)
 			}
 		}

@@ -129,7 +129,8 @@ func (t *Table) thaw(c *Thaw) {
 		return
 	}
 	f := t.freezes[c.Namespace][at]
-	if t.freezes[f.namespace] = slices.Delete(t.freezes[f.namespace], at, at+1); len(t.freezes[f.namespace]) == 0 {
+	t.freezes[f.namespace] = slices.Delete(t.freezes[f.namespace], at, at+1)
+	if len(t.freezes[f.namespace]) == 0 {
 		delete(t.freezes, f.namespace)
 	}
 	t.freezeCount--

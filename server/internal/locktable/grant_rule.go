@@ -368,7 +368,8 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 		o := qe.request.owner
 		mayPass := onlyOwner == nil || o == onlyOwner
 		if remaining[qe.mode] > 0 {
-			if remaining[qe.mode]--; mayPass && qe.request.isGrantableIn(scan) {
+			remaining[qe.mode]--
+			if mayPass && qe.request.isGrantableIn(scan) {
 				l.scanFrom = qe
 				return qe.request
 			}

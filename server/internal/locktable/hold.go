@@ -300,7 +300,8 @@ func (s *ownerHolds) count(h *hold, n int32) {
 	}
 	s.holds += n
 	before := counts[h.mode]
-	if counts[h.mode] += n; before == 0 || counts[h.mode] == 0 { // the set of modes changed
+	counts[h.mode] += n
+	if before == 0 || counts[h.mode] == 0 { // the set of modes changed
 		s.cover = s.live.join()
 		s.exclude = s.cover.Join(s.ending.join())
 	}

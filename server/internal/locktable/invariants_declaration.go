@@ -52,7 +52,8 @@ func (ds *declarations) check(members map[*job]int) error {
 			want.modes[n.held.Mode]++
 			want.taken += int64(n.held.Take)
 		}
-		if want.modes[None] = 0; len(res.needs) == 0 || want.modes != res.modes || want.taken != res.taken {
+		want.modes[None] = 0
+		if len(res.needs) == 0 || want.modes != res.modes || want.taken != res.taken {
 			return fmt.Errorf("the allocations of %s are miscounted", name)
 		}
 	}
@@ -68,7 +69,8 @@ func (j *job) recountedNeeds() []need {
 	add := func(named []Claim, suspended bool) {
 		for _, c := range expandClaims(nil, named) {
 			if n := want.need(c.Name); n != nil {
-				if n.requested += c.Take; !suspended {
+				n.requested += c.Take
+				if !suspended {
 					n.held = n.held.plus(c)
 					n.modes[c.Mode]++
 				}

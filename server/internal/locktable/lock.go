@@ -102,7 +102,8 @@ func (l *lock) inflate() {
 // deflate undoes inflate. The lock must have at most one hold and no waiters or tombstones.
 func (l *lock) deflate() {
 	t := l.ns.t
-	if l.soleRef = l.holds.First; l.soleRef != 0 {
+	l.soleRef = l.holds.First
+	if l.soleRef != 0 {
 		h := t.holds.At(l.soleRef)
 		if o := t.ownerOf(h); o.isIndexed() {
 			t.unindexHold(l, o, t.findHolds(l, o))

@@ -110,7 +110,8 @@ func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
 		}
 		if last.rank == 0 {
 			held = t.heldClaims(o, parents, maxRankedGrants)
-			if last = lastInOrder(p, s.namespace, held); last.rank == 0 {
+			last = lastInOrder(p, s.namespace, held)
+			if last.rank == 0 {
 				return true
 			}
 		}
@@ -119,7 +120,8 @@ func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
 		}
 		violation = s.lockOrder(last.Claim, c)
 		violation.HeldRank, violation.RequestedRank = last.rank, settings.Rank
-		if violation.Rejected = settings.Ordering == policy.OrderingEnforce; violation.Rejected {
+		violation.Rejected = settings.Ordering == policy.OrderingEnforce
+		if violation.Rejected {
 			t.rejectBecause(LockOrderViolated, &Cause{
 				Code: RankNotAscending, Names: [2]string{strings.Clone(c.Name), last.Name}, Numbers: [4]int64{int64(settings.Rank), int64(last.rank)},
 			})

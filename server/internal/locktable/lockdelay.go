@@ -53,7 +53,8 @@ func (t *Table) dropTombstone(ts *tombstone) {
 	t.meter.add(entitySteps + holdSteps*len(ts.claims))
 	for _, c := range ts.claims {
 		l := ts.ns.find(c.Name)
-		if mapOf(l.tombstones).Delete(ts.grant); mapOf(l.tombstones).Len() == 0 {
+		mapOf(l.tombstones).Delete(ts.grant)
+		if mapOf(l.tombstones).Len() == 0 {
 			l.tombstones = nil
 		}
 		if c.takesPermits() {

@@ -95,7 +95,8 @@ func (x *nameIndex) bulkLoad(locks []keyed[lockRef]) {
 			n = maxBucketSize * 3 / 4
 		}
 		x.fill(x.newBucket(len(x.ranges), from), locks[:n])
-		if x.size, locks = x.size+n, locks[n:]; len(locks) > 0 {
+		x.size, locks = x.size+n, locks[n:]
+		if len(locks) > 0 {
 			from = x.locks.At(locks[0].value).name
 		}
 	}
@@ -130,7 +131,8 @@ func (x *nameIndex) addToBuckets(locks []lockRef) {
 	for _, n := range locks {
 		at := x.rangeOf(x.locks.At(n).name)
 		bucketID := x.ranges[at].bucket
-		if x.put(bucketID, n); len(x.buckets[bucketID]) == maxBucketSize {
+		x.put(bucketID, n)
+		if len(x.buckets[bucketID]) == maxBucketSize {
 			x.split(at)
 		}
 	}

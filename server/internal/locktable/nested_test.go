@@ -23,7 +23,8 @@ type block struct {
 func randomBlock(rng *rand.Rand, parent *block, depth int, ordered bool) *block {
 	root, mode := string(rune('a'+rng.IntN(2))), []Mode{X, X, S}[rng.IntN(3)]
 	if ordered && parent != nil {
-		if root = string(rune(parent.claim.Name[0] + 1)); rng.IntN(3) > 0 {
+		root = string(rune(parent.claim.Name[0] + 1))
+		if rng.IntN(3) > 0 {
 			root, mode = parent.claim.Name, min(mode, parent.claim.Mode)
 		}
 	}
@@ -53,7 +54,8 @@ type program struct {
 
 func (p *program) finish(b *block) {
 	if b.parent != nil {
-		if b.parent.running--; b.parent.running == 0 {
+		b.parent.running--
+		if b.parent.running == 0 {
 			p.runnable = append(p.runnable, b.parent)
 		}
 	}
@@ -76,7 +78,8 @@ func (p *program) step() {
 		switch b := p.byOwner[e.Owner]; {
 		case e.Kind == EventGranted || e.Outcome == Granted:
 			b.grant = e.Grant.ID
-			if p.runnable = append(p.runnable, b.children...); b.running == 0 {
+			p.runnable = append(p.runnable, b.children...)
+			if b.running == 0 {
 				p.runnable = append(p.runnable, b)
 			}
 		case e.Outcome == DeadlockVictim:

@@ -221,7 +221,8 @@ func (t *Table) storePlacement(next, previous Placement) {
 func (t *Table) addPlacement(p *storedPlacement) {
 	t.admission.placements[p.Namespace] = p
 	t.store.add(p)
-	if delete(t.draining, p.Namespace); p.State == Draining || p.State == Revoking {
+	delete(t.draining, p.Namespace)
+	if p.State == Draining || p.State == Revoking {
 		t.draining[p.Namespace] = p.State
 	}
 }

@@ -219,7 +219,8 @@ func (qe *queueEntry) conflictsAhead() iter.Seq[*queueEntry] {
 			if other.conflicts(qe) && !yield(other) {
 				return
 			}
-			if rest[other.mode] = other.nextInMode; other.next == other.nextInMode {
+			rest[other.mode] = other.nextInMode
+			if other.next == other.nextInMode {
 				other = other.next
 			} else {
 				other = l.firstConflicting(qe.mode, &rest)

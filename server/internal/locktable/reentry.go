@@ -98,7 +98,8 @@ func (l *lock) candidateGrants(o *owner, holds int32) iter.Seq[*grant] {
 		}
 		for h := range l.eachHold() {
 			if g := t.grantOf(h); g.owner == o {
-				if holds--; !yield(g) || holds == 0 {
+				holds--
+				if !yield(g) || holds == 0 {
 					return
 				}
 			}

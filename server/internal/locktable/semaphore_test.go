@@ -42,7 +42,8 @@ func TestOneRequestBlocksManyPermitHolders(t *testing.T) {
 			f.mustApply(t, f.acquireClaims(fmt.Sprint(i), gate), Queued)
 		}
 		urgent := f.acquireClaims("urgent", permitsOf("pool", holders, holders))
-		if urgent.Priority = 1; keeper == "other" {
+		urgent.Priority = 1
+		if keeper == "other" {
 			urgent.Claims = append(urgent.Claims, gate)
 		}
 		if got := f.applyWithAllocLimit(t, holders*20_000, urgent).Results[0].Outcome; got != want || f.waiterCount < holders {

@@ -35,7 +35,8 @@ func TestSyncTokens(t *testing.T) {
 		for token := range west.admission.Tokens.All {
 			got += string(token.Hash[:1])
 		}
-		if west.Table = west.restored(t); got != want {
+		west.Table = west.restored(t)
+		if got != want {
 			t.Errorf("got the tokens %q, want %q", got, want)
 		}
 	}

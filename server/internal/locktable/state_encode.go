@@ -87,14 +87,16 @@ func (e *encoder) namedClaims(g *grant) {
 	t, count := g.table(), 0
 	for n := g.holds; n != 0; {
 		h := t.holds.At(n)
-		if n = h.next; h.named != None {
+		n = h.next
+		if h.named != None {
 			count++
 		}
 	}
 	e.Uint(uint64(count))
 	for n := g.holds; n != 0; {
 		h := t.holds.At(n)
-		if n = h.next; h.named != None {
+		n = h.next
+		if h.named != None {
 			e.claim(t.lockOf(h).claimOf(g, h.named))
 		}
 	}

@@ -95,7 +95,8 @@ func (st *entityStore) next(cursor *entityCursor) (e entity, more bool) {
 		switch cursor.kind {
 		case grantSlab:
 			g, after, more := st.grants.Next(grantRef(cursor.slot))
-			if cursor.slot = uint32(after); g != nil && g.registered {
+			cursor.slot = uint32(after)
+			if g != nil && g.registered {
 				e = g
 			}
 			if more {
@@ -103,7 +104,8 @@ func (st *entityStore) next(cursor *entityCursor) (e entity, more bool) {
 			}
 		case dedupSlab:
 			entry, after, more := st.dedup.Next(dedupRef(cursor.slot))
-			if cursor.slot = uint32(after); entry != nil && entry.registered {
+			cursor.slot = uint32(after)
+			if entry != nil && entry.registered {
 				e = entry
 			}
 			if more {
@@ -111,7 +113,8 @@ func (st *entityStore) next(cursor *entityCursor) (e entity, more bool) {
 			}
 		case otherSlab:
 			o, after, more := st.others.Next(otherRef(cursor.slot))
-			if cursor.slot = uint32(after); o != nil {
+			cursor.slot = uint32(after)
+			if o != nil {
 				e = *o
 			}
 			if more {

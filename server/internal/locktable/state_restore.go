@@ -291,7 +291,8 @@ func (l *loader) buildRequests() error {
 		}
 		r.session, r.ns = s, s.ns
 		claims := t.expandClaims(r.named)
-		if r.grant = t.grant(r.converts); r.grant != nil && len(r.named) == 1 {
+		r.grant = t.grant(r.converts)
+		if r.grant != nil && len(r.named) == 1 {
 			// A cancelled conversion is finished together with its grant. Conversions that were aborted for
 			// other reasons do not need pendingConvert.
 			if r.isQueued() || r.abortOutcome == Cancelled {

@@ -28,7 +28,8 @@ func TestRestoreFreesConsumedRecords(t *testing.T) {
 	runtime.GC()
 	before, used := heapBytes(), 0
 	for range l.grantsByID() {
-		if used++; used >= grants/2 {
+		used++
+		if used >= grants/2 {
 			break
 		}
 	}

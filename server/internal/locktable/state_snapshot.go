@@ -72,7 +72,8 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 	more = true
 	for i := 0; i < snapshotChunk && more; i++ {
 		var e entity
-		if e, more = s.store.next(&s.cursor); e == nil {
+		e, more = s.store.next(&s.cursor)
+		if e == nil {
 			continue
 		}
 		if n := e.header(); n.snapshotGen != s.store.snapshotGen {

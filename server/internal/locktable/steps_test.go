@@ -46,7 +46,8 @@ func TestSearchForExpensiveInputs(t *testing.T) {
 		r := newRunner(tuning)
 		r.maxTotal = 100 * tuning.Steps
 		cpu := measureCPU(r)
-		if r.run(w); r.worst > maxSteps(tuning) {
+		r.run(w)
+		if r.worst > maxSteps(tuning) {
 			t.Fatalf("a batch took %d steps, want at most %d:\n%#v", r.worst, maxSteps(tuning), w)
 		}
 		if *searchCPU {

@@ -298,7 +298,8 @@ func (t *Table) SessionsOf(principal, namespace string, after SessionID, limit i
 	for id, s := range t.sessions { // keeps at most about 2*limit candidates
 		if id > after && id < last && s.alive() && (s.namespace == namespace || namespace == policy.Wildcard) &&
 			(principal == "" || s.principal == principal) {
-			if first = append(first, s); len(first)/2 > limit {
+			first = append(first, s)
+			if len(first)/2 > limit {
 				keepFirst()
 			}
 		}

@@ -111,7 +111,8 @@ func (t *Table) skipHolderTimers() {
 	var kept []*timer
 	for len(t.deadlines) > 0 && (len(kept) == 0 || t.deadlines[0].at == kept[0].at) {
 		d := t.deadlines[0].timer
-		if t.deadlines.remove(d); d.kind == waitTimer || d.kind == tombstoneTimer {
+		t.deadlines.remove(d)
+		if d.kind == waitTimer || d.kind == tombstoneTimer {
 			kept = append(kept, d)
 		}
 	}

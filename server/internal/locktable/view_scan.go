@@ -152,7 +152,8 @@ func (ns *namespace) scan(names span, limit int, match func(string) bool, skip f
 		for chunk := range slices.Chunk(refs, maxBucketSize) {
 			candidates = x.load(candidates[:0], chunk)
 			for _, c := range candidates {
-				if work += 1 + len(c.name)/32; within.contains(c.name) && match(c.name) {
+				work += 1 + len(c.name)/32
+				if within.contains(c.name) && match(c.name) {
 					found = append(found, keyed[lockRef]{value: c.ref})
 				}
 			}
@@ -161,12 +162,14 @@ func (ns *namespace) scan(names span, limit int, match func(string) bool, skip f
 	for next = names.start; next < names.end && work < maxScanWork && len(found) <= limit; {
 		var bucket []lockRef
 		bucket, next = x.bucketAt(next)
-		if collect(bucket, names); next < names.end {
+		collect(bucket, names)
+		if next < names.end {
 			next = skip(next)
 		}
 	}
 	collect(x.recent, span{names.start, min(next, names.end)})
-	if x.sort(found, 0); len(found) > limit {
+	x.sort(found, 0)
+	if len(found) > limit {
 		found, next = found[:limit], x.locks.At(found[limit].value).name
 	}
 	for _, f := range found {
@@ -215,7 +218,8 @@ func (x *nameIndex) hasAny(names span) bool {
 	within := func(n lockRef) bool { return n != 0 && names.contains(x.locks.At(n).name) }
 	for next := names.start; next < names.end; {
 		var bucket []lockRef
-		if bucket, next = x.bucketAt(next); slices.ContainsFunc(bucket, within) {
+		bucket, next = x.bucketAt(next)
+		if slices.ContainsFunc(bucket, within) {
 			return true
 		}
 	}

@@ -97,7 +97,8 @@ func benchmarkScan(scan scanFunc, selector, root string, want int) func(*testing
 		start, total := cpuTime(), 0
 		for b.Loop() {
 			locks, steps := scanUpTo(100, scan, selector, root)
-			if total += steps; len(locks) != want {
+			total += steps
+			if len(locks) != want {
 				b.Fatalf("got %d locks, want %d", len(locks), want)
 			}
 		}

@@ -51,7 +51,8 @@ func (t *Table) OldestGrants(namespace, prefix string, limit int, visit func(nam
 	} else {
 		complete = true
 		for h := range t.namespaces[namespace].find(prefix).eachHold() {
-			if oldest = append(oldest, t.grantOf(h)); len(oldest) == limit {
+			oldest = append(oldest, t.grantOf(h))
+			if len(oldest) == limit {
 				break
 			}
 		}
@@ -68,7 +69,8 @@ func (t *Table) oldestGrantsOfSessions(namespace string, limit int) (oldest []*g
 		for s := ns.holding.First; s != nil && scanned < maxScannedSessions; s, scanned = s.holdingLinks.Next, scanned+1 {
 			oldest = s.mergeOldestGrants(oldest, limit)
 		}
-		if scanned++; scanned > maxScannedSessions {
+		scanned++
+		if scanned > maxScannedSessions {
 			return oldest, false
 		}
 	}
@@ -120,11 +122,13 @@ func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []C
 				}
 			}
 			waits = append(waits, w)
-			if maxClaims -= len(r.entries); maxClaims <= 0 {
+			maxClaims -= len(r.entries)
+			if maxClaims <= 0 {
 				break
 			}
 		}
-		if maxClaims--; maxClaims <= 0 {
+		maxClaims--
+		if maxClaims <= 0 {
 			break
 		}
 	}

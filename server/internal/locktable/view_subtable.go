@@ -55,7 +55,8 @@ func (x *subtable) add(e entity) {
 }
 
 func (x *subtable) addWholeSession(s *session) {
-	if x.add(s); !x.spend(int(s.grants.Len) + s.waits.Len) {
+	x.add(s)
+	if !x.spend(int(s.grants.Len) + s.waits.Len) {
 		return
 	}
 	for g := range s.eachGrant() {
@@ -126,7 +127,8 @@ func (x *subtable) followOwner(o *owner) {
 	if ds := &o.session.ns.declarations; ds.owners[o].job != nil {
 		x.addJobs(ds)
 	}
-	if x.add(o.session); len(o.requests) == 0 || !x.visit(o) {
+	x.add(o.session)
+	if len(o.requests) == 0 || !x.visit(o) {
 		return
 	}
 	for _, r := range o.requests {

@@ -45,7 +45,8 @@ func (s *smallest[V]) add(v V) {
 	if !s.wants(v) {
 		return
 	}
-	if s.values = append(s.values, v); len(s.values) == 2*s.limit {
+	s.values = append(s.values, v)
+	if len(s.values) == 2*s.limit {
 		s.values, s.full = s.sorted(), true
 	}
 }

@@ -23,7 +23,8 @@ func (t *Table) LongestWaits(namespace string, match func(Claim) bool, limit int
 	oldest := smallest[*request]{limit: limit, less: func(a, b *request) bool { return a.arrival.before(b.arrival) }}
 	r := ns.order.First
 	for work := 0; r != nil && work < maxWaitScan; r = r.order.Next {
-		if work += len(r.named); slices.ContainsFunc(r.named, match) {
+		work += len(r.named)
+		if slices.ContainsFunc(r.named, match) {
 			oldest.add(r)
 			total++
 		}

@@ -150,7 +150,8 @@ func TestLargeHeadersCountAgainstBudget(t *testing.T) {
 		var admitted []bool
 		filter := newTestFilter(budget, func(http.ResponseWriter, *http.Request) {
 			release, rejection := budget.Reserve(t.Context(), admission.Tenant{})
-			if admitted = append(admitted, rejection == nil); rejection == nil {
+			admitted = append(admitted, rejection == nil)
+			if rejection == nil {
 				release()
 			}
 		})
@@ -223,7 +224,8 @@ func TestReadConcurrencyIsLimited(t *testing.T) {
 		}
 		expect := func(views int) {
 			t.Helper()
-			if synctest.Wait(); len(viewing) != views {
+			synctest.Wait()
+			if len(viewing) != views {
 				t.Errorf("%d calls have read the table, want %d", len(viewing), views)
 			}
 		}

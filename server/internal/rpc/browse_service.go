@@ -119,7 +119,8 @@ func (s browseService) scan(
 		if err != nil {
 			return nil, err
 		}
-		if resp.Locks = append(resp.Locks, part.Locks...); position == "" || len(resp.Locks) == size || ctx.Err() != nil {
+		resp.Locks = append(resp.Locks, part.Locks...)
+		if position == "" || len(resp.Locks) == size || ctx.Err() != nil {
 			break
 		}
 	}
@@ -172,7 +173,8 @@ func (s browseService) ListQuotaUsage(ctx context.Context, req *v1.ListQuotaUsag
 		list(locktable.PrincipalScope, from)
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
-	if resp.Usage = protoconv.TruncatePage(all[:min(len(all), size)]); len(resp.Usage) < len(all) {
+	resp.Usage = protoconv.TruncatePage(all[:min(len(all), size)])
+	if len(resp.Usage) < len(all) {
 		next := all[len(resp.Usage)]
 		resp.NextPageToken = protoconv.QuotaUsages.Token(cmp.Or(next.GetNamespace(), principalPosition+next.GetPrincipal()))
 	}

@@ -139,7 +139,8 @@ func (s lockService) ExplainWait(
 			explanation = t.ExplainRequest(session, req.GetRequestId(), maxExplainSteps)
 		}
 		resp.Stamp = protoconv.TableStamp(t.Table)
-		if resp.Waiting = explanation.Waiting; !explanation.Waiting {
+		resp.Waiting = explanation.Waiting
+		if !explanation.Waiting {
 			return
 		}
 		resp.Waiter = protoconv.Waiter(&explanation.Waiter, t.Time())

@@ -62,7 +62,8 @@ func (s *Services) viewTable(ctx context.Context, need guard.Requirement, resp p
 	var denied *v1.Error
 	s.Node.View(func(t *locktable.Table) { // The policy and the locks come from the same log position.
 		view.Table = t
-		if view.filter.Access, denied = s.Guard.AuthorizeAt(ctx, t.AdmissionState(), need); denied == nil {
+		view.filter.Access, denied = s.Guard.AuthorizeAt(ctx, t.AdmissionState(), need)
+		if denied == nil {
 			read(view)
 		}
 	})

@@ -97,7 +97,8 @@ func (s *Services) subscribeLocks(ctx context.Context, namespace, prefix, cursor
 		if err := s.WaitLinearizable(ctx); err != nil {
 			return nil, err
 		}
-		if state = s.Guard.AdmissionState(); !state.Serves(namespace) {
+		state = s.Guard.AdmissionState()
+		if !state.Serves(namespace) {
 			return nil, apierror.ToConnect(apierror.NotServed(namespace))
 		}
 	}

@@ -119,7 +119,8 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 	}
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
-	if r = r.WithContext(ctx); f.admitBody(w, r, meteredBody) {
+	r = r.WithContext(ctx)
+	if f.admitBody(w, r, meteredBody) {
 		handler.ServeHTTP(w, r)
 	}
 }

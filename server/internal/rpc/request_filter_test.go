@@ -237,11 +237,13 @@ func TestFilterWaitsForEndOfBody(t *testing.T) {
 			r.ContentLength = 1000
 			go filter.ServeHTTP(httptest.NewRecorder(), r)
 			go func() { _, _ = bodyWriter.Write(envelope(&v1.AcquireRequest{Name: "a"})) }()
-			if synctest.Wait(); handled {
+			synctest.Wait()
+			if handled {
 				t.Errorf("%q: handler ran before the body ended", contentType)
 			}
 			_ = bodyWriter.Close()
-			if synctest.Wait(); !handled {
+			synctest.Wait()
+			if !handled {
 				t.Errorf("%q: handler did not run", contentType)
 			}
 		})

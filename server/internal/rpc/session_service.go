@@ -132,7 +132,10 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 	s.Node.View(func(t *locktable.Table) {
 		if owner, _, known := t.SessionOwner(s.id); known && owner != guard.Caller(ctx).Principal {
 			err = s.Guard.Deny(ctx, guard.Requirement{}, protoconv.ForeignSessionMessage(s.id))
-		} else if state = protoconv.SessionState(t, s.id); state == nil {
+			return
+		}
+		state = protoconv.SessionState(t, s.id)
+		if state == nil {
 			err = protoconv.MissingSessionError(t, s.id)
 		}
 	})

@@ -199,7 +199,8 @@ func TestWatchEncodingIsLimited(t *testing.T) {
 			t.Errorf("without a permit: %d events, want 0; other writes rose from %d to %d, want double", eventWrites.Load(), initialWrites, otherWrites.Load())
 		}
 		s.watchLimiter.Release()
-		if synctest.Wait(); eventWrites.Load() != int64(watchers) {
+		synctest.Wait()
+		if eventWrites.Load() != int64(watchers) {
 			t.Errorf("%d of %d watchers received the event", eventWrites.Load(), watchers)
 		}
 	})

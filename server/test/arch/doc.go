@@ -1,2 +1,2 @@
-// Package arch tests the import rules described in docs/design/architecture.md.
+// Package arch tests the import rules of docs/design/architecture.md, and one rule of style.
 package arch

@@ -127,7 +127,8 @@ func (d *drill) rehearse(ctx context.Context, r *round, title string, runbooks .
 	}
 	v, _ := r.finish()
 	fenced, unfenced := r.registers.state()
-	if d.fenced = fenced; !r.failed() {
+	d.fenced = fenced
+	if !r.failed() {
 		d.notef("%s: %d responses in %d epochs match the model; the fenced register lost %d of %d writes, the unfenced one %d",
 			title, v.summary.Completed, len(r.epochs), fenced.lost, fenced.writes, unfenced.lost)
 	}

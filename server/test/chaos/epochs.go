@@ -54,7 +54,8 @@ func (r *round) endEpoch() (err error) {
 		n.Kill()
 	}
 	e := r.epoch()
-	if e.to = now(); r.skipHistory {
+	e.to = now()
+	if r.skipHistory {
 		return nil
 	}
 	if err := r.readEpoch(); err != nil {
@@ -159,7 +160,8 @@ func (r *round) awaitIncrements(n int, after time.Duration) (first registerUse, 
 			c.mu.Lock()
 			for _, use := range c.uses {
 				if use.Requested > after {
-					if count++; count == 1 || use.Granted < first.Granted {
+					count++
+					if count == 1 || use.Granted < first.Granted {
 						first = use
 					}
 				}
@@ -209,7 +211,8 @@ func (r *round) recoveryBy(runbook func() error) func() error {
 			return err
 		}
 		e := r.epoch()
-		if e.firstGrant = first.Granted; e.firstGrant-e.from < r.grace {
+		e.firstGrant = first.Granted
+		if e.firstGrant-e.from < r.grace {
 			return fmt.Errorf("a lock was granted %v into a grace period of %v (HF-23.3)", e.firstGrant-e.from, r.grace)
 		}
 		for _, c := range r.clients {

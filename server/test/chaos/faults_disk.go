@@ -190,7 +190,8 @@ func randomUsedPage(f *os.File, size int64, rng *rand.Rand) (offset int64, conte
 		if _, err := f.ReadAt(page, offset); err != nil {
 			return 0, nil, err
 		}
-		if content = bytes.TrimRight(page, "\x00"); len(content) > 64 {
+		content = bytes.TrimRight(page, "\x00")
+		if len(content) > 64 {
 			return offset, content, nil
 		}
 	}

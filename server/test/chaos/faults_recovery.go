@@ -165,7 +165,8 @@ func (r *round) awaitArchive() error {
 	var last *v1.BackupStatus
 	if !waitFor(recoveryTimeout, func() bool {
 		s, _ := r.status(r.node(r.pickNode(true)))
-		if last = s.GetBackup(); index == 0 && s.GetNodeId() == s.GetLeaderId() {
+		last = s.GetBackup()
+		if index == 0 && s.GetNodeId() == s.GetLeaderId() {
 			index = s.GetStamp().GetIndex()
 		}
 		return index > 0 && last.GetArchivedIndex() >= index

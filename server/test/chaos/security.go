@@ -86,7 +86,8 @@ func (r *round) authorizeClients(ctx context.Context) error {
 
 // loadCredentials reads the variables that authorizeClients sets for a client process.
 func (c *client) loadCredentials() error {
-	if c.token = os.Getenv(tokenEnv); c.token == "" {
+	c.token = os.Getenv(tokenEnv)
+	if c.token == "" {
 		return nil
 	}
 	pem, err := os.ReadFile(os.Getenv(caFileEnv))

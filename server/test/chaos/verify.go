@@ -66,7 +66,8 @@ func (r *round) verify(committed uint64) (v roundResult, err error) {
 		attributeCommands(&h, !r.config.Insecure)
 		summary, simpleOps, historyErr := checkHistory(h, r.config)
 		addSummary(&v.summary, summary)
-		if v.simpleOps += simpleOps; historyErr != nil {
+		v.simpleOps += simpleOps
+		if historyErr != nil {
 			return v, errors.Join(fmt.Errorf("epoch %d: %w", e.number, historyErr), err)
 		}
 	}

@@ -174,7 +174,8 @@ func (c *rawClient) list(ctx context.Context, prefix string) (map[string]*v1.Loc
 		for _, l := range res.GetLocks() {
 			all[l.GetName()] = l
 		}
-		if request.PageToken = res.GetNextPageToken(); request.PageToken == "" {
+		request.PageToken = res.GetNextPageToken()
+		if request.PageToken == "" {
 			return all, nil
 		}
 	}

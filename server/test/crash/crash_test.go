@@ -225,7 +225,8 @@ func (h *harness) awaitFailover(ctx context.Context, dead int, killed time.Time,
 			continue
 		}
 		name := fmt.Sprintf("probe/%d/%d", round, n)
-		if last = h.probeOnce(ctx, h.load.endpoints[n%nodes], name); last == nil {
+		last = h.probeOnce(ctx, h.load.endpoints[n%nodes], name)
+		if last == nil {
 			return time.Since(killed), nil
 		}
 		h.load.sleep(5 * time.Millisecond)

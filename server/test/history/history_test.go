@@ -146,7 +146,8 @@ func TestIncidentSurvivesCrash(t *testing.T) {
 		}
 		req.PageToken = page.GetNextPageToken()
 	}
-	if slices.Reverse(got); !slices.Equal(got, tokens) {
+	slices.Reverse(got)
+	if !slices.Equal(got, tokens) {
 		t.Errorf("got tokens %v, want %v", got, tokens)
 	}
 

@@ -55,7 +55,8 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 		}
 	}
 	want := p.model.Apply(batch)
-	if difference = diffEffects(fx, want); difference != "" {
+	difference = diffEffects(fx, want)
+	if difference != "" {
 		return fx, difference
 	}
 	if got, want := observable(p.table.Dump()), dumpModel(p.model); got != want {

@@ -46,9 +46,12 @@ func (g *generator) move() locktable.Command {
 	p := locktable.Placement{Namespace: m.namespace, Generation: m.generation, State: m.remaining[0]}
 	if g.chance(10) { // delayed
 		p.Generation--
-	} else if m.remaining = m.remaining[1:]; p.State == locktable.Serving {
-		m.generation++
-		p.Generation++
+	} else {
+		m.remaining = m.remaining[1:]
+		if p.State == locktable.Serving {
+			m.generation++
+			p.Generation++
+		}
 	}
 	return &locktable.SetPlacement{Guard: guard, Placement: p, TokenFloor: floor}
 }

@@ -97,7 +97,8 @@ func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
 	} {
 		if a, ok := current(); ok {
 			b := a
-			if change(&b); fmt.Sprint(a) != fmt.Sprint(b) {
+			change(&b)
+			if fmt.Sprint(a) != fmt.Sprint(b) {
 				tryCommand(&b)
 			}
 		}

@@ -54,7 +54,8 @@ func situationOf(t *locktable.Table, command locktable.Command) situation {
 	var basis locktable.GrantID // the grant that the request builds on
 	_, namespace, _ := t.SessionOwner(command.Subject().Session)
 	if c, ok := command.(*locktable.Acquire); ok && c.WaitLimit > 0 {
-		if name = c.Claims[0].Name; c.Session == 0 {
+		name = c.Claims[0].Name
+		if c.Session == 0 {
 			namespace = c.Namespace
 		}
 		shape, basis = acquireShape(c, t.Lock(namespace, name).Holders)

@@ -122,7 +122,8 @@ func (s *stack) waitForData(t *testing.T, exprs ...string) {
 		t.Fatal("there are no queries")
 	}
 	eventually(t, func() error {
-		if exprs = slices.DeleteFunc(exprs, func(expr string) bool { return len(s.query(t, expr)) > 0 }); len(exprs) > 0 {
+		exprs = slices.DeleteFunc(exprs, func(expr string) bool { return len(s.query(t, expr)) > 0 })
+		if len(exprs) > 0 {
 			return errors.New("no data for:\n" + strings.Join(exprs, "\n"))
 		}
 		return nil

@@ -126,7 +126,8 @@ func (r *chaosRun) plan(i int) attempt {
 	a.step, a.role, a.fault = combination(i)
 	directory, members := r.clusters[0], r.clusters[1:]
 	for _, j := range r.rng.Perm(len(chaosNamespaces)) {
-		if a.namespace = chaosNamespaces[j]; (r.homes[a.namespace] == directory) == a.step.atTarget {
+		a.namespace = chaosNamespaces[j]
+		if (r.homes[a.namespace] == directory) == a.step.atTarget {
 			break
 		}
 	}
@@ -166,7 +167,8 @@ func (r *chaosRun) move(a attempt) (injected bool) {
 	case <-time.After(callTimeout): // on a slow machine, the silent holder can expire before the deadline
 	}
 	stopRenewing()
-	if injected = r.net.trap.Swap(nil) == nil; injected {
+	injected = r.net.trap.Swap(nil) == nil
+	if injected {
 		r.inject(a, trap)
 	} else {
 		r.Logf("the move of %s did not reach the step %s", a.namespace, a.step.name)

@@ -21,7 +21,8 @@ func TestCommandsFollowMove(t *testing.T) {
 		t.Helper()
 		b.eventually(func(context.Context) error {
 			out := output()
-			if groups = regexp.MustCompile(pattern).FindStringSubmatch(out); groups == nil {
+			groups = regexp.MustCompile(pattern).FindStringSubmatch(out)
+			if groups == nil {
 				return fmt.Errorf("got %q, want a match of %s", out, pattern)
 			}
 			return nil

@@ -132,7 +132,8 @@ func TestRegionalNamespaceAvoidsRemoteDirectory(t *testing.T) {
 	fasterThanLink := func(context.Context) error {
 		start := time.Now()
 		token = b.cycle(client, token)
-		if took = time.Since(start); took >= remote.RoundTrip {
+		took = time.Since(start)
+		if took >= remote.RoundTrip {
 			return errors.New("every cycle takes at least a round trip to the directory")
 		}
 		return nil

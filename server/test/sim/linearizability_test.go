@@ -67,7 +67,8 @@ func TestSimpleLocksAreLinearizable(t *testing.T) {
 		operations += n
 		runs++
 	}
-	if t.Logf("%d runs, %d operations", runs, operations); operations == 0 {
+	t.Logf("%d runs, %d operations", runs, operations)
+	if operations == 0 {
 		t.Error("no operations were checked")
 	}
 }

@@ -357,7 +357,8 @@ func grantsVoteAfterTornWrite(t *testing.T, sim *simulation, writes int) bool {
 	}
 	remaining := writes
 	voter.disk.setWriteHook(func(op string) error {
-		if remaining--; remaining >= 0 {
+		remaining--
+		if remaining >= 0 {
 			return nil
 		}
 		return errKilled

@@ -14,7 +14,8 @@ func corpus(tb testing.TB) (scripts []string) {
 		tb.Fatal(err)
 	}
 	for line := range strings.Lines(string(data)) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			scripts = append(scripts, line)
 		}
 	}

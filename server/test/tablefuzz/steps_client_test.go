@@ -198,7 +198,8 @@ func (w *world) acquireRequest(s step) *v1.AcquireRequest {
 	}
 	claims := []*v1.Claim{claim(s.at(1), s.at(2), permits)}
 	for _, v := range s.all(optClaim) {
-		if permits = nil; v.at(2) >= 13 {
+		permits = nil
+		if v.at(2) >= 13 {
 			permits = values{v.at(3), v.at(4)}
 		}
 		claims = appendClaim(claims, claim(s.at(1)+1+v.at(0), v.at(1), permits))
@@ -209,7 +210,8 @@ func (w *world) acquireRequest(s step) *v1.AcquireRequest {
 		Owner:     choose(s, optOwner, "", "k", "l", "an owner key that is too long to be stored inline"),
 		Reentrant: choose(s, optReentrant, nil, new(false), new(true)), NotifyContention: s.has(optNotify),
 	}
-	if r.Claims = claims; len(claims) == 1 {
+	r.Claims = claims
+	if len(claims) == 1 {
 		r.Claims, r.Name, r.Mode, r.Permits, r.Take = nil, claims[0].GetName(), claims[0].GetMode(), claims[0].GetPermits(), claims[0].GetTake()
 	}
 	if v, ok := s.option(optDeclaration); ok {

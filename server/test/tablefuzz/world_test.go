@@ -190,7 +190,8 @@ func (w *world) reply(proposals []proposal, effects *locktable.Effects) {
 		var applied []protoconv.Applied
 		for _, c := range p.commands {
 			applied = append(applied, protoconv.Applied{Result: &effects.Results[next], Command: c, Time: effects.Time})
-			if next++; w.applied != nil {
+			next++
+			if w.applied != nil {
 				w.applied(p.call, applied[len(applied)-1])
 			}
 		}

@@ -288,7 +288,8 @@ func normalize(lines []string) string {
 	var b strings.Builder
 	b.WriteByte('\n')
 	for _, l := range lines {
-		if l = strings.TrimSpace(l); l != "" {
+		l = strings.TrimSpace(l)
+		if l != "" {
 			b.WriteString(l)
 			b.WriteByte('\n')
 		}

@@ -110,11 +110,13 @@ func repeat(ctx context.Context, acquire Acquire, name string, phase *atomic.Int
 	}
 	for phase.Load() != draining {
 		var release Release
-		if release, r.FirstError = acquire(ctx, name); r.FirstError != nil {
+		release, r.FirstError = acquire(ctx, name)
+		if r.FirstError != nil {
 			break
 		}
 		record(&r.Acquire)
-		if r.FirstError = release(ctx); r.FirstError != nil {
+		r.FirstError = release(ctx)
+		if r.FirstError != nil {
 			break
 		}
 		record(&r.Release)

@@ -30,7 +30,8 @@ func addLoadFlags(cmd *cobra.Command, o *backup.LoadOptions) {
 	flags.StringVar(&o.ClusterID, "cluster", "", "accept only a backup of the cluster with this `ID`")
 	flags.Func("from-epoch", "accept only a backup of this `epoch`", func(s string) error {
 		epoch, err := strconv.ParseUint(s, 10, 32)
-		if o.Epoch = new(uint32(epoch)); err != nil {
+		o.Epoch = new(uint32(epoch))
+		if err != nil {
 			return errors.New("must be an epoch that holdfast backup list shows")
 		}
 		return nil
@@ -121,7 +122,8 @@ check fails.`,
 				return err
 			}
 			summary := summarizeBackup(state)
-			if summary.Rehearsed = rehearse; rehearse {
+			summary.Rehearsed = rehearse
+			if rehearse {
 				if err := rehearsal.Run(ctx, state, load.Key); err != nil {
 					return fmt.Errorf("the rehearsal failed: %w", err)
 				}

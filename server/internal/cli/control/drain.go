@@ -50,7 +50,8 @@ func (d *drain) run(ctx context.Context, wait bool) error {
 	}
 	if d.request.GetRevokeAfter() == nil {
 		var left remaining
-		if addUnlistedHolders(&left, listed); left.total > 0 {
+		addUnlistedHolders(&left, listed)
+		if left.total > 0 {
 			return left.err("not every holder was asked")
 		}
 		return d.denied

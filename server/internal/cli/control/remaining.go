@@ -39,7 +39,8 @@ type remaining struct {
 }
 
 func (r *remaining) add(hint, format string, args ...any) {
-	if r.total++; r.total <= maxRemainingLines {
+	r.total++
+	if r.total <= maxRemainingLines {
 		r.lines = append(r.lines, "  "+fmt.Sprintf(format, args...))
 	}
 	if !slices.Contains(r.hints, hint) {

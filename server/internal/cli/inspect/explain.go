@@ -34,7 +34,8 @@ and what can be done about them. Use 'holdfast waits' to find a request.`,
 			if byRequest == (len(args) == 1) {
 				return exit.Usagef("holdfast explain orders/42", "specify either NAME or both --session and --request")
 			}
-			if request.Namespace = env.Namespace; len(args) == 1 {
+			request.Namespace = env.Namespace
+			if len(args) == 1 {
 				request.Name = args[0]
 			}
 			res, err := cmdutil.Invoke(cmd.Context(), env, true,
@@ -94,7 +95,8 @@ func printSteps(env *cmdutil.Env, steps []*holdfastv1.WaitStep, blocked int) {
 		} else if s.GetLockDelay() != nil {
 			line += ", ends in " + output.Duration(s.GetLockDelay())
 		}
-		if line += output.Who(s); s.GetSessionAtRisk() {
+		line += output.Who(s)
+		if s.GetSessionAtRisk() {
 			line += " (session not renewed, expires in " + output.Duration(s.GetSessionExpiresIn()) + ")"
 		}
 		fmt.Fprintln(env.Stdout, strings.Repeat("  ", int(s.GetDistance()))+line)

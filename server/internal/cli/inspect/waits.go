@@ -34,7 +34,8 @@ Use 'holdfast explain NAME' to follow a chain of blockers to its cause, and
 			if request.GetPageSize() == 0 || request.GetPageSize() > cmdutil.PageSize {
 				return exit.Usagef("narrow the list with PREFIX", "--limit must be between 1 and %d", cmdutil.PageSize)
 			}
-			if request.Namespace = env.Namespace; len(args) == 1 {
+			request.Namespace = env.Namespace
+			if len(args) == 1 {
 				request.Prefix = strings.TrimSuffix(args[0], "/")
 			}
 			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {

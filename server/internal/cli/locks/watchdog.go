@@ -29,7 +29,8 @@ func (p *workerPolicy) String() string { return string(*p) }
 func (p *workerPolicy) Type() string   { return "policy" }
 
 func (p *workerPolicy) Set(s string) error {
-	if *p = workerPolicy(s); *p != workersWait && *p != workersKill && *p != workersLeave {
+	*p = workerPolicy(s)
+	if *p != workersWait && *p != workersKill && *p != workersLeave {
 		return errors.New("must be wait, kill or leave")
 	}
 	return nil
@@ -270,7 +271,8 @@ func (s *signalValue) String() string { return unix.SignalName(syscall.Signal(*s
 func (s *signalValue) Type() string { return "signal" }
 
 func (s *signalValue) Set(name string) error {
-	if *s = signalValue(unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG"))); *s == 0 {
+	*s = signalValue(unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG")))
+	if *s == 0 {
 		return errors.New("must be the name of a signal, such as TERM or USR1")
 	}
 	return nil

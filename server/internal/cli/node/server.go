@@ -92,7 +92,8 @@ func runServer(ctx context.Context, config serve.Config, drainTimeout time.Durat
 	for {
 		err := runNode(ctx, stop, config, drainTimeout)
 		var promoted bool
-		if config, promoted = serve.Promoted(config, err); !promoted {
+		config, promoted = serve.Promoted(config, err)
+		if !promoted {
 			return err
 		}
 	}

@@ -104,7 +104,8 @@ func listTokens(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 		all.Tokens = append(all.Tokens, page.GetTokens()...)
-		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+		request.PageToken = page.GetNextPageToken()
+		if request.PageToken == "" {
 			break
 		}
 	}

@@ -162,7 +162,8 @@ func TestRandomFailuresKeepQuorumAndSettle(t *testing.T) {
 				c.setUp(1+rng.IntN(len(c.members)-1), rng.IntN(3) > 0)
 			}
 			before := len(c.changes)
-			if c.run(1); len(c.changes) == before {
+			c.run(1)
+			if len(c.changes) == before {
 				continue
 			}
 			voters := c.voters()

@@ -239,7 +239,8 @@ func (r *objectReader) readTrailer() error {
 
 func (r *objectReader) Read(p []byte) (int, error) {
 	if len(r.rest) == 0 && r.err == nil {
-		if r.rest, r.err = r.readFrame(); len(r.rest) == 0 && r.err == nil {
+		r.rest, r.err = r.readFrame()
+		if len(r.rest) == 0 && r.err == nil {
 			r.err = r.readTrailer()
 		}
 	}

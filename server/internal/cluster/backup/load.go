@@ -105,7 +105,8 @@ func (r *Repository) Load(ctx context.Context, o LoadOptions) (*State, error) {
 			return nil, fmt.Errorf("%s: %w", r.root.Join(segment.Key), contentError(err))
 		}
 		done += float64(segment.Bytes)
-		if report(done); !more {
+		report(done)
+		if !more {
 			break
 		}
 	}
@@ -284,7 +285,8 @@ func (s *State) replay(entries []raftnode.CommittedEntry, o LoadOptions) (more b
 		if o.excludes(next) {
 			return false, nil
 		}
-		if s.Point = next; len(e.Frame) == 0 {
+		s.Point = next
+		if len(e.Frame) == 0 {
 			continue
 		}
 		entry, err := frames.Decode(e.Frame)

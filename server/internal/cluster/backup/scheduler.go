@@ -156,7 +156,8 @@ func (s *Scheduler) lead(ctx context.Context) {
 func (s *Scheduler) retry(ctx context.Context, op operation, do func(context.Context) error) bool {
 	for backoff := initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := do(ctx)
-		if s.record(ctx, op, err); err == nil || !sleep(ctx, backoff) {
+		s.record(ctx, op, err)
+		if err == nil || !sleep(ctx, backoff) {
 			return err == nil
 		}
 	}
@@ -321,7 +322,8 @@ func (a *archiver) holdLog() {
 func (a *archiver) step(ctx context.Context) (progressed bool, err error) {
 	node, st := a.config.Source.Node, a.current()
 	if a.cursor == 0 || a.inGap {
-		if progressed = st.restorable > a.cursor; progressed {
+		progressed = st.restorable > a.cursor
+		if progressed {
 			a.cursor, a.inGap = st.restorable, false
 		}
 		return progressed, nil

@@ -95,7 +95,8 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 	if err := cmp.Or(n.recordClusters(ctx, s), n.settleLosses(ctx, s)); err != nil {
 		return err
 	}
-	if s = n.load(); !s.surveyed() {
+	s = n.load()
+	if !s.surveyed() {
 		return n.survey(ctx, s)
 	}
 	return n.enforceDeadlines(ctx, s)

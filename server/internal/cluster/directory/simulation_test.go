@@ -121,7 +121,8 @@ func (s *simulation) resume(t *task) (unfinished bool) {
 	for {
 		s.running, s.ambush = t, false
 		_, unfinished = t.resume()
-		if s.running = nil; !s.ambush {
+		s.running = nil
+		if !s.ambush {
 			return unfinished
 		}
 		name := pick(s, s.restorable)
@@ -225,7 +226,8 @@ func (s *simulation) followAdvice() {
 // heal runs the coordinator without faults until nothing is left to do.
 func (s *simulation) heal() {
 	for range 30 {
-		if s.coordinate(s.sites[hub], time.Second); s.isCalm() {
+		s.coordinate(s.sites[hub], time.Second)
+		if s.isCalm() {
 			s.coordinate(s.sites[hub], time.Second)
 			if s.isCalm() {
 				return

@@ -168,7 +168,8 @@ func (w *world) restore(name string, backup []byte) { w.replace(w.recovered(name
 func (c *cluster) apply(commands ...locktable.Command) (result locktable.Result) {
 	for more := true; more; commands = nil {
 		effects := c.table.Apply(locktable.Batch{Index: c.table.Index() + 1, Stamp: c.world.now.Sub(c.origin).Milliseconds(), Commands: commands})
-		if more = effects.Backlog; len(commands) > 0 {
+		more = effects.Backlog
+		if len(commands) > 0 {
 			result = effects.Results[0]
 		}
 	}
@@ -183,7 +184,8 @@ func (c *cluster) Submit(_ context.Context, command locktable.Command) (result l
 	if !c.world.travel() || c.down {
 		return result, errLost
 	}
-	if result = c.apply(command); !c.world.travel() {
+	result = c.apply(command)
+	if !c.world.travel() {
 		return locktable.Result{}, errLost
 	}
 	return result, nil

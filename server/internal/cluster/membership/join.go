@@ -55,7 +55,8 @@ func (m *Manager) joinLoop(ctx context.Context) {
 			backoff = pollInterval
 		case err != nil:
 			level := slog.LevelDebug
-			if backoff = min(2*backoff, maxJoinBackoff); backoff == maxJoinBackoff && err.Error() != lastWarning {
+			backoff = min(2*backoff, maxJoinBackoff)
+			if backoff == maxJoinBackoff && err.Error() != lastWarning {
 				level, lastWarning = slog.LevelWarn, err.Error()
 			}
 			m.log.Log(ctx, level, "failed to register as a member; retrying", "error", err)

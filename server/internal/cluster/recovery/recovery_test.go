@@ -106,7 +106,8 @@ func TestReservedEpochIsSkipped(t *testing.T) {
 	t.Parallel()
 	var tried []uint32
 	report := mustRun(t, newSource(0), Options{Dir: t.TempDir(), Reserve: func(_ context.Context, epoch uint32) error {
-		if tried = append(tried, epoch); len(tried) == 1 {
+		tried = append(tried, epoch)
+		if len(tried) == 1 {
 			return ErrEpochTaken
 		}
 		return nil

@@ -415,7 +415,8 @@ func (c *Cluster) supervise(ctx context.Context, n *Node, logf func(format strin
 		if n.removed() {
 			return fmt.Errorf("%s was removed from the cluster; restart dev to replace it", n.Name)
 		}
-		if crashes++; time.Since(p.started) > minUptime {
+		crashes++
+		if time.Since(p.started) > minUptime {
 			crashes = 1
 		}
 		if crashes > maxRestarts {

@@ -109,7 +109,8 @@ func (locks *lockSet) fill(ctx context.Context) (elapsed time.Duration, err erro
 			return nil
 		})
 	})
-	if elapsed = time.Since(locks.window.from); err == nil {
+	elapsed = time.Since(locks.window.from)
+	if err == nil {
 		locks.config.notifyReady(Ready{Event: "held", Sessions: locks.config.Clients,
 			OpenSeconds: round3(locks.clients.openTime.Seconds()),
 			Locks:       int(locks.count.Load()), FillSeconds: round3(elapsed.Seconds())})

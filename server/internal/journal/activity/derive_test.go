@@ -108,7 +108,8 @@ func TestRetriesAddNoRecords(t *testing.T) {
 		c.Request = uint64(i + 1)
 		commands = append(commands, c)
 	}
-	if s.apply(commands...); len(s.records) != 4 {
+	s.apply(commands...)
+	if len(s.records) != 4 {
 		t.Errorf("got %d records, want 4", len(s.records))
 	}
 	s.apply(commands...).want()

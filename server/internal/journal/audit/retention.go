@@ -195,7 +195,8 @@ func (c *chain) closedFiles(files []uint64, h *head) (closed []closedFile) {
 		}
 		f, ok := c.closed[seq]
 		if !ok {
-			if f.end = c.ownCheckpoint(seq, finalCheckpoint); f.end == nil {
+			f.end = c.ownCheckpoint(seq, finalCheckpoint)
+			if f.end == nil {
 				continue
 			}
 			start := c.ownCheckpoint(f.next(), initialCheckpoint)

@@ -99,7 +99,8 @@ func TestFloodDoesNotDisplaceOtherPrincipals(t *testing.T) {
 				}
 				s.run(func(l *Log) {
 					got := append(s.indexes(l, "", "lock.release"), s.indexes(l, "", "cluster.membership")...)
-					if slices.Sort(got); len(got) != 102 || len(slices.Compact(got)) != 102 {
+					slices.Sort(got)
+					if len(got) != 102 || len(slices.Compact(got)) != 102 {
 						t.Errorf("got the entries %v, want each of the first 102 once", got)
 					}
 					if got := s.indexes(l, "", flood.action); slices.Max(got) != s.index {

@@ -19,7 +19,8 @@ func newLoad(b *testing.B) (n *node, appendEntry func()) {
 	n = newNode(b, func(c *Config) { c.blockBytes, c.MaxBytes, c.spareSpace = 0, 512<<20, nil })
 	claims := make([]lt.Claim, 1<<20)
 	for i, id := range rand.New(rand.NewPCG(1, 1)).Perm(len(claims)) {
-		if claims[i] = (lt.Claim{Name: fmt.Sprint("orders/", id), Mode: lt.X}); i%eventsPerEntry == 0 {
+		claims[i] = (lt.Claim{Name: fmt.Sprint("orders/", id), Mode: lt.X})
+		if i%eventsPerEntry == 0 {
 			claims[i].Name = "hot"
 		}
 	}
@@ -36,7 +37,8 @@ func newLoad(b *testing.B) (n *node, appendEntry func()) {
 		for i := range effects.Events {
 			e, id := &effects.Events[i], int(effects.Index/2)*eventsPerEntry+i
 			e.Grant.ID, e.Grant.Token, e.Grant.Claims = lt.GrantID(id), lt.Token(id), claims[id%len(claims):][:1]
-			if e.Kind = lt.EventGranted; effects.Index%2 == 1 {
+			e.Kind = lt.EventGranted
+			if effects.Index%2 == 1 {
 				e.Kind, e.Ended, e.Held = lt.EventGrantEnded, lt.Released, 1
 			}
 		}

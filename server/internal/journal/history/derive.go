@@ -35,7 +35,8 @@ func (l *Log) Applied(entry *journal.Entry) {
 	if !effects.Backlog {
 		clear(l.revokers)
 	}
-	if l.at.Pos = endOfEntry(effects.Index); l.at.Pos > l.open.To.Pos {
+	l.at.Pos = endOfEntry(effects.Index)
+	if l.at.Pos > l.open.To.Pos {
 		l.open.extend(l.at)
 	}
 }
@@ -120,7 +121,8 @@ func (l *Log) derive(e *locktable.Event, revoker string) {
 
 func (l *Log) add(r *record) {
 	b := l.open
-	if l.at.Pos++; l.at.Pos <= b.To.Pos {
+	l.at.Pos++
+	if l.at.Pos <= b.To.Pos {
 		return // the entry is being replayed
 	}
 	r.at = l.at
@@ -130,7 +132,8 @@ func (l *Log) add(r *record) {
 	}
 	b.extend(l.at)
 	b.MinSince = min(b.MinSince, r.Since)
-	if b.count++; len(b.records) >= l.config.blockBytes {
+	b.count++
+	if len(b.records) >= l.config.blockBytes {
 		l.seal()
 	}
 }

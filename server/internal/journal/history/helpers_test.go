@@ -146,7 +146,8 @@ func (n *node) all(q Query) Page {
 	for {
 		page := n.page(q)
 		intervals = append(intervals, page.Intervals...)
-		if q.After = page.Next; q.After == (Cursor{}) {
+		q.After = page.Next
+		if q.After == (Cursor{}) {
 			page.Intervals = intervals
 			return page
 		}

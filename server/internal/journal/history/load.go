@@ -24,7 +24,8 @@ func (l *Log) load() {
 		}
 		s := &segment{path: filepath.Join(l.config.Dir, e.Name())}
 		err := l.loadSegment(s)
-		if l.damagedTail = err != nil; err != nil {
+		l.damagedTail = err != nil
+		if err != nil {
 			l.config.Logger.Warn("ignoring the rest of a file of the lock history", "file", s.path, "error", err)
 		}
 		l.files.segments, l.files.sequence, l.files.bytes = append(l.files.segments, s), sequence, l.files.bytes+s.size

@@ -143,13 +143,15 @@ func decodeRecords(data []byte, visit func(*record)) error {
 		s := &sessions[n-1]
 		r.Session, r.namespace, r.Principal, r.SessionMetadata = s.id, s.namespace, s.principal, s.metadata
 		r.Metadata, r.Owner = d.string(), d.string()
-		if claims = claims[len(claims):]; cap(claims) == 0 {
+		claims = claims[len(claims):]
+		if cap(claims) == 0 {
 			claims = make([]locktable.Claim, 0, 256)
 		}
 		for range d.atMost(len(data)) {
 			claims = append(claims, d.claim())
 		}
-		if r.Claims = claims; d.failed {
+		r.Claims = claims
+		if d.failed {
 			return errCorrupt
 		}
 		visit(&r)

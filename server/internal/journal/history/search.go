@@ -267,7 +267,10 @@ func (s *search) trimEnds() {
 	for k, end := range s.ends {
 		if k.compare(s.floor.key) < 0 {
 			delete(s.ends, k)
-		} else if size += 64; end != nil {
+			continue
+		}
+		size += 64
+		if end != nil {
 			size += end.size()
 		}
 	}
@@ -283,7 +286,8 @@ func (s *search) trimFound() {
 	slices.SortFunc(s.found, func(a, b *Interval) int { return b.cursor.compare(a.cursor) })
 	size := 0
 	for i, interval := range s.found {
-		if size += interval.size; i == s.query.Limit || i > 0 && size > maxPageBytes {
+		size += interval.size
+		if i == s.query.Limit || i > 0 && size > maxPageBytes {
 			s.found, s.floor = slices.Delete(s.found, i, len(s.found)), s.found[i-1].cursor
 			return
 		}

@@ -169,7 +169,8 @@ func fit[E entry](entries []E, budget int, order func(a, b E) int) (kept, droppe
 	sorted, n := make([]E, len(entries)), 0
 	for i, r := range ranks {
 		sorted[i] = entries[r.index]
-		if budget -= sorted[i].size(); budget >= 0 || i == 0 {
+		budget -= sorted[i].size()
+		if budget >= 0 || i == 0 {
 			n++
 		}
 	}

@@ -177,7 +177,8 @@ func (q *query) mostContended() (_ []Scope, exact bool) {
 	for _, b := range q.figures.buckets {
 		for _, root := range q.roots {
 			top, found := b.nearest(root)
-			if exact = exact && !top.lostContention; found {
+			exact = exact && !top.lostContention
+			if found {
 				add(root, top.own)
 			}
 			for _, r := range b.descendants(root) {

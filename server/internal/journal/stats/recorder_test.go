@@ -30,7 +30,8 @@ func TestWindowsSlide(t *testing.T) {
 	n := newNode()
 	for i := range 5000 {
 		n.emit(granted("default", "a"))
-		if n.elapsed += second; i%97 != 0 {
+		n.elapsed += second
+		if i%97 != 0 {
 			continue
 		}
 		for w, step := range map[time.Duration]time.Duration{MinWindow: MinWindow, time.Minute: MinWindow, 15 * time.Minute: MinWindow, time.Hour: time.Minute} {
@@ -100,7 +101,8 @@ func TestAccuracyIsTruthful(t *testing.T) {
 		for name, want := range truth {
 			for _, at := range []resolution{p.figures, p.series} {
 				got := sum(at.buckets, "default/"+name)
-				if seen[got.Accuracy]++; got.Counts[Requests] > want || got.Accuracy == Exact && got.Counts[Requests] != want {
+				seen[got.Accuracy]++
+				if got.Counts[Requests] > want || got.Accuracy == Exact && got.Counts[Requests] != want {
 					t.Fatalf("%s has %+v, want %d requests", name, got, want)
 				}
 			}
@@ -144,7 +146,8 @@ func fill(t *testing.T, total int, use func(n *node, i int)) *node {
 	}
 	n.report("") // waits for the archive
 	used := float64(liveHeap()-before) / (1 << 20)
-	if t.Logf("%.1f MiB", used); used > 14 {
+	t.Logf("%.1f MiB", used)
+	if used > 14 {
 		t.Errorf("the statistics take %.1f MiB, want at most 14", used)
 	}
 	return n

@@ -130,7 +130,8 @@ func appendClaims(b []byte, claims []locktable.Claim) []byte {
 	for i := range claims {
 		b = append(b, byte(claims[i].Mode))
 		b = appendString(b, claims[i].Name)
-		if b = binary.AppendUvarint(b, uint64(claims[i].Take)); claims[i].Take > 0 {
+		b = binary.AppendUvarint(b, uint64(claims[i].Take))
+		if claims[i].Take > 0 {
 			b = binary.AppendUvarint(b, uint64(claims[i].Permits))
 		}
 	}
@@ -248,7 +249,8 @@ func (r *eventReader) claims() []locktable.Claim {
 	for i := range claims {
 		claims[i].Mode = locktable.Mode(r.byte())
 		claims[i].Name = r.string()
-		if claims[i].Take = uint32(r.uvarint()); claims[i].Take > 0 {
+		claims[i].Take = uint32(r.uvarint())
+		if claims[i].Take > 0 {
 			claims[i].Permits = uint32(r.uvarint())
 		}
 	}

@@ -294,7 +294,8 @@ func (q *queue) fill(e *entry) {
 			if !e.fits(c) && len(e.parts) > 0 {
 				return
 			}
-			if q.moveToEntry(e, c); c.queued {
+			q.moveToEntry(e, c)
+			if c.queued {
 				return // c was split and e is full
 			}
 		}
@@ -309,7 +310,8 @@ func (q *queue) fill(e *entry) {
 // moveToEntry moves as much of c as fits into e. The call must be first in its session's queue.
 func (q *queue) moveToEntry(e *entry, c *call) {
 	n, size := e.add(c)
-	if c.inFlight++; c.state == callQueued {
+	c.inFlight++
+	if c.state == callQueued {
 		c.state = callProposed
 	}
 	c.sessionQueue.credit -= size

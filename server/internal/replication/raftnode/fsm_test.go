@@ -73,7 +73,8 @@ func shutDownDuringReplay(m *testNode, last uint64) (proposals []uint64) {
 	applying, dispatched := make(chan struct{}), make(chan struct{})
 	m.configure = func(c *Config) {
 		c.Consumer = applyHook{applied: func(a *journal.Entry) {
-			if proposals = append(proposals, a.Proposal); len(proposals) == 1 {
+			proposals = append(proposals, a.Proposal)
+			if len(proposals) == 1 {
 				close(applying)
 				<-dispatched
 			}

@@ -135,7 +135,8 @@ func (n *Node) submit(f *Future) {
 		}
 		f.resolve(classify(err))
 	}()
-	if remaining = time.Until(f.deadline); remaining <= 0 {
+	remaining = time.Until(f.deadline)
+	if remaining <= 0 {
 		// The enqueue timed out, and the goroutine above is about to report ErrNotDone. A timer
 		// could win the race with ErrUnknown, and the proposer would then wait for this entry for
 		// the rest of the term. If Raft accepted the entry at the last moment, the future resolves

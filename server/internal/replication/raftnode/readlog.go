@@ -81,7 +81,8 @@ func readLog(store raft.LogStore, cipher encryption.Cipher, snapshotIndex uint64
 			if i <= snapshotIndex {
 				continue
 			}
-			if missing++; missing > maxMissingEntries {
+			missing++
+			if missing > maxMissingEntries {
 				return datadir.Corruptionf("more than %d entries are missing before the last index, %d", maxMissingEntries, last)
 			}
 		}

@@ -41,7 +41,8 @@ func (r *retention) add(s span) {
 	r.spans = append(r.spans, s)
 	budget := retentionFactor * r.snapshotSize
 	for i := len(r.spans) - 1; i >= 0; i-- {
-		if budget -= r.spans[i].bytes; budget < 0 {
+		budget -= r.spans[i].bytes
+		if budget < 0 {
 			r.spans = r.spans[i+1:]
 			return
 		}

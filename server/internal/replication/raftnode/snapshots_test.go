@@ -381,10 +381,12 @@ func TestSnapshotThresholdIsHalfSnapshotSize(t *testing.T) {
 	for snap, log := range map[int64]int{0: minBytes, 6 * minBytes: 3 * minBytes, 100 * minBytes: maxThresholdFactor * minBytes} {
 		trigger := snapshotTrigger{minBytes: minBytes, due: make(chan struct{}, 1)}
 		trigger.setThreshold(snap)
-		if trigger.addEntry(log*3/4 - entryCost - 1); len(trigger.due) > 0 {
+		trigger.addEntry(log*3/4 - entryCost - 1)
+		if len(trigger.due) > 0 {
 			t.Errorf("snapshot size %d: triggered before %d bytes of log", snap, log*3/4)
 		}
-		if trigger.addEntry(log/2 - entryCost + 1); len(trigger.due) == 0 {
+		trigger.addEntry(log/2 - entryCost + 1)
+		if len(trigger.due) == 0 {
 			t.Errorf("snapshot size %d: not triggered after %d bytes of log", snap, log*5/4)
 		}
 	}

@@ -199,7 +199,8 @@ func (c *conn) skipPreface(data []byte) []byte {
 		c.prefaceBytes = -1
 		return data
 	}
-	if c.prefaceBytes += n; n == len(expected) {
+	c.prefaceBytes += n
+	if n == len(expected) {
 		c.frames = newFrameScanner()
 	}
 	return data[n:]
@@ -216,7 +217,8 @@ func (c *conn) scanHTTP1(data []byte) error {
 	}
 	if !c.headerDone {
 		header, _, _ := bytes.Cut(data, []byte("\r\n\r\n"))
-		if c.headerFields += countFields(header); c.headerFields > maxHeaderFields {
+		c.headerFields += countFields(header)
+		if c.headerFields > maxHeaderFields {
 			return errTooManyFields
 		}
 	}

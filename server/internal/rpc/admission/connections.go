@@ -130,7 +130,8 @@ func (l *ConnectionLimit) closeIdle() bool {
 		if !since.IsZero() && since.Before(oldest) {
 			idle, oldest = conn, since
 		}
-		if sampled++; sampled == idleSampleSize {
+		sampled++
+		if sampled == idleSampleSize {
 			break
 		}
 	}

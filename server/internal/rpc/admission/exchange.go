@@ -111,7 +111,8 @@ func (e *exchange) finish() {
 func (e *exchange) Write(p []byte) (int, error) {
 	e.encoded()
 	// A small write can block if it overflows net/http's buffer. Meter tracks the large ones.
-	if e.written += len(p); e.written > maxUnmeteredWrite && len(p) <= maxUnmeteredWrite {
+	e.written += len(p)
+	if e.written > maxUnmeteredWrite && len(p) <= maxUnmeteredWrite {
 		e.track()
 	}
 	return e.ResponseWriter.Write(p)

@@ -69,7 +69,8 @@ func (s *frameScanner) scan(data []byte) error {
 		if s.headerLength < frameHeaderBytes {
 			n := copy(s.header[s.headerLength:], data)
 			data = data[n:]
-			if s.headerLength += n; s.headerLength < frameHeaderBytes {
+			s.headerLength += n
+			if s.headerLength < frameHeaderBytes {
 				break
 			}
 			s.length = int(s.header[0])<<16 | int(s.header[1])<<8 | int(s.header[2])
@@ -81,7 +82,8 @@ func (s *frameScanner) scan(data []byte) error {
 			return err
 		}
 		data = data[n:]
-		if s.offset += n; s.offset == s.length {
+		s.offset += n
+		if s.offset == s.length {
 			s.headerLength = 0
 		}
 	}
@@ -96,7 +98,8 @@ func (s *frameScanner) scanPayload(part []byte) error {
 	}
 	start := 0 // of the header fragment in the payload
 	if kind == frameHeaders && flags&flagPadded != 0 {
-		if start++; s.offset == 0 && len(part) > 0 {
+		start++
+		if s.offset == 0 && len(part) > 0 {
 			s.padding = int(part[0])
 		}
 	}
@@ -124,7 +127,8 @@ func (s *frameScanner) scanPayload(part []byte) error {
 // scanField applies the size limit and section 8.2.2 of RFC 9113.
 func (s *frameScanner) scanField(field hpack.HeaderField) {
 	b := &s.block
-	if b.decodedBytes += int(field.Size()); b.decodedBytes > MaxHeaderBytes {
+	b.decodedBytes += int(field.Size())
+	if b.decodedBytes > MaxHeaderBytes {
 		b.malformed = true
 		s.decoder.SetEmitEnabled(false)
 	}

@@ -34,7 +34,8 @@ func (u *usage) add(tenant Tenant, delta int64) (own, total int64) {
 			continue
 		}
 		own = max(own, u.bytes[key])
-		if u.bytes[key] += delta; u.bytes[key] == 0 {
+		u.bytes[key] += delta
+		if u.bytes[key] == 0 {
 			delete(u.bytes, key)
 		}
 	}

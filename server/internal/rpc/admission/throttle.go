@@ -68,7 +68,8 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	if c.throttle.wait(); c.closed.Load() {
+	c.throttle.wait()
+	if c.closed.Load() {
 		return 0, net.ErrClosed
 	}
 	return n, err

@@ -39,7 +39,8 @@ func ParsePageSize(size uint32) (int, *v1.Error) {
 func TruncatePage[M proto.Message](items []M) []M {
 	size := 0
 	for i, item := range items {
-		if size += proto.Size(item); size > MaxPageBytes && i > 0 {
+		size += proto.Size(item)
+		if size > MaxPageBytes && i > 0 {
 			return items[:i]
 		}
 	}

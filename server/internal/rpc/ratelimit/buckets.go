@@ -25,7 +25,8 @@ type bucketSet[K comparable] map[K]*rate.Limiter
 // get returns the bucket for key, adjusted to the given limit. If the set has no space, it returns a
 // full bucket that is not stored.
 func (s bucketSet[K]) get(key K, to limit, now time.Time) (bucket *rate.Limiter, stored bool) {
-	if bucket = s[key]; bucket != nil {
+	bucket = s[key]
+	if bucket != nil {
 		if bucket.Limit() != to.perSecond || bucket.Burst() != to.burst {
 			bucket.SetLimitAt(now, to.perSecond)
 			bucket.SetBurstAt(now, to.burst)
@@ -56,7 +57,8 @@ func (s bucketSet[K]) sweep(now time.Time) {
 		if bucket.TokensAt(now) >= float64(bucket.Burst()) {
 			delete(s, key)
 		}
-		if examined++; examined == sweepSize {
+		examined++
+		if examined == sweepSize {
 			return
 		}
 	}
@@ -66,7 +68,8 @@ func (s bucketSet[K]) sweep(now time.Time) {
 type counts[K comparable] map[K]int
 
 func (c counts[K]) decrement(key K) {
-	if c[key]--; c[key] == 0 {
+	c[key]--
+	if c[key] == 0 {
 		delete(c, key)
 	}
 }

@@ -271,13 +271,15 @@ func TestStreamsAreLimited(t *testing.T) {
 		var releases []func()
 		for i, principal := range []string{worker, worker, scheduler, scheduler} {
 			release, err := f.OpenWatch(principal, namespace)
-			if releases = append(releases, release); (err.GetReason() == apierror.QuotaExceeded) != (i%2 == 1) {
+			releases = append(releases, release)
+			if (err.GetReason() == apierror.QuotaExceeded) != (i%2 == 1) {
 				f.t.Errorf("watch %d: %v", i, err)
 			}
 		}
 		for i, principal := range append(slices.Repeat([]string{outsider}, maxEventStreams+1), worker) {
 			release, err := f.OpenEvents(principal, f.session)
-			if releases = append(releases, release); (err != nil) != (i == maxEventStreams) {
+			releases = append(releases, release)
+			if (err != nil) != (i == maxEventStreams) {
 				f.t.Errorf("event stream %d: %v", i, err)
 			}
 		}

@@ -54,7 +54,8 @@ func TestForwardErrorClassification(t *testing.T) {
 				attempts := 0
 				node.OnForward = func(_ context.Context, req *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) {
 					err := c.errs[attempts]
-					if attempts++; attempts == len(c.errs) {
+					attempts++
+					if attempts == len(c.errs) {
 						node.SetLeader("")
 					}
 					return successReplies(req), err

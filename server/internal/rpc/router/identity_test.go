@@ -23,7 +23,8 @@ func TestDenialAfterUnknownOutcomeIsUnknown(t *testing.T) {
 		node, attempts := &rpctest.Node{}, 0
 		node.SetLeader("n2")
 		node.OnForward = func(context.Context, *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) {
-			if attempts++; attempts == 1 {
+			attempts++
+			if attempts == 1 {
 				return nil, errors.New("connection reset")
 			}
 			return &peerv1.ForwardResponse{Replies: []*peerv1.Reply{protoconv.ErrorReply(apierror.New(reason, "denied"))}}, nil

@@ -19,7 +19,8 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	}
 	ctx = r.Tracer.Bind(ctx, commands...)
 	ticket := r.Limits.Admit(commands)
-	if commands = ticket.Admitted; len(commands) == 0 {
+	commands = ticket.Admitted
+	if len(commands) == 0 {
 		return r.throttledReply(call, ticket)
 	}
 	start := time.Now()

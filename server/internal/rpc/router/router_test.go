@@ -155,7 +155,8 @@ func TestForwardedRequestWaitsUntilLeaderIsReady(t *testing.T) {
 		node.SetLeader(router.NodeID)
 		responses := make(chan *peerv1.AdminResponse, 1)
 		go func() { responses <- router.ServeMembershipChange(t.Context(), &peerv1.AdminRequest{}) }()
-		if synctest.Wait(); len(responses) > 0 {
+		synctest.Wait()
+		if len(responses) > 0 {
 			t.Fatalf("got %v before the leader was ready", <-responses)
 		}
 		node.Leading.Store(true)

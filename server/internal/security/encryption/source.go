@@ -88,7 +88,8 @@ func (s KeySource) keys() ([]wrappingKey, error) {
 	}
 	var keys []wrappingKey
 	for i, line := range strings.Split(content, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		key, err := s.parseKey(line)

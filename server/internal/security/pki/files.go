@@ -122,7 +122,8 @@ func ParseCertificates(data []byte) ([]*x509.Certificate, error) {
 	undecoded := bytes.Count(data, []byte("-----BEGIN"))
 	block, rest := pem.Decode(data)
 	for ; block != nil; block, rest = pem.Decode(rest) {
-		if undecoded--; block.Type != "CERTIFICATE" {
+		undecoded--
+		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)

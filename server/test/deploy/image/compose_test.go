@@ -210,7 +210,8 @@ func TestGrafanaProvisioningMatchesTheStack(t *testing.T) {
 		provisioning.Providers[0].Options.Path + "/locks.json", grafana.Environment["GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH"],
 	} {
 		var dashboard struct{ UID string }
-		if grafana.readMounted(t, path, &dashboard); dashboard.UID != "holdfast-locks" {
+		grafana.readMounted(t, path, &dashboard)
+		if dashboard.UID != "holdfast-locks" {
 			t.Errorf("%s has the UID %q, want holdfast-locks", path, dashboard.UID)
 		}
 	}

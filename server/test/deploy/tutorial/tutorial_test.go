@@ -34,7 +34,8 @@ func TestTutorial(t *testing.T) {
 	output := normalize(runScript(t, ports.Replace(strings.Join(blocks(t, page, "sh"), ""))))
 	for _, want := range blocks(t, page, "text") {
 		var found bool
-		if _, output, found = strings.Cut(output, normalize(want)); !found {
+		_, output, found = strings.Cut(output, normalize(want))
+		if !found {
 			t.Fatalf("the output does not continue with:\n%s", want)
 		}
 	}

@@ -69,7 +69,8 @@ func glob(pattern ...string) []string {
 func unchanged(t *testing.T, dir string, do func()) {
 	t.Helper()
 	before := encryptiontest.HashFiles(t, dir)
-	if do(); !maps.Equal(before, encryptiontest.HashFiles(t, dir)) {
+	do()
+	if !maps.Equal(before, encryptiontest.HashFiles(t, dir)) {
 		t.Fatalf("the files in %s changed", dir)
 	}
 }
@@ -89,7 +90,8 @@ func startCluster(t *testing.T, nodes int, args ...string) *cluster {
 		"HOLDFAST_CACERT="+dev.Credentials.CAFile, "HOLDFAST_AUTH_TOKEN_FILE="+dev.Credentials.AdminTokenFile)}
 	t.Cleanup(func() {
 		for _, n := range c.Nodes {
-			if n.Kill(); t.Failed() {
+			n.Kill()
+			if t.Failed() {
 				t.Logf("%s:\n%s", n.Name, n.LogTail())
 			}
 		}

@@ -57,7 +57,8 @@ func testStore(t *testing.T, s store.Store) {
 		r, _, err := s.Get(ctx, key)
 		check(t, err)
 		got, err := io.ReadAll(r)
-		if check(t, errors.Join(err, r.Close())); !bytes.Equal(got, data) {
+		check(t, errors.Join(err, r.Close()))
+		if !bytes.Equal(got, data) {
 			t.Fatalf("%s: got %d bytes, want the %d original ones", key, len(got), size)
 		}
 	}

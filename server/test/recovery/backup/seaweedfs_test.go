@@ -84,7 +84,8 @@ func startS3(t *testing.T) s3Server {
 	devcluster.DieWithParent(s.SysProcAttr)
 	check(t, s.Start())
 	t.Cleanup(func() {
-		if _ = s.Wait(); t.Failed() {
+		_ = s.Wait()
+		if t.Failed() {
 			t.Logf("SeaweedFS:\n%s", log.Bytes()[max(log.Len()-2000, 0):])
 		}
 		runtime.UnlockOSThread()

@@ -88,7 +88,8 @@ func TestRollingUpgradeLosesNoLock(t *testing.T) {
 	first.awaitSnapshot()
 	first.stop(syscall.SIGTERM)
 	first.binary = binary
-	if first.runToExit(); !strings.Contains(first.log(), "newer version") {
+	first.runToExit()
+	if !strings.Contains(first.log(), "newer version") {
 		t.Error("the old build did not report data from a newer version")
 	}
 	first.restartAs(next)

@@ -48,7 +48,8 @@ func startPrimary(t *testing.T, voters, standbys int, args ...string) *testbed {
 	})
 	b.check(err)
 	t.Cleanup(func() {
-		if b.Close(); t.Failed() {
+		b.Close()
+		if t.Failed() {
 			for _, n := range slices.Concat(b.Primary.Nodes, b.Standby.Nodes) {
 				t.Logf("%s:\n%s", n.Name, n.LogTail())
 			}

@@ -58,7 +58,8 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	for i, n := range c.Nodes {
 		c.setKey(i, "")
 		t.Cleanup(func() {
-			if n.Kill(); t.Failed() {
+			n.Kill()
+			if t.Failed() {
 				t.Logf("%s:\n%s", n.Name, n.LogTail())
 			}
 		})

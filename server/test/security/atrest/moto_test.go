@@ -64,7 +64,8 @@ func startKMS(t *testing.T) *kms {
 	})
 	k, proxy := &kms{}, httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if k.calls.Add(1); k.down.Load() {
+		k.calls.Add(1)
+		if k.down.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		proxy.ServeHTTP(w, r)

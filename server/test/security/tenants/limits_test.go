@@ -38,7 +38,8 @@ func TestQuotasApplyToEveryKindOfCall(t *testing.T) {
 		for i := range 2 {
 			stream, err := client.WatchLocks(ctx, &v1.WatchLocksRequest{Namespace: noisy})
 			check(t, err)
-			if stream.Receive(); (apierror.Detail(stream.Err()).GetReason() == apierror.QuotaExceeded) != (i == 1) {
+			stream.Receive()
+			if (apierror.Detail(stream.Err()).GetReason() == apierror.QuotaExceeded) != (i == 1) {
 				t.Errorf("watch %d: %v", i, stream.Err())
 			}
 		}
@@ -77,7 +78,8 @@ func TestSDKWaitsForItsRate(t *testing.T) {
 		}
 		return err
 	})
-	if close(failures); completed != callers || !c.throttled(`limit="writes"`) {
+	close(failures)
+	if completed != callers || !c.throttled(`limit="writes"`) {
 		t.Errorf("%d of %d calls completed, want all after throttling; first error: %v", completed, callers, <-failures)
 	}
 	verifyLock()

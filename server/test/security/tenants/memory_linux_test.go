@@ -86,7 +86,8 @@ func survive(t *testing.T, attack attack, c *cluster) {
 func (c *cluster) watchMemory(ctx context.Context) (peakMiB uint64) {
 	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil && peakMiB <= containerMiB; {
 		<-tick
-		if peakMiB = c.peakMemory(); peakMiB == 0 {
+		peakMiB = c.peakMemory()
+		if peakMiB == 0 {
 			return 0
 		}
 	}

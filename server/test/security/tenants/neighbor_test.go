@@ -132,7 +132,8 @@ func measure(tb testing.TB, client *holdfast.Client) time.Duration {
 			}
 		})
 	}
-	if wg.Wait(); tb.Failed() {
+	wg.Wait()
+	if tb.Failed() {
 		tb.FailNow()
 	}
 	return percentile(slices.Concat(latencies...), 95)

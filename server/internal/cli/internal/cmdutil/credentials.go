@@ -71,7 +71,8 @@ func (f *authFlags) load(endpoints []string, stderr io.Writer) (credentials.Toke
 	if f.source != nil {
 		return f.source, nil
 	}
-	switch f.origin = origin; origin {
+	f.origin = origin
+	switch origin {
 	case credentials.EnvToken:
 		f.source, err = credentials.Static(value)
 	case credentials.EnvTokenFile, "--auth-token-file":

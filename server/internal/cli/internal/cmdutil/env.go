@@ -59,7 +59,8 @@ func (env *Env) AddFlags(flags *pflag.FlagSet) {
 func endpointsFromEnvironment() []string {
 	var found []string
 	for e := range strings.SplitSeq(os.Getenv("HOLDFAST_ENDPOINTS"), ",") {
-		if e = strings.TrimSpace(e); e != "" {
+		e = strings.TrimSpace(e)
+		if e != "" {
 			found = append(found, e)
 		}
 	}

@@ -51,7 +51,8 @@ func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessi
 		}
 		all.Sessions = append(all.Sessions, page.GetSessions()...)
 		all.Stamp, all.Cluster = page.GetStamp(), page.GetCluster()
-		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+		request.PageToken = page.GetNextPageToken()
+		if request.PageToken == "" {
 			return all, nil
 		}
 	}

@@ -85,7 +85,8 @@ type syncingWriter struct {
 
 func (w *syncingWriter) Write(p []byte) (int, error) {
 	n, err := w.file.Write(p)
-	if w.unsynced += n; err == nil && w.unsynced >= syncBytes {
+	w.unsynced += n
+	if err == nil && w.unsynced >= syncBytes {
 		w.unsynced, err = 0, datadir.Datasync(w.file)
 	}
 	return n, err

@@ -103,7 +103,8 @@ func TestBucketMatch(t *testing.T) {
 				for i := range b.tags {
 					b.tags[i] = byte(other)
 				}
-				if b.tags[slot] = byte(tag); tag == other {
+				b.tags[slot] = byte(tag)
+				if tag == other {
 					want = 1<<bucketSlots - 1
 				}
 				if got := b.match(byte(tag)); got != want {

@@ -30,7 +30,8 @@ func TestSlab(t *testing.T) {
 		found := 0
 		for n, more := uint32(0), true; more; {
 			var v *int
-			if v, n, more = s.Next(n); v != nil && *v != 0 {
+			v, n, more = s.Next(n)
+			if v != nil && *v != 0 {
 				if held[n-1] != *v {
 					t.Fatalf("seed %d: %d has the value %d, want %d", seed, n-1, *v, held[n-1])
 				}

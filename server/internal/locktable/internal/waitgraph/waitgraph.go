@@ -66,7 +66,8 @@ func (s *Search[N]) explore(starts []N) (found bool) {
 		visit(n)
 	}
 	for layer := s.nodes; len(layer) > 0; {
-		if s.layers = append(s.layers, layer); found {
+		s.layers = append(s.layers, layer)
+		if found {
 			break
 		}
 		known := len(s.nodes)
@@ -126,7 +127,8 @@ func (s *Search[N]) compareCycles(a, b []N) int { return slices.CompareFunc(a, b
 // exactly one node from every layer.
 func (s *Search[N]) shortestThrough(start []N) (f CycleFamily[N]) {
 	defer s.reset()
-	if s.Graph.SetTargets(start); !s.explore(start) {
+	s.Graph.SetTargets(start)
+	if !s.explore(start) {
 		return f
 	}
 	layers := s.layers

@@ -46,7 +46,8 @@ func TestInstallIsAtomic(t *testing.T) {
 		}
 		old, allowed := openWhole(t, path), len(replaced)
 		rename = func(from, to string) error {
-			if allowed--; allowed < 0 {
+			allowed--
+			if allowed < 0 {
 				return syscall.EIO // Install does not clean up after this, so it is equivalent to a crash
 			}
 			return os.Rename(from, to)

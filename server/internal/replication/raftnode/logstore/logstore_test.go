@@ -104,7 +104,8 @@ func TestInterruptedDeleteLeavesNoGap(t *testing.T) {
 		chunks := 0
 		s.faults.Configure(func(f *storetest.FaultStore) {
 			f.OnDeleteRange = func(uint64, uint64) error {
-				if chunks++; chunks == 2 {
+				chunks++
+				if chunks == 2 {
 					return errors.New("crash")
 				}
 				return nil
@@ -207,7 +208,8 @@ func TestDropStaleResumesAfterCrash(t *testing.T) {
 		left := deletes
 		s.faults.Configure(func(f *storetest.FaultStore) {
 			f.OnDeleteRange = func(uint64, uint64) error {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					runtime.Goexit()
 				}
 				return nil

@@ -160,7 +160,8 @@ func parseElements(page []byte) (elements []element, ok bool) {
 		e, rest := &elements[i], page[pageHeaderSize+i*elementSize:]
 		word := func(n int) uint64 { return uint64(order.Uint32(rest[4*n:])) }
 		flags, offset, keySize, valueSize := word(0), word(1), word(2), word(3)
-		if e.branch = kind == branchPage; e.branch {
+		e.branch = kind == branchPage
+		if e.branch {
 			flags, offset, keySize, valueSize, e.child = 0, word(0), word(1), 0, order.Uint64(rest[8:])
 		}
 		bucket := flags&bucketFlag != 0

@@ -283,7 +283,8 @@ const syncBytes = 1 << 20
 func (s *fileSink) Write(b []byte) (int, error) {
 	failpoint.Reach("during-snapshot-write")
 	n, err := s.encrypter.Write(b)
-	if s.unsynced += n; err == nil && s.unsynced >= syncBytes {
+	s.unsynced += n
+	if err == nil && s.unsynced >= syncBytes {
 		s.unsynced, err = 0, s.sync()
 	}
 	if err != nil {

@@ -156,7 +156,8 @@ var errAppendAborted = errors.New("append aborted: leadership lost or disk stall
 func chunkLen(entries []*raft.Log) int {
 	bytes := 0
 	for i, e := range entries {
-		if bytes += len(e.Data); bytes > maxChunkBytes && i > 0 {
+		bytes += len(e.Data)
+		if bytes > maxChunkBytes && i > 0 {
 			return i
 		}
 	}

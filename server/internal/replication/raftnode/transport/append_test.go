@@ -36,7 +36,8 @@ func TestLargeAppendIsSentInChunks(t *testing.T) {
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 5, Success: len(got) != rejected}, nil)
 				got = append(got, chunk{r.PrevLogEntry, r.PrevLogTerm, r.Entries[len(r.Entries)-1].Index, r.LeaderCommitIndex})
 			case err := <-sent:
-				if finished = true; err != nil {
+				finished = true
+				if err != nil {
 					t.Fatal(err)
 				}
 			}

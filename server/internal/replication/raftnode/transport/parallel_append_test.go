@@ -38,16 +38,19 @@ func TestQueueCommitNotifiesCaughtUpFollowerOnce(t *testing.T) {
 
 	f.queueCommit("b:1", Position{11, 3})
 	f.queueEntries("b:1", Position{11, 3}, []*raft.Log{{Index: 12, Term: 3}})
-	if args, _ = f.nextRequest(leads); args == nil || len(args.Entries) != 1 {
+	args, _ = f.nextRequest(leads)
+	if args == nil || len(args.Entries) != 1 {
 		t.Fatalf("got request %+v, want one entry", args)
 	}
 	f.endRequest(args, true)
-	if args, _ = f.nextRequest(leads); args != nil {
+	args, _ = f.nextRequest(leads)
+	if args != nil {
 		t.Errorf("got request %+v after the entry, want none", args)
 	}
 
 	f.queueCommit("b:1", Position{12, 3})
-	if args, _ = f.nextRequest(func(uint64, raft.ServerID, raft.ServerAddress) bool { return false }); args != nil {
+	args, _ = f.nextRequest(func(uint64, raft.ServerID, raft.ServerAddress) bool { return false })
+	if args != nil {
 		t.Errorf("deposed leader built request %+v", args)
 	}
 }

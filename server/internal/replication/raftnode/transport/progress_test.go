@@ -42,11 +42,13 @@ func TestProgress(t *testing.T) {
 		}
 		f.queueEntries("b:1", Position{13, 3}, logs(3, 14, 14))
 		f.endRequest(args, true)
-		if args, _ = f.nextRequest(leads); args == nil || args.PrevLogEntry != 13 || args.PrevLogTerm != 3 {
+		args, _ = f.nextRequest(leads)
+		if args == nil || args.PrevLogEntry != 13 || args.PrevLogTerm != 3 {
 			t.Fatalf("second request = %+v, want one after index 13", args)
 		}
 		f.endRequest(args, true)
-		if args, _ = f.nextRequest(leads); args != nil || f.senderRunning {
+		args, _ = f.nextRequest(leads)
+		if args != nil || f.senderRunning {
 			t.Fatalf("got request %+v, want none and a stopped sender", args)
 		}
 	})

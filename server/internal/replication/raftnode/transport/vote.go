@@ -62,7 +62,8 @@ func (t *Transport) RequestPreVote(
 		err := t.withReconnect(id, func() error {
 			return t.NetworkTransport.RequestPreVote(id, DialAddress(id, target), args, resp)
 		})
-		if left -= t.preVoteInterval; err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
+		left -= t.preVoteInterval
+		if err != nil || resp.Granted || resp.Term >= args.Term || left <= 0 {
 			return err
 		}
 		select {

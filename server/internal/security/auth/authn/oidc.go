@@ -91,7 +91,8 @@ func (v *oidcVerifier) verify(ctx context.Context, bearer string, hash Hash, may
 	header, keys := token.Signatures[0].Header, p.keys.current.Load()
 	if mayBlock && len(keys.candidates(header)) == 0 {
 		refreshErr := p.keys.refresher.wait(ctx)
-		if keys = p.keys.current.Load(); refreshErr != nil && len(keys.candidates(header)) == 0 {
+		keys = p.keys.current.Load()
+		if refreshErr != nil && len(keys.candidates(header)) == 0 {
 			return nil, unavailable("the token's signing key is unknown, and the provider's keys cannot be fetched")
 		}
 	}

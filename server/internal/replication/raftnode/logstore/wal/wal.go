@@ -202,7 +202,8 @@ func (w *WAL) StoreLogs(logs []*raft.Log) error {
 // rotate waits until the inactive segment is flushed, makes it the active one, and starts flushing
 // the other. The caller must hold writeMu.
 func (w *WAL) rotate() error {
-	if w.flusher.Wait(); w.flushErr != nil {
+	w.flusher.Wait()
+	if w.flushErr != nil {
 		return w.flushErr
 	}
 	w.mu.Lock()
@@ -235,7 +236,8 @@ func (w *WAL) checkpointThen(change func() error) error {
 	if err := w.rotate(); err != nil {
 		return err
 	}
-	if w.flusher.Wait(); w.flushErr != nil {
+	w.flusher.Wait()
+	if w.flushErr != nil {
 		return w.flushErr
 	}
 	owner, err := w.owner()
