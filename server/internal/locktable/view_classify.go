@@ -123,9 +123,13 @@ func (t *Table) classifyInSession(s *session, command Command, access *policy.Ac
 	case *CloseSession:
 		return Classification{Class: ClassCleanup}
 	case *Renew:
-		if g := t.liveGrant(s, c.Grant); g != nil && g.Lease > 0 {
+		switch g := t.liveGrant(s, c.Grant); {
+		case g == nil:
+		case firstDenied(access, policy.Lock, s.namespace, g.claimsToAuthorize(c)) != "":
+			return Classification{Class: ClassDenied}
+		case g.Lease > 0:
 			return Classification{Class: ClassRenewal, Period: min(g.Lease, s.ttl)}
-		} else if g != nil {
+		default:
 			return Classification{Class: ClassRenewal, Period: s.ttl}
 		}
 	case *Acquire:
@@ -172,6 +176,8 @@ func (t *Table) classifyConversion(s *session, c *Convert, access *policy.Access
 		return ClassRedundant
 	case !claim.Mode.Covers(c.Mode):
 		return classIf(access.Allows(policy.Lock, s.namespace, claim.Name), ClassWork, ClassDenied)
+	case claim.takesPermits() && c.Mode != None:
+		return ClassRedundant
 	case claim.Mode == c.Mode, g.pendingConvert != nil && g.pendingConvert.isQueued(), c.Mode == None && len(g.namedClaims(nil)) == 1:
 		return ClassRedundant
 	}

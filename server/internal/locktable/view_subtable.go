@@ -117,9 +117,23 @@ func (x *subtable) followRequest(r *request) {
 	for parent := range x.t.liveGrants(r.parents) {
 		x.add(parent)
 	}
-	for i := range r.entries {
-		x.addWaiters(r.entries[i].lock, r.entries[i].mode)
-		x.addHolders(r.entries[i].lock, r.entries[i].mode)
+	x.addSuspensions(r.ns)
+	for i := range r.entries { // a deferred request has the wanted modes once it is admitted
+		x.addWaiters(r.entries[i].lock, r.entries[i].wanted)
+		x.addHolders(r.entries[i].lock, r.entries[i].wanted)
+	}
+}
+
+// addSuspensions adds the freezes and the placement, which stop a request that loses its exemption.
+func (x *subtable) addSuspensions(ns *namespace) {
+	if !x.visit(ns) {
+		return
+	}
+	for _, f := range x.t.freezes[ns.name] {
+		x.add(f)
+	}
+	if p := x.t.admission.placements[ns.name]; p != nil {
+		x.add(p)
 	}
 }
 

@@ -67,14 +67,6 @@ func (p *prediction) classesOf(r *locktable.Result, events []locktable.Event) []
 	if r.Rejection == locktable.RequestIDReused {
 		classes = append(classes, locktable.ClassDenied)
 	}
-	// Known defect: a renewal that is denied a longer minimum hold is exempt like any other.
-	if _, ok := p.command.(*locktable.Renew); ok && r.Rejection == locktable.AccessDenied {
-		classes = append(classes, locktable.ClassRenewal)
-	}
-	// Known defect: weakening a claim for permits is rejected (HF-27.4), but is exempt like a downgrade.
-	if r.Rejection == locktable.ConvertsPermits && class == locktable.ClassRedundant {
-		classes = append(classes, locktable.ClassCleanup)
-	}
 	return classes
 }
 

@@ -101,12 +101,3 @@ func (w *world) comparePreview(session locktable.SessionID, id locktable.GrantID
 		}
 	}
 }
-
-// hasKnownPreviewDefect reports whether a preview may be wrong. It omits the holders for which a deferred request
-// will wait once it is admitted, and the freezes and drains that stop a request when it loses its exemption.
-func (w *world) hasKnownPreviewDefect(namespace string) bool {
-	waits, _, _ := w.table.LongestWaits(namespace, func(locktable.Claim) bool { return true }, len(w.waiters))
-	state := w.table.Placement(namespace).State
-	return len(w.table.Freezes(namespace)) > 0 || state == locktable.Draining || state == locktable.Revoking ||
-		slices.ContainsFunc(waits, func(wait locktable.WaitView) bool { return wait.Waiter.Deferred })
-}

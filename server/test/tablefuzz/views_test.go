@@ -118,7 +118,7 @@ func (w *world) preview(session locktable.SessionID, id locktable.GrantID) {
 		response.Next = append(response.Next, protoconv.PredictedOutcome(&outcomes[i], w.table.Time()))
 	}
 	checkRedacted(response)
-	if !w.backlog && !preview.Incomplete && !w.hasKnownPreviewDefect(w.session(session).namespace) { // a preview ignores the backlog
+	if !w.backlog && !preview.Incomplete { // a preview ignores the backlog
 		w.comparePreview(session, id, outcomes)
 	}
 }
