@@ -79,9 +79,9 @@ func runCommand(ctx context.Context, name string, args []string) (ok bool, err e
 // options are the flags of run and list.
 type options struct {
 	sdk, cmd, server, binary, root, level, minLevel, only, skip, nodes, dir, known, out string
-	scale                                                                     float64
-	jobs, repeat                                                              int
-	pairs                                                                     bool
+	scale                                                                               float64
+	jobs, repeat                                                                        int
+	pairs                                                                               bool
 }
 
 func parseFlags(name string, args []string) (*options, error) {

@@ -9,7 +9,7 @@
 //	backups    backup
 //	security   auth, policy, cert, audit, encryption
 //	node       run nodes or read their files: server, dev, config, debug
-//	bench      bench
+//	bench      generate load: bench
 //
 // Groups do not import each other. They share these packages:
 //

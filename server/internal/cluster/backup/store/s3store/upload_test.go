@@ -79,6 +79,7 @@ func zeros(size int) func(io.Writer) error {
 	}
 }
 
+//nolint:dupword // a repeated step is a retry
 func TestPutHandlesFailures(t *testing.T) {
 	const large, start = partBytes + 1, "create part1:8388608 "
 	for _, c := range []struct {
