@@ -50,7 +50,7 @@ generate: go-generate python-generate ts-generate docs-generate dashboards-gener
 clean: ## Remove binaries, tools and test output. Keeps ./holdfast-data.
 	rm -rf bin dist .bin .cache $(CONSOLE)/dist/app
 
-## Check a change (CI runs all three)
+## Check a change (CI runs all four)
 
 SUITES := server go python java ts console conformance
 SUITE  ?= $(SUITES)
@@ -71,6 +71,10 @@ E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e
 .PHONY: e2e
 e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.
 	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e)
+
+.PHONY: race-quick
+race-quick: ## Test the concurrent packages of the server and the Go SDK with the race detector. Requires a C compiler.
+	@+$(call run-steps,1,go-race-concurrent)
 
 ## Longer runs
 
@@ -97,7 +101,7 @@ deploy-test: ## Test the packages, image, Helm chart, AWS module, proxies and do
 govulncheck: go-vulncheck ## Check the Go dependencies and the release's toolchain for known vulnerabilities. Requires the network.
 
 .PHONY: race
-race: go-race ## Run the Go tests with the race detector. Requires a C compiler.
+race: go-race ## Run all Go tests with the race detector. Requires a C compiler.
 
 .PHONY: conformance
 conformance: conformance-drivers ## Run every conformance case with every pair of SDKs, on 1 and 3 nodes.
