@@ -77,7 +77,7 @@ func acknowledgesItself(command locktable.Command) bool {
 
 func (p *prediction) classOf(r *locktable.Result, events []locktable.Event) locktable.Class {
 	rejectedAs := func(reasons ...locktable.Rejection) bool { return slices.Contains(reasons, r.Rejection) }
-	switch any(p.command).(type) { // the other commands are classified below
+	switch p.command.(type) { //nolint:gochecksumtype // the other commands are classified below
 	case *locktable.RecordAction:
 		return locktable.ClassAdmin
 	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken:
@@ -102,7 +102,7 @@ func (p *prediction) classOf(r *locktable.Result, events []locktable.Event) lock
 	case rejectedAs(locktable.SessionExpired, locktable.StaleRequest, locktable.NotHolder):
 		return locktable.ClassRedundant
 	}
-	switch c := any(p.command).(type) {
+	switch c := p.command.(type) { //nolint:gochecksumtype // the other commands are work
 	case *locktable.RenewSession, *locktable.Renew:
 		return locktable.ClassRenewal
 	case *locktable.CloseSession, *locktable.Release:
