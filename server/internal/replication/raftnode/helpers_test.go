@@ -327,6 +327,12 @@ func waitForConvergence(t *testing.T, members []*testNode) {
 		}
 		return true
 	})
+	// The table changes before the consumers are called, and the applied index after that.
+	for _, m := range members {
+		if err := m.WaitApplied(t.Context(), m.StateHash().Index); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func openStore(dir string) (wal.Store, error) { return logstore.Open(dir, storetest.IgnoreReport) }
