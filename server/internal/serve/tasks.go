@@ -14,7 +14,7 @@ const abortTimeout = 10 * time.Second
 
 // startTasks starts the background goroutines.
 func (s *Server) startTasks() {
-	s.tasks.Go(func() { s.members.Run(s.background) })
+	s.members.Start(s.background, &s.tasks)
 	s.tasks.Go(func() { s.sampleUsage(s.background) })
 	s.tasks.Go(func() {
 		capacity.Run(s.background, capacity.Config{

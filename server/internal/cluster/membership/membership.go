@@ -85,17 +85,16 @@ type Manager struct {
 
 	changes         *changeState
 	caughtUp        atomic.Bool // the node has been ready at least once
-	logForeignNodes bool        // checkCluster has left its search to Run
+	logForeignNodes bool        // checkCluster has left its search to Start
 }
 
-// New returns a Manager that contacts no node until CheckIdentity or Run is called.
+// New returns a Manager that contacts no node until CheckIdentity or Start is called.
 func New(config Config) *Manager {
 	return &Manager{config: config, node: config.Node, port: config.Port, peers: config.Peers, log: config.Logger, changes: newChangeState()}
 }
 
-// Run runs the background tasks, and returns when ctx is done and all of them have ended.
-func (m *Manager) Run(ctx context.Context) {
-	var wg sync.WaitGroup
+// Start starts the background tasks in wg. They end when ctx is done.
+func (m *Manager) Start(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() { m.pollMembers(ctx) })
 	wg.Go(func() { m.searchMembers(ctx) })
 	wg.Go(func() { m.joinLoop(ctx) })
@@ -106,7 +105,6 @@ func (m *Manager) Run(ctx context.Context) {
 	if m.logForeignNodes {
 		wg.Go(func() { m.findForeignNodes(ctx) })
 	}
-	wg.Wait()
 }
 
 // sleep waits for d. It returns false if ctx is done.
