@@ -28,6 +28,8 @@ import (
 
 	_ "modernc.org/sqlite"
 
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/sdk-go/fence"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
@@ -117,6 +119,16 @@ func TestReadme(t *testing.T) {
 			}
 		}
 	}
+	err = func() error {
+		ANYRPC
+		if err == nil && policy == nil {
+			t.Error("Call returned no response")
+		}
+		return err
+	}()
+	if err != nil {
+		t.Error(err)
+	}
 }
 `
 
@@ -133,7 +145,7 @@ func codeBlocks(t *testing.T, language string) [][]string {
 func TestReadmeSnippets(t *testing.T) {
 	t.Parallel()
 	found := codeBlocks(t, "go")
-	parts := []string{"HOLD", "NEST", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "YIELD", "DECLARE", "ERRORS", "TESTING"} // in README order
+	parts := []string{"HOLD", "NEST", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "YIELD", "DECLARE", "ERRORS", "ANYRPC", "TESTING"} // in README order
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
 	}
