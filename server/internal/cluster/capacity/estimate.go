@@ -21,6 +21,8 @@ const (
 	// connections and buffers, which have their own limits, from displacing all locks.
 	minCapacityDivisor = 8
 	minShareDivisor    = 1024
+
+	headroomShares = 8 // minimum shares that stay free when the capacity falls
 )
 
 // estimator holds the state of updateCapacity.
@@ -47,6 +49,14 @@ func (m *estimator) estimate(limit int64, inUse float64, now locktable.MemoryUsa
 	}
 }
 
+// keepHeadroom stops the capacity from falling below the bytes in use and a little more. Buffers and garbage
+// can raise a measurement above the watermark. That must stop the principals that have filled the table, and
+// their shares already do. A lower capacity would also reject those that hold almost nothing.
+func keepHeadroom(current, want locktable.Capacity, used int64) locktable.Capacity {
+	want.Bytes = max(want.Bytes, min(current.Bytes, uint64(used)+headroomShares*want.MinShare))
+	return want
+}
+
 // isStale reports whether the table has changed so much that it must be measured again. Otherwise, requests
 // could be rejected while there is memory for them, and would allocate too little to trigger a collection.
 func (m *estimator) isStale(c locktable.Capacity) bool {
@@ -68,6 +78,7 @@ func (w *monitor) updateCapacity(ctx context.Context, status *locktable.Status) 
 	var want locktable.Capacity
 	if limit := w.MemoryLimit; limit > 0 && limit < math.MaxInt64 {
 		want = w.capacity.estimate(limit, w.MemoryInUse(), status.Memory)
+		want = keepHeadroom(status.Capacity, want, status.Memory.Bytes)
 	}
 	if !w.IsLeader() {
 		return

@@ -29,6 +29,25 @@ func TestCapacityEstimate(t *testing.T) {
 	}
 }
 
+// HF-16.11
+func TestFallingCapacityKeepsHeadroom(t *testing.T) {
+	for _, c := range []struct {
+		name                    string
+		current, estimate, want uint64
+	}{
+		{"first capacity", 0, 500, 500},
+		{"rise", 1100, 1200, 1200},
+		{"fall that leaves free capacity", 1100, 1050, 1050},
+		{"fall below the bytes in use", 1100, 900, 1008},
+		{"used headroom is not replaced", 990, 900, 990},
+	} {
+		got := keepHeadroom(locktable.Capacity{Bytes: c.current, MinShare: 1}, locktable.Capacity{Bytes: c.estimate, MinShare: 1}, 1000)
+		if got.Bytes != c.want {
+			t.Errorf("%s: capacity = %d, want %d", c.name, got.Bytes, c.want)
+		}
+	}
+}
+
 // Small locks count for much more than they use, so a principal would reach its share between two collections.
 func TestGrowingTableIsMeasuredBeforeItIsRefused(t *testing.T) {
 	const limit = 800 << 20
