@@ -22,6 +22,7 @@ cases:
     nodes: 1
     steps:
       - A: open call-timeout=1900ms
+      - A: warm-up
       - A: acquire warm -> granted $warm
       - revoke $warm "confirm that the event stream is open"
       - A: sees $warm -> lost reason=revoked
@@ -59,6 +60,7 @@ cases:
     nodes: 1
     steps:
       - A: open ttl=3s call-timeout=1200ms
+      - A: warm-up
       - fault A read error=UNAVAILABLE times=1000
       - A: acquire warm -> granted
       - A: acquire orders/42 -> granted $a
@@ -73,6 +75,7 @@ cases:
     nodes: 1
     steps:
       - A: open call-timeout=1200ms
+      - A: warm-up
       - A: acquire orders/42 -> granted $a
       - fault A read error=UNAVAILABLE times=1000
       - A: read lock orders/42 -> unavailable
@@ -84,6 +87,7 @@ cases:
     nodes: 1
     steps:
       - A: open call-timeout=1200ms
+      - A: warm-up
       - A: acquire warm -> granted
       - fault A read error=NOT_LEADER times=1000
       - A: read lock orders/42 -> unavailable
@@ -106,6 +110,7 @@ cases:
     nodes: 1
     steps:
       - A: open call-timeout=1900ms
+      - A: warm-up
       - A: acquire warm -> granted
       - cut A
       - A: read lock orders/42 -> unavailable

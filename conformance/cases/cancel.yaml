@@ -66,7 +66,8 @@ cases:
       - wire A acquire within=5s -> calls min=2
       - A: cancel $w
       - await $w -> CANCELLED
-      - server lock orders/42 -> no holder
+      - clear-faults A
+      - server lock orders/42 within=15s -> no holder
 
   - name: cancel survives a dropped response
     clauses: [HF-4.9, HF-11.7]

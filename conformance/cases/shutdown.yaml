@@ -76,6 +76,7 @@ cases:
     allow: [leaked-sessions]
     steps:
       - A: open ttl=5s call-timeout=2s
+      - A: warm-up
       - A: acquire orders/42 -> granted
       - cut A
       - A: close -> unavailable within=15s
