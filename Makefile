@@ -10,8 +10,9 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 # Builds, tests and linters use the same flags so that they share the build cache. -buildvcs=false
-# allows building a clone owned by another user, which is common in containers.
-export GOFLAGS := -buildvcs=false -trimpath $(GOFLAGS)
+# allows building a clone owned by another user, which is common in containers. Without a debugger's
+# tables, compilation is faster, and stack traces and profiles are the same.
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
 
 ROOT    := $(CURDIR)
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -24,7 +25,6 @@ include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.m
 
 ## Build and run
 
-# -s -w omits the debugger's tables, as in a release. Stack traces and profiles do not need them.
 .PHONY: build
 build: console-build ## Build bin/holdfast: the server, the CLI and, if Node is installed, the web console.
 	@mkdir -p bin

@@ -36,7 +36,7 @@ go-lint: .bin/golangci-lint
 	GOWORK=$(ROOT)/go.work $(GOLANGCI_LINT) $(MODULES:%=./%/...)
 	cd tools/project && GOWORK=off $(GOLANGCI_LINT)
 	cd tools/dashboards && GOWORK=off $(GOLANGCI_LINT)
-	GOOS=darwin go build ./server/... ./sdk-go/... ./conformance/...
+	GOOS=darwin GOGC=400 go build $(UNOPTIMIZED) ./server/... ./sdk-go/... ./conformance/...
 	@for module in $(MODULES); do GOWORK=off go -C $$module mod tidy -diff; done
 
 # The Go 1.26 race detector crashes when two threads fire timers in one synctest bubble
@@ -48,7 +48,10 @@ race-test     = $(TEST_IMPORTS) $(1) | grep -v '^[^ ]*$(DEPLOY_PACKAGES)' | awk 
                 $(TEST_IMPORTS) $(1) | awk '/testing\/synctest/ { print $$1 }' | $(RACE_TEST) -cpu 1 || status=1
 
 # CI checks the product's packages that share state between goroutines. go-race checks all packages.
-CONCURRENT_PACKAGES := ./sdk-go/... $(patsubst %,./server/internal/%/...,serve rpc replication journal cluster security telemetry)
+CONCURRENT_PACKAGES := ./sdk-go/... $(addprefix ./server/internal/,serve rpc $(addprefix rpc/,admission guard ratelimit router) \
+	replication/... $(addprefix journal/,audit history lockorder stats waiters watch) \
+	$(addprefix cluster/,backup directory keyrotation membership standby) \
+	security/auth/authn security/certstore security/encryption telemetry/metrics telemetry/tracing)
 
 .PHONY: go-race-concurrent
 go-race-concurrent:

@@ -3,9 +3,10 @@
 BUF          := .bin/buf
 PROJECT_TOOL := GOWORK=off go -C tools/project run
 
-# The tools take much longer to compile than to run, so optimization and debug information are
-# disabled. The standard library keeps its default flags to reuse the build cache.
-BUILD_TOOL = GOWORK=off GOGC=400 go -C $(<D) build -gcflags='all=-dwarf=false -N -l' -gcflags=std= -ldflags='-s -w' -o $(ROOT)/$@
+# The tools take much longer to compile than to run, so optimization is disabled.
+# The standard library keeps the flags of GOFLAGS to reuse the build cache.
+UNOPTIMIZED := -gcflags='all=-dwarf=false -N -l'
+BUILD_TOOL   = GOWORK=off GOGC=400 go -C $(<D) build $(UNOPTIMIZED) -gcflags=std=-dwarf=false -ldflags='-s -w' -o $(ROOT)/$@
 
 .PHONY: plugins
 plugins: .bin/protoc-gen-go .bin/protoc-gen-go-vtproto .bin/protoc-gen-connect-go .bin/protoc-gen-connect-openapi
