@@ -8,8 +8,10 @@
 //     that it needs. Most need Applied and Restored; lockorder.Recorder is a small example.
 //  2. Add it to the list in serve/consumers.go. The list is in call order, and the proposer's place in
 //     it is where responses are released. Add the consumer at the end, unless it must see an entry
-//     before any client does.
+//     before any client does. If it owns files or connections, open and close it in that file too.
 //  3. Give the package a layer in server/test/arch.
+//
+// Every node runs every consumer, so one that sends entries elsewhere sends each of them once per node.
 //
 // A consumer that writes files must also decide what a disk failure means. The audit log may lose
 // nothing, so its Sync fails, and it stops the node once its buffer is full. The history must not affect
