@@ -83,6 +83,12 @@ const (
 	// Retry: no; correct the declaration.
 	// Example: declaration violated: X on forks/3 is not declared.
 	ErrorReason_ERROR_REASON_DECLARATION_VIOLATED ErrorReason = 16
+	// The request would wait for a grant that it lists as enclosing, so it could never be granted
+	// (HF-5.5).
+	// Code: failed_precondition.
+	// Retry: no; list the grant as a parent to enter it, or leave it out to wait for it.
+	// Example: the request would wait for the enclosing lock on orders (grant 7).
+	ErrorReason_ERROR_REASON_SELF_DEADLOCK ErrorReason = 17
 	// The node is not the leader and could not forward the request, or catch up with the leader, in
 	// time. The request had no effect (HF-10.2).
 	// Code: unavailable.
@@ -184,6 +190,7 @@ var (
 		11: "ERROR_REASON_SESSION_NOT_FOUND",
 		15: "ERROR_REASON_LOCK_ORDER_VIOLATED",
 		16: "ERROR_REASON_DECLARATION_VIOLATED",
+		17: "ERROR_REASON_SELF_DEADLOCK",
 		20: "ERROR_REASON_NOT_LEADER",
 		21: "ERROR_REASON_NO_QUORUM",
 		22: "ERROR_REASON_OUTCOME_UNKNOWN",
@@ -213,6 +220,7 @@ var (
 		"ERROR_REASON_SESSION_NOT_FOUND":     11,
 		"ERROR_REASON_LOCK_ORDER_VIOLATED":   15,
 		"ERROR_REASON_DECLARATION_VIOLATED":  16,
+		"ERROR_REASON_SELF_DEADLOCK":         17,
 		"ERROR_REASON_NOT_LEADER":            20,
 		"ERROR_REASON_NO_QUORUM":             21,
 		"ERROR_REASON_OUTCOME_UNKNOWN":       22,
@@ -508,7 +516,7 @@ const file_holdfast_v1_errors_proto_rawDesc = "" +
 	"generation\x18\x04 \x01(\x04R\n" +
 	"generation\x12\x1c\n" +
 	"\tendpoints\x18\x05 \x03(\tR\tendpoints\x12\x14\n" +
-	"\x05epoch\x18\x06 \x01(\rR\x05epoch*\x89\a\n" +
+	"\x05epoch\x18\x06 \x01(\rR\x05epoch*\xa9\a\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_SESSION_EXPIRED\x10\x01\x12\x1b\n" +
@@ -521,7 +529,8 @@ const file_holdfast_v1_errors_proto_rawDesc = "" +
 	"\x12\"\n" +
 	"\x1eERROR_REASON_SESSION_NOT_FOUND\x10\v\x12$\n" +
 	" ERROR_REASON_LOCK_ORDER_VIOLATED\x10\x0f\x12%\n" +
-	"!ERROR_REASON_DECLARATION_VIOLATED\x10\x10\x12\x1b\n" +
+	"!ERROR_REASON_DECLARATION_VIOLATED\x10\x10\x12\x1e\n" +
+	"\x1aERROR_REASON_SELF_DEADLOCK\x10\x11\x12\x1b\n" +
 	"\x17ERROR_REASON_NOT_LEADER\x10\x14\x12\x1a\n" +
 	"\x16ERROR_REASON_NO_QUORUM\x10\x15\x12 \n" +
 	"\x1cERROR_REASON_OUTCOME_UNKNOWN\x10\x16\x12\x1e\n" +

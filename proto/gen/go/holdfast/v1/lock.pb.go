@@ -611,10 +611,9 @@ type AcquireRequest struct {
 	// Client-generated idempotency key, at most 128 bytes. Allowed only without a session. A retry
 	// with the same nonce is treated as the same request (HF-4.12).
 	Nonce string `protobuf:"bytes,18,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-	// for them, but still waits for every other holder, including other requests with the same
-	// parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
-	// ignored.
+	// Grants that this request enters, at most 256 (HF-5.4). The request does not wait for them, but
+	// still waits for every other holder, including other requests with the same parents. List their
+	// parents too. Grants that are no longer held are ignored.
 	Parents []*GrantRef `protobuf:"bytes,19,rep,name=parents,proto3" json:"parents,omitempty"`
 	// Minimum hold time, from 0 to 30 days. If the grant ends sooner, other than by a revocation, its
 	// claims stay taken until this long after it was made (HF-28.1). It may exceed `lease` and
@@ -623,8 +622,12 @@ type AcquireRequest struct {
 	// If true, the holder gets a release request when another owner starts to wait for the grant, or
 	// is already waiting when it is made (HF-28.9). Re-entry ignores it. Default: false.
 	NotifyContention bool `protobuf:"varint,21,opt,name=notify_contention,json=notifyContention,proto3" json:"notify_contention,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Grants that the caller keeps while it waits but does not enter (HF-5.5). They count in deadlock
+	// detection as `parents` do. A request that would wait for one of them fails with SELF_DEADLOCK.
+	// At most 256, together with `parents`. Grants that are no longer held are ignored.
+	Enclosing     []*GrantRef `protobuf:"bytes,22,rep,name=enclosing,proto3" json:"enclosing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireRequest) Reset() {
@@ -823,6 +826,13 @@ func (x *AcquireRequest) GetNotifyContention() bool {
 		return x.NotifyContention
 	}
 	return false
+}
+
+func (x *AcquireRequest) GetEnclosing() []*GrantRef {
+	if x != nil {
+		return x.Enclosing
+	}
+	return nil
 }
 
 // Declaration states the most that one job will hold at a time (HF-29.5). The job sends the same
@@ -3311,7 +3321,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\aconvert\x18\x04 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvert\x122\n" +
 	"\x05renew\x18\x05 \x01(\v2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n" +
 	"\x06cancel\x18\x06 \x01(\v2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\b\n" +
-	"\x06result\"\xb7\a\n" +
+	"\x06result\"\xec\a\n" +
 	"\x0eAcquireRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n" +
@@ -3341,7 +3351,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n" +
 	"\aparents\x18\x13 \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\x124\n" +
 	"\bmin_hold\x18\x14 \x01(\v2\x19.google.protobuf.DurationR\aminHold\x12+\n" +
-	"\x11notify_contention\x18\x15 \x01(\bR\x10notifyContentionB\f\n" +
+	"\x11notify_contention\x18\x15 \x01(\bR\x10notifyContention\x123\n" +
+	"\tenclosing\x18\x16 \x03(\v2\x15.holdfast.v1.GrantRefR\tenclosingB\f\n" +
 	"\n" +
 	"_reentrant\"I\n" +
 	"\vDeclaration\x12\x0e\n" +
@@ -3685,99 +3696,100 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	35,  // 23: holdfast.v1.AcquireRequest.ttl:type_name -> google.protobuf.Duration
 	7,   // 24: holdfast.v1.AcquireRequest.parents:type_name -> holdfast.v1.GrantRef
 	35,  // 25: holdfast.v1.AcquireRequest.min_hold:type_name -> google.protobuf.Duration
-	34,  // 26: holdfast.v1.Declaration.claims:type_name -> holdfast.v1.Claim
-	37,  // 27: holdfast.v1.AcquireResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 28: holdfast.v1.AcquireResponse.grant:type_name -> holdfast.v1.Grant
-	39,  // 29: holdfast.v1.AcquireResponse.blockers:type_name -> holdfast.v1.Blocker
-	40,  // 30: holdfast.v1.AcquireResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 31: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 32: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 33: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	42,  // 34: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 35: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	33,  // 36: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
-	35,  // 37: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
-	36,  // 38: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	7,   // 39: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
-	37,  // 40: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 41: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
-	39,  // 42: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
-	40,  // 43: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 44: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 45: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 46: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	35,  // 47: holdfast.v1.RenewRequest.lease:type_name -> google.protobuf.Duration
-	35,  // 48: holdfast.v1.RenewRequest.min_hold:type_name -> google.protobuf.Duration
-	38,  // 49: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
-	42,  // 50: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 51: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	37,  // 52: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 53: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
-	40,  // 54: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 55: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 56: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 57: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21,  // 58: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
-	42,  // 59: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 60: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21,  // 61: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
-	42,  // 62: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 63: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	22,  // 64: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
-	23,  // 65: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
-	24,  // 66: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
-	43,  // 67: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
-	33,  // 68: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
-	38,  // 69: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
-	35,  // 70: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
-	35,  // 71: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
-	33,  // 72: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
-	34,  // 73: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
-	35,  // 74: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
-	35,  // 75: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	33,  // 76: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
-	35,  // 77: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
-	0,   // 78: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
-	34,  // 79: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
-	37,  // 80: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
-	41,  // 81: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
-	40,  // 82: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
-	42,  // 83: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 84: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	23,  // 85: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
-	29,  // 86: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
-	42,  // 87: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 88: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	39,  // 89: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
-	35,  // 90: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
-	35,  // 91: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	34,  // 92: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
-	35,  // 93: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
-	1,   // 94: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,   // 95: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	9,   // 96: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	11,  // 97: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	13,  // 98: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	15,  // 99: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	17,  // 100: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	19,  // 101: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	25,  // 102: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	27,  // 103: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,   // 104: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	8,   // 105: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	10,  // 106: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	12,  // 107: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	14,  // 108: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	16,  // 109: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	18,  // 110: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	20,  // 111: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	26,  // 112: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	28,  // 113: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	104, // [104:114] is the sub-list for method output_type
-	94,  // [94:104] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	7,   // 26: holdfast.v1.AcquireRequest.enclosing:type_name -> holdfast.v1.GrantRef
+	34,  // 27: holdfast.v1.Declaration.claims:type_name -> holdfast.v1.Claim
+	37,  // 28: holdfast.v1.AcquireResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 29: holdfast.v1.AcquireResponse.grant:type_name -> holdfast.v1.Grant
+	39,  // 30: holdfast.v1.AcquireResponse.blockers:type_name -> holdfast.v1.Blocker
+	40,  // 31: holdfast.v1.AcquireResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 32: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 33: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 34: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	42,  // 35: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 36: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	33,  // 37: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
+	35,  // 38: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
+	36,  // 39: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
+	7,   // 40: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
+	37,  // 41: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 42: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
+	39,  // 43: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
+	40,  // 44: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 45: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 46: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 47: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	35,  // 48: holdfast.v1.RenewRequest.lease:type_name -> google.protobuf.Duration
+	35,  // 49: holdfast.v1.RenewRequest.min_hold:type_name -> google.protobuf.Duration
+	38,  // 50: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
+	42,  // 51: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 52: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	37,  // 53: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 54: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
+	40,  // 55: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 56: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 57: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 58: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21,  // 59: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
+	42,  // 60: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 61: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21,  // 62: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
+	42,  // 63: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 64: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	22,  // 65: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
+	23,  // 66: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
+	24,  // 67: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
+	43,  // 68: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
+	33,  // 69: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
+	38,  // 70: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
+	35,  // 71: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
+	35,  // 72: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
+	33,  // 73: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
+	34,  // 74: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
+	35,  // 75: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
+	35,  // 76: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
+	33,  // 77: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
+	35,  // 78: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
+	0,   // 79: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
+	34,  // 80: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
+	37,  // 81: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
+	41,  // 82: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
+	40,  // 83: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
+	42,  // 84: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 85: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	23,  // 86: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
+	29,  // 87: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
+	42,  // 88: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 89: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	39,  // 90: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
+	35,  // 91: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
+	35,  // 92: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
+	34,  // 93: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
+	35,  // 94: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
+	1,   // 95: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,   // 96: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	9,   // 97: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	11,  // 98: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	13,  // 99: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	15,  // 100: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	17,  // 101: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	19,  // 102: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	25,  // 103: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	27,  // 104: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,   // 105: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	8,   // 106: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	10,  // 107: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	12,  // 108: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	14,  // 109: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	16,  // 110: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	18,  // 111: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	20,  // 112: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	26,  // 113: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	28,  // 114: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	105, // [105:115] is the sub-list for method output_type
+	95,  // [95:105] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }

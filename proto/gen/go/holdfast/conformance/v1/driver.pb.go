@@ -44,9 +44,6 @@ const (
 	LookKind_LOOK_KIND_LEADER LookKind = 5
 	// Reports the client's own session, opening one if necessary.
 	LookKind_LOOK_KIND_SESSION LookKind = 6
-	// Reads the statistics of a prefix for the last hour, with a time series. The page size is the
-	// limit of the top lists.
-	LookKind_LOOK_KIND_STATS LookKind = 7
 )
 
 // Enum value maps for LookKind.
@@ -59,7 +56,6 @@ var (
 		4: "LOOK_KIND_EXPLAIN",
 		5: "LOOK_KIND_LEADER",
 		6: "LOOK_KIND_SESSION",
-		7: "LOOK_KIND_STATS",
 	}
 	LookKind_value = map[string]int32{
 		"LOOK_KIND_UNSPECIFIED": 0,
@@ -69,7 +65,6 @@ var (
 		"LOOK_KIND_EXPLAIN":     4,
 		"LOOK_KIND_LEADER":      5,
 		"LOOK_KIND_SESSION":     6,
-		"LOOK_KIND_STATS":       7,
 	}
 )
 
@@ -228,7 +223,7 @@ type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sequence number of the command, starting at 1. It is echoed in `Result.command`.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Name of the logical thread that makes the call, which determines the lock owner (HF-11.5).
+	// Name of the logical thread that makes the call (HF-11.5).
 	// Commands with the same name run sequentially. If empty, the command runs independently.
 	Line string `protobuf:"bytes,2,opt,name=line,proto3" json:"line,omitempty"`
 	// The call to make.
@@ -250,6 +245,7 @@ type Command struct {
 	//	*Command_Proceed
 	//	*Command_Fence
 	//	*Command_Extra
+	//	*Command_Revoke
 	Action        isCommand_Action `protobuf_oneof:"action"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -441,6 +437,15 @@ func (x *Command) GetExtra() *Extra {
 	return nil
 }
 
+func (x *Command) GetRevoke() *Revoke {
+	if x != nil {
+		if x, ok := x.Action.(*Command_Revoke); ok {
+			return x.Revoke
+		}
+	}
+	return nil
+}
+
 type isCommand_Action interface {
 	isCommand_Action()
 }
@@ -520,6 +525,11 @@ type Command_Extra struct {
 	Extra *Extra `protobuf:"bytes,17,opt,name=extra,proto3,oneof"`
 }
 
+type Command_Revoke struct {
+	// Revokes a grant through the SDK's administrative API.
+	Revoke *Revoke `protobuf:"bytes,18,opt,name=revoke,proto3,oneof"`
+}
+
 func (*Command_Hello) isCommand_Action() {}
 
 func (*Command_Open) isCommand_Action() {}
@@ -549,6 +559,8 @@ func (*Command_Proceed) isCommand_Action() {}
 func (*Command_Fence) isCommand_Action() {}
 
 func (*Command_Extra) isCommand_Action() {}
+
+func (*Command_Revoke) isCommand_Action() {}
 
 // Hello requests `Result.driver`. It is always the first command.
 type Hello struct {
@@ -797,7 +809,12 @@ func (x *Open) GetTrustedHosts() []string {
 type Close struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the client to close.
-	Client        string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	// How many milliseconds to wait for held locks to be released (HF-11.9). If unset, the SDK's
+	// default applies.
+	TimeoutMs *uint32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3,oneof" json:"timeout_ms,omitempty"`
+	// If true, selects the option that releases held locks at once.
+	Release       bool `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -839,6 +856,84 @@ func (x *Close) GetClient() string {
 	return ""
 }
 
+func (x *Close) GetTimeoutMs() uint32 {
+	if x != nil && x.TimeoutMs != nil {
+		return *x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *Close) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+// Revoke revokes a grant, which may belong to any client or may not exist.
+type Revoke struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the client to use.
+	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	// ID of the grant's session.
+	SessionId uint64 `protobuf:"varint,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// ID of the grant.
+	GrantId       int64 `protobuf:"varint,3,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revoke) Reset() {
+	*x = Revoke{}
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revoke) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revoke) ProtoMessage() {}
+
+func (x *Revoke) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
+func (*Revoke) Descriptor() ([]byte, []int) {
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Revoke) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *Revoke) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *Revoke) GetGrantId() int64 {
+	if x != nil {
+		return x.GrantId
+	}
+	return 0
+}
+
 // Claim is a lock name and a mode.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -856,7 +951,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[4]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +963,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[4]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +976,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{4}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Claim) GetName() string {
@@ -912,8 +1007,7 @@ func (x *Claim) GetTake() uint32 {
 	return 0
 }
 
-// Acquire acquires one or more locks atomically. If the command's logical thread already has a
-// handle, the acquire uses the same owner.
+// Acquire acquires one or more locks atomically.
 type Acquire struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the client to use.
@@ -940,15 +1034,14 @@ type Acquire struct {
 	LockDelayMs *uint32 `protobuf:"varint,10,opt,name=lock_delay_ms,json=lockDelayMs,proto3,oneof" json:"lock_delay_ms,omitempty"`
 	// If true, selects the RELEASE_OWNER deadlock action (HF-8.4).
 	ReleaseOwner bool `protobuf:"varint,11,opt,name=release_owner,json=releaseOwner,proto3" json:"release_owner,omitempty"`
-	// If true, uses the non-reentrant acquire, which waits like an unrelated caller (HF-11.5).
-	NoReentry bool `protobuf:"varint,12,opt,name=no_reentry,json=noReentry,proto3" json:"no_reentry,omitempty"`
+	// If true, makes a background acquire, which waits like an unrelated caller (HF-11.5).
+	Background bool `protobuf:"varint,12,opt,name=background,proto3" json:"background,omitempty"`
 	// Metadata of the grant.
 	Metadata string `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// If true, campaigns in the election named by the only claim, with `metadata` as the value.
 	// Requires the `election` feature.
 	Campaign bool `protobuf:"varint,14,opt,name=campaign,proto3" json:"campaign,omitempty"`
-	// Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task
-	// would (HF-11.5).
+	// Name of a handle to pass as the explicit parent (HF-11.5).
 	Parent string `protobuf:"bytes,15,opt,name=parent,proto3" json:"parent,omitempty"`
 	// Name of an explicit owner. The driver creates one owner for each client and name, on first use.
 	Owner string `protobuf:"bytes,16,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -960,14 +1053,19 @@ type Acquire struct {
 	// declaration for each client and name, on first use.
 	Job string `protobuf:"bytes,19,opt,name=job,proto3" json:"job,omitempty"`
 	// Maximum claims of `job`. Only its first acquire sets them.
-	Declared      []*Claim `protobuf:"bytes,20,rep,name=declared,proto3" json:"declared,omitempty"`
+	Declared []*Claim `protobuf:"bytes,20,rep,name=declared,proto3" json:"declared,omitempty"`
+	// Name of a handle. The acquire is made by a new task that was started inside the block of that
+	// handle, and that does not pass the handle to the SDK (HF-11.5).
+	Inside string `protobuf:"bytes,21,opt,name=inside,proto3" json:"inside,omitempty"`
+	// If true, uses the SDK's reentrant lock.
+	Reentrant     bool `protobuf:"varint,22,opt,name=reentrant,proto3" json:"reentrant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Acquire) Reset() {
 	*x = Acquire{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[5]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1077,7 @@ func (x *Acquire) String() string {
 func (*Acquire) ProtoMessage() {}
 
 func (x *Acquire) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[5]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1090,7 @@ func (x *Acquire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquire.ProtoReflect.Descriptor instead.
 func (*Acquire) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Acquire) GetClient() string {
@@ -1072,9 +1170,9 @@ func (x *Acquire) GetReleaseOwner() bool {
 	return false
 }
 
-func (x *Acquire) GetNoReentry() bool {
+func (x *Acquire) GetBackground() bool {
 	if x != nil {
-		return x.NoReentry
+		return x.Background
 	}
 	return false
 }
@@ -1135,6 +1233,20 @@ func (x *Acquire) GetDeclared() []*Claim {
 	return nil
 }
 
+func (x *Acquire) GetInside() string {
+	if x != nil {
+		return x.Inside
+	}
+	return ""
+}
+
+func (x *Acquire) GetReentrant() bool {
+	if x != nil {
+		return x.Reentrant
+	}
+	return false
+}
+
 // Release releases a handle.
 type Release struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1152,7 +1264,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[6]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1276,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[6]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1289,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Release) GetHandle() string {
@@ -1216,7 +1328,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[7]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1340,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[7]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1353,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Renew) GetHandle() string {
@@ -1284,7 +1396,7 @@ type Convert struct {
 
 func (x *Convert) Reset() {
 	*x = Convert{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[8]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1408,7 @@ func (x *Convert) String() string {
 func (*Convert) ProtoMessage() {}
 
 func (x *Convert) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[8]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1421,7 @@ func (x *Convert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Convert.ProtoReflect.Descriptor instead.
 func (*Convert) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Convert) GetHandle() string {
@@ -1359,7 +1471,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[9]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1483,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[9]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1496,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Check) GetHandle() string {
@@ -1405,7 +1517,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[10]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1529,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[10]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1542,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Cancel) GetCommand() uint64 {
@@ -1459,7 +1571,7 @@ type Look struct {
 
 func (x *Look) Reset() {
 	*x = Look{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[11]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1583,7 @@ func (x *Look) String() string {
 func (*Look) ProtoMessage() {}
 
 func (x *Look) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[11]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1596,7 @@ func (x *Look) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Look.ProtoReflect.Descriptor instead.
 func (*Look) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Look) GetClient() string {
@@ -1540,7 +1652,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[12]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1664,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[12]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1677,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Watch) GetClient() string {
@@ -1611,7 +1723,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[13]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1735,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[13]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1748,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Run) GetClient() string {
@@ -1664,7 +1776,7 @@ type Proceed struct {
 
 func (x *Proceed) Reset() {
 	*x = Proceed{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[14]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1788,7 @@ func (x *Proceed) String() string {
 func (*Proceed) ProtoMessage() {}
 
 func (x *Proceed) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[14]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1801,7 @@ func (x *Proceed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proceed.ProtoReflect.Descriptor instead.
 func (*Proceed) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Proceed) GetCommand() uint64 {
@@ -1715,7 +1827,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[15]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1839,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[15]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1852,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Fence) GetResource() string {
@@ -1779,7 +1891,7 @@ type Extra struct {
 
 func (x *Extra) Reset() {
 	*x = Extra{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1903,7 @@ func (x *Extra) String() string {
 func (*Extra) ProtoMessage() {}
 
 func (x *Extra) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1916,7 @@ func (x *Extra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extra.ProtoReflect.Descriptor instead.
 func (*Extra) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Extra) GetName() string {
@@ -1844,7 +1956,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1968,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1981,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Report) GetReport() isReport_Report {
@@ -1942,7 +2054,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2066,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2079,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Result) GetCommand() uint64 {
@@ -2051,7 +2163,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2175,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2188,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Failure) GetField() string {
@@ -2169,7 +2281,7 @@ type Handle struct {
 
 func (x *Handle) Reset() {
 	*x = Handle{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2181,7 +2293,7 @@ func (x *Handle) String() string {
 func (*Handle) ProtoMessage() {}
 
 func (x *Handle) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2306,7 @@ func (x *Handle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handle.ProtoReflect.Descriptor instead.
 func (*Handle) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Handle) GetHeld() bool {
@@ -2292,7 +2404,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2416,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2429,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Row) GetCells() map[string]string {
@@ -2346,7 +2458,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2470,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2483,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Event) GetKind() EventKind {
@@ -2427,7 +2539,7 @@ type Driver struct {
 
 func (x *Driver) Reset() {
 	*x = Driver{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2551,7 @@ func (x *Driver) String() string {
 func (*Driver) ProtoMessage() {}
 
 func (x *Driver) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2564,7 @@ func (x *Driver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Driver.ProtoReflect.Descriptor instead.
 func (*Driver) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Driver) GetSdk() string {
@@ -2487,7 +2599,7 @@ var File_holdfast_conformance_v1_driver_proto protoreflect.FileDescriptor
 
 const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\n" +
-	"$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1\"\x8e\a\n" +
+	"$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1\"\xc9\a\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04line\x18\x02 \x01(\tR\x04line\x126\n" +
@@ -2506,7 +2618,8 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x03run\x18\x0e \x01(\v2\x1c.holdfast.conformance.v1.RunH\x00R\x03run\x12<\n" +
 	"\aproceed\x18\x0f \x01(\v2 .holdfast.conformance.v1.ProceedH\x00R\aproceed\x126\n" +
 	"\x05fence\x18\x10 \x01(\v2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n" +
-	"\x05extra\x18\x11 \x01(\v2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extraB\b\n" +
+	"\x05extra\x18\x11 \x01(\v2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extra\x129\n" +
+	"\x06revoke\x18\x12 \x01(\v2\x1f.holdfast.conformance.v1.RevokeH\x00R\x06revokeB\b\n" +
 	"\x06action\"\a\n" +
 	"\x05Hello\"\x9b\x05\n" +
 	"\x04Open\x12\x16\n" +
@@ -2533,14 +2646,23 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\a_ttl_msB\x12\n" +
 	"\x10_call_timeout_msB\x13\n" +
 	"\x11_safety_margin_msB\x10\n" +
-	"\x0e_follow_leader\"\x1f\n" +
+	"\x0e_follow_leader\"l\n" +
 	"\x05Close\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\tR\x06client\"]\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\"\n" +
+	"\n" +
+	"timeout_ms\x18\x02 \x01(\rH\x00R\ttimeoutMs\x88\x01\x01\x12\x18\n" +
+	"\arelease\x18\x03 \x01(\bR\areleaseB\r\n" +
+	"\v_timeout_ms\"Z\n" +
+	"\x06Revoke\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x02 \x01(\x04R\tsessionId\x12\x19\n" +
+	"\bgrant_id\x18\x03 \x01(\x03R\agrantId\"]\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x18\n" +
 	"\apermits\x18\x03 \x01(\rR\apermits\x12\x12\n" +
-	"\x04take\x18\x04 \x01(\rR\x04take\"\x88\x06\n" +
+	"\x04take\x18\x04 \x01(\rR\x04take\"\xbf\x06\n" +
 	"\aAcquire\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06handle\x18\x02 \x01(\tR\x06handle\x126\n" +
@@ -2554,9 +2676,10 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\vmax_hold_ms\x18\t \x01(\rH\x04R\tmaxHoldMs\x88\x01\x01\x12'\n" +
 	"\rlock_delay_ms\x18\n" +
 	" \x01(\rH\x05R\vlockDelayMs\x88\x01\x01\x12#\n" +
-	"\rrelease_owner\x18\v \x01(\bR\freleaseOwner\x12\x1d\n" +
+	"\rrelease_owner\x18\v \x01(\bR\freleaseOwner\x12\x1e\n" +
 	"\n" +
-	"no_reentry\x18\f \x01(\bR\tnoReentry\x12\x1a\n" +
+	"background\x18\f \x01(\bR\n" +
+	"background\x12\x1a\n" +
 	"\bmetadata\x18\r \x01(\tR\bmetadata\x12\x1a\n" +
 	"\bcampaign\x18\x0e \x01(\bR\bcampaign\x12\x16\n" +
 	"\x06parent\x18\x0f \x01(\tR\x06parent\x12\x14\n" +
@@ -2564,7 +2687,9 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\vmin_hold_ms\x18\x11 \x01(\rH\x06R\tminHoldMs\x88\x01\x01\x12+\n" +
 	"\x11notify_contention\x18\x12 \x01(\bR\x10notifyContention\x12\x10\n" +
 	"\x03job\x18\x13 \x01(\tR\x03job\x12:\n" +
-	"\bdeclared\x18\x14 \x03(\v2\x1e.holdfast.conformance.v1.ClaimR\bdeclaredB\n" +
+	"\bdeclared\x18\x14 \x03(\v2\x1e.holdfast.conformance.v1.ClaimR\bdeclared\x12\x16\n" +
+	"\x06inside\x18\x15 \x01(\tR\x06inside\x12\x1c\n" +
+	"\treentrant\x18\x16 \x01(\bR\treentrantB\n" +
 	"\n" +
 	"\b_wait_msB\x0e\n" +
 	"\f_deadline_msB\v\n" +
@@ -2678,7 +2803,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aflavors\x18\x03 \x03(\tR\aflavors\x12\x1a\n" +
-	"\bfeatures\x18\x04 \x03(\tR\bfeatures*\xbf\x01\n" +
+	"\bfeatures\x18\x04 \x03(\tR\bfeatures*\xaa\x01\n" +
 	"\bLookKind\x12\x19\n" +
 	"\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n" +
@@ -2686,8 +2811,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n" +
 	"\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n" +
 	"\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n" +
-	"\x11LOOK_KIND_SESSION\x10\x06\x12\x13\n" +
-	"\x0fLOOK_KIND_STATS\x10\a*U\n" +
+	"\x11LOOK_KIND_SESSION\x10\x06*U\n" +
 	"\tWatchKind\x12\x1a\n" +
 	"\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n" +
@@ -2714,7 +2838,7 @@ func file_holdfast_conformance_v1_driver_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_conformance_v1_driver_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_holdfast_conformance_v1_driver_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_holdfast_conformance_v1_driver_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_holdfast_conformance_v1_driver_proto_goTypes = []any{
 	(LookKind)(0),   // 0: holdfast.conformance.v1.LookKind
 	(WatchKind)(0),  // 1: holdfast.conformance.v1.WatchKind
@@ -2723,66 +2847,68 @@ var file_holdfast_conformance_v1_driver_proto_goTypes = []any{
 	(*Hello)(nil),   // 4: holdfast.conformance.v1.Hello
 	(*Open)(nil),    // 5: holdfast.conformance.v1.Open
 	(*Close)(nil),   // 6: holdfast.conformance.v1.Close
-	(*Claim)(nil),   // 7: holdfast.conformance.v1.Claim
-	(*Acquire)(nil), // 8: holdfast.conformance.v1.Acquire
-	(*Release)(nil), // 9: holdfast.conformance.v1.Release
-	(*Renew)(nil),   // 10: holdfast.conformance.v1.Renew
-	(*Convert)(nil), // 11: holdfast.conformance.v1.Convert
-	(*Check)(nil),   // 12: holdfast.conformance.v1.Check
-	(*Cancel)(nil),  // 13: holdfast.conformance.v1.Cancel
-	(*Look)(nil),    // 14: holdfast.conformance.v1.Look
-	(*Watch)(nil),   // 15: holdfast.conformance.v1.Watch
-	(*Run)(nil),     // 16: holdfast.conformance.v1.Run
-	(*Proceed)(nil), // 17: holdfast.conformance.v1.Proceed
-	(*Fence)(nil),   // 18: holdfast.conformance.v1.Fence
-	(*Extra)(nil),   // 19: holdfast.conformance.v1.Extra
-	(*Report)(nil),  // 20: holdfast.conformance.v1.Report
-	(*Result)(nil),  // 21: holdfast.conformance.v1.Result
-	(*Failure)(nil), // 22: holdfast.conformance.v1.Failure
-	(*Handle)(nil),  // 23: holdfast.conformance.v1.Handle
-	(*Row)(nil),     // 24: holdfast.conformance.v1.Row
-	(*Event)(nil),   // 25: holdfast.conformance.v1.Event
-	(*Driver)(nil),  // 26: holdfast.conformance.v1.Driver
-	nil,             // 27: holdfast.conformance.v1.Row.CellsEntry
+	(*Revoke)(nil),  // 7: holdfast.conformance.v1.Revoke
+	(*Claim)(nil),   // 8: holdfast.conformance.v1.Claim
+	(*Acquire)(nil), // 9: holdfast.conformance.v1.Acquire
+	(*Release)(nil), // 10: holdfast.conformance.v1.Release
+	(*Renew)(nil),   // 11: holdfast.conformance.v1.Renew
+	(*Convert)(nil), // 12: holdfast.conformance.v1.Convert
+	(*Check)(nil),   // 13: holdfast.conformance.v1.Check
+	(*Cancel)(nil),  // 14: holdfast.conformance.v1.Cancel
+	(*Look)(nil),    // 15: holdfast.conformance.v1.Look
+	(*Watch)(nil),   // 16: holdfast.conformance.v1.Watch
+	(*Run)(nil),     // 17: holdfast.conformance.v1.Run
+	(*Proceed)(nil), // 18: holdfast.conformance.v1.Proceed
+	(*Fence)(nil),   // 19: holdfast.conformance.v1.Fence
+	(*Extra)(nil),   // 20: holdfast.conformance.v1.Extra
+	(*Report)(nil),  // 21: holdfast.conformance.v1.Report
+	(*Result)(nil),  // 22: holdfast.conformance.v1.Result
+	(*Failure)(nil), // 23: holdfast.conformance.v1.Failure
+	(*Handle)(nil),  // 24: holdfast.conformance.v1.Handle
+	(*Row)(nil),     // 25: holdfast.conformance.v1.Row
+	(*Event)(nil),   // 26: holdfast.conformance.v1.Event
+	(*Driver)(nil),  // 27: holdfast.conformance.v1.Driver
+	nil,             // 28: holdfast.conformance.v1.Row.CellsEntry
 }
 var file_holdfast_conformance_v1_driver_proto_depIdxs = []int32{
 	4,  // 0: holdfast.conformance.v1.Command.hello:type_name -> holdfast.conformance.v1.Hello
 	5,  // 1: holdfast.conformance.v1.Command.open:type_name -> holdfast.conformance.v1.Open
 	6,  // 2: holdfast.conformance.v1.Command.close:type_name -> holdfast.conformance.v1.Close
-	8,  // 3: holdfast.conformance.v1.Command.acquire:type_name -> holdfast.conformance.v1.Acquire
-	9,  // 4: holdfast.conformance.v1.Command.release:type_name -> holdfast.conformance.v1.Release
-	10, // 5: holdfast.conformance.v1.Command.renew:type_name -> holdfast.conformance.v1.Renew
-	11, // 6: holdfast.conformance.v1.Command.convert:type_name -> holdfast.conformance.v1.Convert
-	12, // 7: holdfast.conformance.v1.Command.check:type_name -> holdfast.conformance.v1.Check
-	13, // 8: holdfast.conformance.v1.Command.cancel:type_name -> holdfast.conformance.v1.Cancel
-	14, // 9: holdfast.conformance.v1.Command.look:type_name -> holdfast.conformance.v1.Look
-	15, // 10: holdfast.conformance.v1.Command.watch:type_name -> holdfast.conformance.v1.Watch
-	16, // 11: holdfast.conformance.v1.Command.run:type_name -> holdfast.conformance.v1.Run
-	17, // 12: holdfast.conformance.v1.Command.proceed:type_name -> holdfast.conformance.v1.Proceed
-	18, // 13: holdfast.conformance.v1.Command.fence:type_name -> holdfast.conformance.v1.Fence
-	19, // 14: holdfast.conformance.v1.Command.extra:type_name -> holdfast.conformance.v1.Extra
-	7,  // 15: holdfast.conformance.v1.Acquire.claims:type_name -> holdfast.conformance.v1.Claim
-	7,  // 16: holdfast.conformance.v1.Acquire.declared:type_name -> holdfast.conformance.v1.Claim
-	0,  // 17: holdfast.conformance.v1.Look.kind:type_name -> holdfast.conformance.v1.LookKind
-	1,  // 18: holdfast.conformance.v1.Watch.kind:type_name -> holdfast.conformance.v1.WatchKind
-	7,  // 19: holdfast.conformance.v1.Run.claims:type_name -> holdfast.conformance.v1.Claim
-	21, // 20: holdfast.conformance.v1.Report.result:type_name -> holdfast.conformance.v1.Result
-	25, // 21: holdfast.conformance.v1.Report.event:type_name -> holdfast.conformance.v1.Event
-	22, // 22: holdfast.conformance.v1.Result.failure:type_name -> holdfast.conformance.v1.Failure
-	23, // 23: holdfast.conformance.v1.Result.handle:type_name -> holdfast.conformance.v1.Handle
-	24, // 24: holdfast.conformance.v1.Result.rows:type_name -> holdfast.conformance.v1.Row
-	26, // 25: holdfast.conformance.v1.Result.driver:type_name -> holdfast.conformance.v1.Driver
-	24, // 26: holdfast.conformance.v1.Failure.blockers:type_name -> holdfast.conformance.v1.Row
-	24, // 27: holdfast.conformance.v1.Failure.cycle:type_name -> holdfast.conformance.v1.Row
-	7,  // 28: holdfast.conformance.v1.Handle.claims:type_name -> holdfast.conformance.v1.Claim
-	27, // 29: holdfast.conformance.v1.Row.cells:type_name -> holdfast.conformance.v1.Row.CellsEntry
-	2,  // 30: holdfast.conformance.v1.Event.kind:type_name -> holdfast.conformance.v1.EventKind
-	24, // 31: holdfast.conformance.v1.Event.row:type_name -> holdfast.conformance.v1.Row
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	9,  // 3: holdfast.conformance.v1.Command.acquire:type_name -> holdfast.conformance.v1.Acquire
+	10, // 4: holdfast.conformance.v1.Command.release:type_name -> holdfast.conformance.v1.Release
+	11, // 5: holdfast.conformance.v1.Command.renew:type_name -> holdfast.conformance.v1.Renew
+	12, // 6: holdfast.conformance.v1.Command.convert:type_name -> holdfast.conformance.v1.Convert
+	13, // 7: holdfast.conformance.v1.Command.check:type_name -> holdfast.conformance.v1.Check
+	14, // 8: holdfast.conformance.v1.Command.cancel:type_name -> holdfast.conformance.v1.Cancel
+	15, // 9: holdfast.conformance.v1.Command.look:type_name -> holdfast.conformance.v1.Look
+	16, // 10: holdfast.conformance.v1.Command.watch:type_name -> holdfast.conformance.v1.Watch
+	17, // 11: holdfast.conformance.v1.Command.run:type_name -> holdfast.conformance.v1.Run
+	18, // 12: holdfast.conformance.v1.Command.proceed:type_name -> holdfast.conformance.v1.Proceed
+	19, // 13: holdfast.conformance.v1.Command.fence:type_name -> holdfast.conformance.v1.Fence
+	20, // 14: holdfast.conformance.v1.Command.extra:type_name -> holdfast.conformance.v1.Extra
+	7,  // 15: holdfast.conformance.v1.Command.revoke:type_name -> holdfast.conformance.v1.Revoke
+	8,  // 16: holdfast.conformance.v1.Acquire.claims:type_name -> holdfast.conformance.v1.Claim
+	8,  // 17: holdfast.conformance.v1.Acquire.declared:type_name -> holdfast.conformance.v1.Claim
+	0,  // 18: holdfast.conformance.v1.Look.kind:type_name -> holdfast.conformance.v1.LookKind
+	1,  // 19: holdfast.conformance.v1.Watch.kind:type_name -> holdfast.conformance.v1.WatchKind
+	8,  // 20: holdfast.conformance.v1.Run.claims:type_name -> holdfast.conformance.v1.Claim
+	22, // 21: holdfast.conformance.v1.Report.result:type_name -> holdfast.conformance.v1.Result
+	26, // 22: holdfast.conformance.v1.Report.event:type_name -> holdfast.conformance.v1.Event
+	23, // 23: holdfast.conformance.v1.Result.failure:type_name -> holdfast.conformance.v1.Failure
+	24, // 24: holdfast.conformance.v1.Result.handle:type_name -> holdfast.conformance.v1.Handle
+	25, // 25: holdfast.conformance.v1.Result.rows:type_name -> holdfast.conformance.v1.Row
+	27, // 26: holdfast.conformance.v1.Result.driver:type_name -> holdfast.conformance.v1.Driver
+	25, // 27: holdfast.conformance.v1.Failure.blockers:type_name -> holdfast.conformance.v1.Row
+	25, // 28: holdfast.conformance.v1.Failure.cycle:type_name -> holdfast.conformance.v1.Row
+	8,  // 29: holdfast.conformance.v1.Handle.claims:type_name -> holdfast.conformance.v1.Claim
+	28, // 30: holdfast.conformance.v1.Row.cells:type_name -> holdfast.conformance.v1.Row.CellsEntry
+	2,  // 31: holdfast.conformance.v1.Event.kind:type_name -> holdfast.conformance.v1.EventKind
+	25, // 32: holdfast.conformance.v1.Event.row:type_name -> holdfast.conformance.v1.Row
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_conformance_v1_driver_proto_init() }
@@ -2806,14 +2932,16 @@ func file_holdfast_conformance_v1_driver_proto_init() {
 		(*Command_Proceed)(nil),
 		(*Command_Fence)(nil),
 		(*Command_Extra)(nil),
+		(*Command_Revoke)(nil),
 	}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[2].OneofWrappers = []any{}
-	file_holdfast_conformance_v1_driver_proto_msgTypes[5].OneofWrappers = []any{}
+	file_holdfast_conformance_v1_driver_proto_msgTypes[3].OneofWrappers = []any{}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[6].OneofWrappers = []any{}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[7].OneofWrappers = []any{}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[8].OneofWrappers = []any{}
-	file_holdfast_conformance_v1_driver_proto_msgTypes[11].OneofWrappers = []any{}
-	file_holdfast_conformance_v1_driver_proto_msgTypes[17].OneofWrappers = []any{
+	file_holdfast_conformance_v1_driver_proto_msgTypes[9].OneofWrappers = []any{}
+	file_holdfast_conformance_v1_driver_proto_msgTypes[12].OneofWrappers = []any{}
+	file_holdfast_conformance_v1_driver_proto_msgTypes[18].OneofWrappers = []any{
 		(*Report_Result)(nil),
 		(*Report_Event)(nil),
 	}
@@ -2823,7 +2951,7 @@ func file_holdfast_conformance_v1_driver_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_conformance_v1_driver_proto_rawDesc), len(file_holdfast_conformance_v1_driver_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from protobuf import DescFile, Oneof
 
 
-_CommandFields: TypeAlias = Literal["id", "line", "hello", "open", "close", "acquire", "release", "renew", "convert", "check", "cancel", "look", "watch", "run", "proceed", "fence", "extra"]
+_CommandFields: TypeAlias = Literal["id", "line", "hello", "open", "close", "acquire", "release", "renew", "convert", "check", "cancel", "look", "watch", "run", "proceed", "fence", "extra", "revoke"]
 
 class Command(Message[_CommandFields]):
     """
@@ -37,7 +37,7 @@ class Command(Message[_CommandFields]):
             uint64 id = 1;
             ```
         line:
-            Name of the logical thread that makes the call, which determines the lock owner (HF-11.5).
+            Name of the logical thread that makes the call (HF-11.5).
             Commands with the same name run sequentially. If empty, the command runs independently.
 
             ```proto
@@ -60,13 +60,13 @@ class Command(Message[_CommandFields]):
             *,
             id: int = 0,
             line: str = "",
-            action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | None = None,
+            action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | Oneof[Literal["revoke"], Revoke] | None = None,
         ) -> None:
             pass
 
         id: int
         line: str
-        action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | None
+        action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | Oneof[Literal["revoke"], Revoke] | None
 
 _HelloFields: TypeAlias = NoReturn
 
@@ -263,7 +263,7 @@ class Open(Message[_OpenFields]):
         key_file: str
         trusted_hosts: list[str]
 
-_CloseFields: TypeAlias = Literal["client"]
+_CloseFields: TypeAlias = Literal["client", "timeout_ms", "release"]
 
 class Close(Message[_CloseFields]):
     """
@@ -280,9 +280,22 @@ class Close(Message[_CloseFields]):
             ```proto
             string client = 1;
             ```
+        timeout_ms:
+            How many milliseconds to wait for held locks to be released (HF-11.9). If unset, the SDK's
+            default applies.
+
+            ```proto
+            optional uint32 timeout_ms = 2;
+            ```
+        release:
+            If true, selects the option that releases held locks at once.
+
+            ```proto
+            bool release = 3;
+            ```
     """
 
-    __slots__ = ("client",)
+    __slots__ = ("client", "timeout_ms", "release")
 
     if TYPE_CHECKING:
 
@@ -290,10 +303,62 @@ class Close(Message[_CloseFields]):
             self,
             *,
             client: str = "",
+            timeout_ms: int | None = None,
+            release: bool = False,
         ) -> None:
             pass
 
         client: str
+        timeout_ms: int
+        release: bool
+
+_RevokeFields: TypeAlias = Literal["client", "session_id", "grant_id"]
+
+class Revoke(Message[_RevokeFields]):
+    """
+    Revoke revokes a grant, which may belong to any client or may not exist.
+
+    ```proto
+    message holdfast.conformance.v1.Revoke
+    ```
+
+    Attributes:
+        client:
+            Name of the client to use.
+
+            ```proto
+            string client = 1;
+            ```
+        session_id:
+            ID of the grant's session.
+
+            ```proto
+            uint64 session_id = 2;
+            ```
+        grant_id:
+            ID of the grant.
+
+            ```proto
+            int64 grant_id = 3;
+            ```
+    """
+
+    __slots__ = ("client", "session_id", "grant_id")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            client: str = "",
+            session_id: int = 0,
+            grant_id: int = 0,
+        ) -> None:
+            pass
+
+        client: str
+        session_id: int
+        grant_id: int
 
 _ClaimFields: TypeAlias = Literal["name", "mode", "permits", "take"]
 
@@ -351,12 +416,11 @@ class Claim(Message[_ClaimFields]):
         permits: int
         take: int
 
-_AcquireFields: TypeAlias = Literal["client", "handle", "claims", "try", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "no_reentry", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared"]
+_AcquireFields: TypeAlias = Literal["client", "handle", "claims", "try", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "background", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared", "inside", "reentrant"]
 
 class Acquire(Message[_AcquireFields]):
     """
-    Acquire acquires one or more locks atomically. If the command's logical thread already has a
-    handle, the acquire uses the same owner.
+    Acquire acquires one or more locks atomically.
 
     ```proto
     message holdfast.conformance.v1.Acquire
@@ -431,11 +495,11 @@ class Acquire(Message[_AcquireFields]):
             ```proto
             bool release_owner = 11;
             ```
-        no_reentry:
-            If true, uses the non-reentrant acquire, which waits like an unrelated caller (HF-11.5).
+        background:
+            If true, makes a background acquire, which waits like an unrelated caller (HF-11.5).
 
             ```proto
-            bool no_reentry = 12;
+            bool background = 12;
             ```
         metadata:
             Metadata of the grant.
@@ -451,8 +515,7 @@ class Acquire(Message[_AcquireFields]):
             bool campaign = 14;
             ```
         parent:
-            Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task
-            would (HF-11.5).
+            Name of a handle to pass as the explicit parent (HF-11.5).
 
             ```proto
             string parent = 15;
@@ -488,9 +551,22 @@ class Acquire(Message[_AcquireFields]):
             ```proto
             repeated holdfast.conformance.v1.Claim declared = 20;
             ```
+        inside:
+            Name of a handle. The acquire is made by a new task that was started inside the block of that
+            handle, and that does not pass the handle to the SDK (HF-11.5).
+
+            ```proto
+            string inside = 21;
+            ```
+        reentrant:
+            If true, uses the SDK's reentrant lock.
+
+            ```proto
+            bool reentrant = 22;
+            ```
     """
 
-    __slots__ = ("client", "handle", "claims", "try_", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "no_reentry", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared")
+    __slots__ = ("client", "handle", "claims", "try_", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "background", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared", "inside", "reentrant")
 
     if TYPE_CHECKING:
 
@@ -508,7 +584,7 @@ class Acquire(Message[_AcquireFields]):
             max_hold_ms: int | None = None,
             lock_delay_ms: int | None = None,
             release_owner: bool = False,
-            no_reentry: bool = False,
+            background: bool = False,
             metadata: str = "",
             campaign: bool = False,
             parent: str = "",
@@ -517,6 +593,8 @@ class Acquire(Message[_AcquireFields]):
             notify_contention: bool = False,
             job: str = "",
             declared: list[Claim] | None = None,
+            inside: str = "",
+            reentrant: bool = False,
         ) -> None:
             pass
 
@@ -531,7 +609,7 @@ class Acquire(Message[_AcquireFields]):
         max_hold_ms: int
         lock_delay_ms: int
         release_owner: bool
-        no_reentry: bool
+        background: bool
         metadata: str
         campaign: bool
         parent: str
@@ -540,6 +618,8 @@ class Acquire(Message[_AcquireFields]):
         notify_contention: bool
         job: str
         declared: list[Claim]
+        inside: str
+        reentrant: bool
 
 _ReleaseFields: TypeAlias = Literal["handle", "resign", "deadline_ms"]
 
@@ -1595,13 +1675,6 @@ class LookKind(Enum):
             ```proto
             LOOK_KIND_SESSION = 6
             ```
-        STATS:
-            Reads the statistics of a prefix for the last hour, with a time series. The page size is the
-            limit of the top lists.
-
-            ```proto
-            LOOK_KIND_STATS = 7
-            ```
     """
 
     UNSPECIFIED = 0
@@ -1611,7 +1684,6 @@ class LookKind(Enum):
     EXPLAIN = 4
     LEADER = 5
     SESSION = 6
-    STATS = 7
 
 class WatchKind(Enum):
     """
@@ -1709,13 +1781,14 @@ class EventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1"\x8e\x07\n\x07Command\x12\x0e\n\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n\x04line\x18\x02 \x01(\tR\x04line\x126\n\x05hello\x18\x03 \x01(\x0b2\x1e.holdfast.conformance.v1.HelloH\x00R\x05hello\x123\n\x04open\x18\x04 \x01(\x0b2\x1d.holdfast.conformance.v1.OpenH\x00R\x04open\x126\n\x05close\x18\x05 \x01(\x0b2\x1e.holdfast.conformance.v1.CloseH\x00R\x05close\x12<\n\x07acquire\x18\x06 \x01(\x0b2 .holdfast.conformance.v1.AcquireH\x00R\x07acquire\x12<\n\x07release\x18\x07 \x01(\x0b2 .holdfast.conformance.v1.ReleaseH\x00R\x07release\x126\n\x05renew\x18\x08 \x01(\x0b2\x1e.holdfast.conformance.v1.RenewH\x00R\x05renew\x12<\n\x07convert\x18\t \x01(\x0b2 .holdfast.conformance.v1.ConvertH\x00R\x07convert\x126\n\x05check\x18\n \x01(\x0b2\x1e.holdfast.conformance.v1.CheckH\x00R\x05check\x129\n\x06cancel\x18\x0b \x01(\x0b2\x1f.holdfast.conformance.v1.CancelH\x00R\x06cancel\x123\n\x04look\x18\x0c \x01(\x0b2\x1d.holdfast.conformance.v1.LookH\x00R\x04look\x126\n\x05watch\x18\r \x01(\x0b2\x1e.holdfast.conformance.v1.WatchH\x00R\x05watch\x120\n\x03run\x18\x0e \x01(\x0b2\x1c.holdfast.conformance.v1.RunH\x00R\x03run\x12<\n\x07proceed\x18\x0f \x01(\x0b2 .holdfast.conformance.v1.ProceedH\x00R\x07proceed\x126\n\x05fence\x18\x10 \x01(\x0b2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n\x05extra\x18\x11 \x01(\x0b2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extraB\x08\n\x06action"\x07\n\x05Hello"\x9b\x05\n\x04Open\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06flavor\x18\x02 \x01(\tR\x06flavor\x12\x1c\n\tendpoints\x18\x03 \x03(\tR\tendpoints\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x1a\n\x06ttl_ms\x18\x05 \x01(\rH\x00R\x05ttlMs\x88\x01\x01\x12+\n\x0fcall_timeout_ms\x18\x06 \x01(\rH\x01R\rcallTimeoutMs\x88\x01\x01\x12-\n\x10safety_margin_ms\x18\x07 \x01(\rH\x02R\x0esafetyMarginMs\x88\x01\x01\x12(\n\rfollow_leader\x18\x08 \x01(\x08H\x03R\x0cfollowLeader\x88\x01\x01\x12\x1a\n\x08metadata\x18\t \x01(\tR\x08metadata\x12\x1c\n\tauthority\x18\n \x01(\tR\tauthority\x12\x1a\n\x08identity\x18\x0b \x01(\tR\x08identity\x12\x1d\n\nauth_token\x18\x0c \x01(\tR\tauthToken\x12&\n\x0fauth_token_file\x18\r \x01(\tR\rauthTokenFile\x12,\n\x12auth_callback_file\x18\x0e \x01(\tR\x10authCallbackFile\x12\x17\n\x07ca_file\x18\x0f \x01(\tR\x06caFile\x12\x1b\n\tcert_file\x18\x10 \x01(\tR\x08certFile\x12\x19\n\x08key_file\x18\x11 \x01(\tR\x07keyFile\x12#\n\rtrusted_hosts\x18\x12 \x03(\tR\x0ctrustedHostsB\t\n\x07_ttl_msB\x12\n\x10_call_timeout_msB\x13\n\x11_safety_margin_msB\x10\n\x0e_follow_leader"\x1f\n\x05Close\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client"]\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x02 \x01(\tR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take"\x88\x06\n\x07Acquire\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x126\n\x06claims\x18\x03 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12\x10\n\x03try\x18\x04 \x01(\x08R\x03try\x12\x1c\n\x07wait_ms\x18\x05 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12$\n\x0bdeadline_ms\x18\x06 \x01(\rH\x01R\ndeadlineMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x07 \x01(\x11H\x02R\x08priority\x88\x01\x01\x12\x1e\n\x08lease_ms\x18\x08 \x01(\rH\x03R\x07leaseMs\x88\x01\x01\x12#\n\x0bmax_hold_ms\x18\t \x01(\rH\x04R\tmaxHoldMs\x88\x01\x01\x12\'\n\rlock_delay_ms\x18\n \x01(\rH\x05R\x0blockDelayMs\x88\x01\x01\x12#\n\rrelease_owner\x18\x0b \x01(\x08R\x0creleaseOwner\x12\x1d\n\nno_reentry\x18\x0c \x01(\x08R\tnoReentry\x12\x1a\n\x08metadata\x18\r \x01(\tR\x08metadata\x12\x1a\n\x08campaign\x18\x0e \x01(\x08R\x08campaign\x12\x16\n\x06parent\x18\x0f \x01(\tR\x06parent\x12\x14\n\x05owner\x18\x10 \x01(\tR\x05owner\x12#\n\x0bmin_hold_ms\x18\x11 \x01(\rH\x06R\tminHoldMs\x88\x01\x01\x12+\n\x11notify_contention\x18\x12 \x01(\x08R\x10notifyContention\x12\x10\n\x03job\x18\x13 \x01(\tR\x03job\x12:\n\x08declared\x18\x14 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x08declaredB\n\n\x08_wait_msB\x0e\n\x0c_deadline_msB\x0b\n\t_priorityB\x0b\n\t_lease_msB\x0e\n\x0c_max_hold_msB\x10\n\x0e_lock_delay_msB\x0e\n\x0c_min_hold_ms"o\n\x07Release\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x16\n\x06resign\x18\x02 \x01(\x08R\x06resign\x12$\n\x0bdeadline_ms\x18\x03 \x01(\rH\x00R\ndeadlineMs\x88\x01\x01B\x0e\n\x0c_deadline_ms"\x81\x01\n\x05Renew\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x1e\n\x08lease_ms\x18\x02 \x01(\rH\x00R\x07leaseMs\x88\x01\x01\x12#\n\x0bmin_hold_ms\x18\x03 \x01(\rH\x01R\tminHoldMs\x88\x01\x01B\x0b\n\t_lease_msB\x0e\n\x0c_min_hold_ms"\xa1\x01\n\x07Convert\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x03 \x01(\tR\x04mode\x12\x1c\n\x07wait_ms\x18\x04 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x05 \x01(\x11H\x01R\x08priority\x88\x01\x01B\n\n\x08_wait_msB\x0b\n\t_priority"\x1f\n\x05Check\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle""\n\x06Cancel\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"\xaf\x01\n\x04Look\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x125\n\x04kind\x18\x02 \x01(\x0e2!.holdfast.conformance.v1.LookKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12 \n\tpage_size\x18\x05 \x01(\rH\x00R\x08pageSize\x88\x01\x01B\x0c\n\n_page_size"\x83\x01\n\x05Watch\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x04kind\x18\x02 \x01(\x0e2".holdfast.conformance.v1.WatchKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n\x06cursor\x18\x04 \x01(\tR\x06cursor"U\n\x03Run\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x06claims\x18\x02 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims"#\n\x07Proceed\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"M\n\x05Fence\x12\x1a\n\x08resource\x18\x01 \x01(\tR\x08resource\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12\x12\n\x04read\x18\x03 \x01(\x08R\x04read"K\n\x05Extra\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x03 \x01(\tR\x06handle"\x85\x01\n\x06Report\x129\n\x06result\x18\x01 \x01(\x0b2\x1f.holdfast.conformance.v1.ResultH\x00R\x06result\x126\n\x05event\x18\x02 \x01(\x0b2\x1e.holdfast.conformance.v1.EventH\x00R\x05eventB\x08\n\x06report"\xd0\x02\n\x06Result\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12:\n\x07failure\x18\x04 \x01(\x0b2 .holdfast.conformance.v1.FailureR\x07failure\x127\n\x06handle\x18\x05 \x01(\x0b2\x1f.holdfast.conformance.v1.HandleR\x06handle\x120\n\x04rows\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x04rows\x12\x1a\n\x08attempts\x18\x07 \x01(\rR\x08attempts\x127\n\x06driver\x18\x08 \x01(\x0b2\x1f.holdfast.conformance.v1.DriverR\x06driver"\x9b\x02\n\x07Failure\x12\x14\n\x05field\x18\x01 \x01(\tR\x05field\x12\x14\n\x05limit\x18\x02 \x01(\tR\x05limit\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x128\n\x08blockers\x18\x05 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x08blockers\x122\n\x05cycle\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x05cycle\x12 \n\x0bunavailable\x18\x07 \x01(\x08R\x0bunavailable\x12$\n\x0eretry_after_ms\x18\x08 \x01(\rR\x0cretryAfterMs"\xf8\x02\n\x06Handle\x12\x12\n\x04held\x18\x01 \x01(\x08R\x04held\x12\x12\n\x04lost\x18\x02 \x01(\tR\x04lost\x12\x14\n\x05token\x18\x03 \x01(\x03R\x05token\x12\x19\n\x08grant_id\x18\x04 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x126\n\x06claims\x18\x06 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12!\n\x0cremaining_ms\x18\x07 \x01(\rR\x0bremainingMs\x12\x17\n\x07at_risk\x18\x08 \x01(\x08R\x06atRisk\x12\x14\n\x05ended\x18\t \x01(\x08R\x05ended\x12#\n\rrelease_cause\x18\n \x01(\tR\x0creleaseCause\x12%\n\x0erelease_reason\x18\x0b \x01(\tR\rreleaseReason\x12 \n\x0crevoke_in_ms\x18\x0c \x01(\rR\nrevokeInMs"~\n\x03Row\x12=\n\x05cells\x18\x01 \x03(\x0b2\'.holdfast.conformance.v1.Row.CellsEntryR\x05cells\x1a8\n\nCellsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01"\xb5\x01\n\x05Event\x126\n\x04kind\x18\x01 \x01(\x0e2".holdfast.conformance.v1.EventKindR\x04kind\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x18\n\x07command\x18\x04 \x01(\x04R\x07command\x12.\n\x03row\x18\x05 \x01(\x0b2\x1c.holdfast.conformance.v1.RowR\x03row"j\n\x06Driver\x12\x10\n\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n\x07version\x18\x02 \x01(\tR\x07version\x12\x18\n\x07flavors\x18\x03 \x03(\tR\x07flavors\x12\x1a\n\x08features\x18\x04 \x03(\tR\x08features*\xbf\x01\n\x08LookKind\x12\x19\n\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n\x0fLOOK_KIND_LOCKS\x10\x02\x12\x16\n\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n\x11LOOK_KIND_SESSION\x10\x06\x12\x13\n\x0fLOOK_KIND_STATS\x10\x07*U\n\tWatchKind\x12\x1a\n\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n\x12WATCH_KIND_LEADERS\x10\x02*\xb5\x01\n\tEventKind\x12\x1a\n\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fEVENT_KIND_LOST\x10\x01\x12\x16\n\x12EVENT_KIND_AT_RISK\x10\x02\x12\x14\n\x10EVENT_KIND_ENDED\x10\x03\x12\x12\n\x0eEVENT_KIND_ROW\x10\x04\x12\x13\n\x0fEVENT_KIND_STEP\x10\x05\x12 \n\x1cEVENT_KIND_RELEASE_REQUESTED\x10\x06BUZSgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1;conformancev1b\x06proto3',
+    b'\n$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1"\xc9\x07\n\x07Command\x12\x0e\n\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n\x04line\x18\x02 \x01(\tR\x04line\x126\n\x05hello\x18\x03 \x01(\x0b2\x1e.holdfast.conformance.v1.HelloH\x00R\x05hello\x123\n\x04open\x18\x04 \x01(\x0b2\x1d.holdfast.conformance.v1.OpenH\x00R\x04open\x126\n\x05close\x18\x05 \x01(\x0b2\x1e.holdfast.conformance.v1.CloseH\x00R\x05close\x12<\n\x07acquire\x18\x06 \x01(\x0b2 .holdfast.conformance.v1.AcquireH\x00R\x07acquire\x12<\n\x07release\x18\x07 \x01(\x0b2 .holdfast.conformance.v1.ReleaseH\x00R\x07release\x126\n\x05renew\x18\x08 \x01(\x0b2\x1e.holdfast.conformance.v1.RenewH\x00R\x05renew\x12<\n\x07convert\x18\t \x01(\x0b2 .holdfast.conformance.v1.ConvertH\x00R\x07convert\x126\n\x05check\x18\n \x01(\x0b2\x1e.holdfast.conformance.v1.CheckH\x00R\x05check\x129\n\x06cancel\x18\x0b \x01(\x0b2\x1f.holdfast.conformance.v1.CancelH\x00R\x06cancel\x123\n\x04look\x18\x0c \x01(\x0b2\x1d.holdfast.conformance.v1.LookH\x00R\x04look\x126\n\x05watch\x18\r \x01(\x0b2\x1e.holdfast.conformance.v1.WatchH\x00R\x05watch\x120\n\x03run\x18\x0e \x01(\x0b2\x1c.holdfast.conformance.v1.RunH\x00R\x03run\x12<\n\x07proceed\x18\x0f \x01(\x0b2 .holdfast.conformance.v1.ProceedH\x00R\x07proceed\x126\n\x05fence\x18\x10 \x01(\x0b2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n\x05extra\x18\x11 \x01(\x0b2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extra\x129\n\x06revoke\x18\x12 \x01(\x0b2\x1f.holdfast.conformance.v1.RevokeH\x00R\x06revokeB\x08\n\x06action"\x07\n\x05Hello"\x9b\x05\n\x04Open\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06flavor\x18\x02 \x01(\tR\x06flavor\x12\x1c\n\tendpoints\x18\x03 \x03(\tR\tendpoints\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x1a\n\x06ttl_ms\x18\x05 \x01(\rH\x00R\x05ttlMs\x88\x01\x01\x12+\n\x0fcall_timeout_ms\x18\x06 \x01(\rH\x01R\rcallTimeoutMs\x88\x01\x01\x12-\n\x10safety_margin_ms\x18\x07 \x01(\rH\x02R\x0esafetyMarginMs\x88\x01\x01\x12(\n\rfollow_leader\x18\x08 \x01(\x08H\x03R\x0cfollowLeader\x88\x01\x01\x12\x1a\n\x08metadata\x18\t \x01(\tR\x08metadata\x12\x1c\n\tauthority\x18\n \x01(\tR\tauthority\x12\x1a\n\x08identity\x18\x0b \x01(\tR\x08identity\x12\x1d\n\nauth_token\x18\x0c \x01(\tR\tauthToken\x12&\n\x0fauth_token_file\x18\r \x01(\tR\rauthTokenFile\x12,\n\x12auth_callback_file\x18\x0e \x01(\tR\x10authCallbackFile\x12\x17\n\x07ca_file\x18\x0f \x01(\tR\x06caFile\x12\x1b\n\tcert_file\x18\x10 \x01(\tR\x08certFile\x12\x19\n\x08key_file\x18\x11 \x01(\tR\x07keyFile\x12#\n\rtrusted_hosts\x18\x12 \x03(\tR\x0ctrustedHostsB\t\n\x07_ttl_msB\x12\n\x10_call_timeout_msB\x13\n\x11_safety_margin_msB\x10\n\x0e_follow_leader"l\n\x05Close\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12"\n\ntimeout_ms\x18\x02 \x01(\rH\x00R\ttimeoutMs\x88\x01\x01\x12\x18\n\x07release\x18\x03 \x01(\x08R\x07releaseB\r\n\x0b_timeout_ms"Z\n\x06Revoke\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x19\n\x08grant_id\x18\x03 \x01(\x03R\x07grantId"]\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x02 \x01(\tR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take"\xbf\x06\n\x07Acquire\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x126\n\x06claims\x18\x03 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12\x10\n\x03try\x18\x04 \x01(\x08R\x03try\x12\x1c\n\x07wait_ms\x18\x05 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12$\n\x0bdeadline_ms\x18\x06 \x01(\rH\x01R\ndeadlineMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x07 \x01(\x11H\x02R\x08priority\x88\x01\x01\x12\x1e\n\x08lease_ms\x18\x08 \x01(\rH\x03R\x07leaseMs\x88\x01\x01\x12#\n\x0bmax_hold_ms\x18\t \x01(\rH\x04R\tmaxHoldMs\x88\x01\x01\x12\'\n\rlock_delay_ms\x18\n \x01(\rH\x05R\x0blockDelayMs\x88\x01\x01\x12#\n\rrelease_owner\x18\x0b \x01(\x08R\x0creleaseOwner\x12\x1e\n\nbackground\x18\x0c \x01(\x08R\nbackground\x12\x1a\n\x08metadata\x18\r \x01(\tR\x08metadata\x12\x1a\n\x08campaign\x18\x0e \x01(\x08R\x08campaign\x12\x16\n\x06parent\x18\x0f \x01(\tR\x06parent\x12\x14\n\x05owner\x18\x10 \x01(\tR\x05owner\x12#\n\x0bmin_hold_ms\x18\x11 \x01(\rH\x06R\tminHoldMs\x88\x01\x01\x12+\n\x11notify_contention\x18\x12 \x01(\x08R\x10notifyContention\x12\x10\n\x03job\x18\x13 \x01(\tR\x03job\x12:\n\x08declared\x18\x14 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x08declared\x12\x16\n\x06inside\x18\x15 \x01(\tR\x06inside\x12\x1c\n\treentrant\x18\x16 \x01(\x08R\treentrantB\n\n\x08_wait_msB\x0e\n\x0c_deadline_msB\x0b\n\t_priorityB\x0b\n\t_lease_msB\x0e\n\x0c_max_hold_msB\x10\n\x0e_lock_delay_msB\x0e\n\x0c_min_hold_ms"o\n\x07Release\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x16\n\x06resign\x18\x02 \x01(\x08R\x06resign\x12$\n\x0bdeadline_ms\x18\x03 \x01(\rH\x00R\ndeadlineMs\x88\x01\x01B\x0e\n\x0c_deadline_ms"\x81\x01\n\x05Renew\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x1e\n\x08lease_ms\x18\x02 \x01(\rH\x00R\x07leaseMs\x88\x01\x01\x12#\n\x0bmin_hold_ms\x18\x03 \x01(\rH\x01R\tminHoldMs\x88\x01\x01B\x0b\n\t_lease_msB\x0e\n\x0c_min_hold_ms"\xa1\x01\n\x07Convert\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x03 \x01(\tR\x04mode\x12\x1c\n\x07wait_ms\x18\x04 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x05 \x01(\x11H\x01R\x08priority\x88\x01\x01B\n\n\x08_wait_msB\x0b\n\t_priority"\x1f\n\x05Check\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle""\n\x06Cancel\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"\xaf\x01\n\x04Look\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x125\n\x04kind\x18\x02 \x01(\x0e2!.holdfast.conformance.v1.LookKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12 \n\tpage_size\x18\x05 \x01(\rH\x00R\x08pageSize\x88\x01\x01B\x0c\n\n_page_size"\x83\x01\n\x05Watch\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x04kind\x18\x02 \x01(\x0e2".holdfast.conformance.v1.WatchKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n\x06cursor\x18\x04 \x01(\tR\x06cursor"U\n\x03Run\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x06claims\x18\x02 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims"#\n\x07Proceed\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"M\n\x05Fence\x12\x1a\n\x08resource\x18\x01 \x01(\tR\x08resource\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12\x12\n\x04read\x18\x03 \x01(\x08R\x04read"K\n\x05Extra\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x03 \x01(\tR\x06handle"\x85\x01\n\x06Report\x129\n\x06result\x18\x01 \x01(\x0b2\x1f.holdfast.conformance.v1.ResultH\x00R\x06result\x126\n\x05event\x18\x02 \x01(\x0b2\x1e.holdfast.conformance.v1.EventH\x00R\x05eventB\x08\n\x06report"\xd0\x02\n\x06Result\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12:\n\x07failure\x18\x04 \x01(\x0b2 .holdfast.conformance.v1.FailureR\x07failure\x127\n\x06handle\x18\x05 \x01(\x0b2\x1f.holdfast.conformance.v1.HandleR\x06handle\x120\n\x04rows\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x04rows\x12\x1a\n\x08attempts\x18\x07 \x01(\rR\x08attempts\x127\n\x06driver\x18\x08 \x01(\x0b2\x1f.holdfast.conformance.v1.DriverR\x06driver"\x9b\x02\n\x07Failure\x12\x14\n\x05field\x18\x01 \x01(\tR\x05field\x12\x14\n\x05limit\x18\x02 \x01(\tR\x05limit\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x128\n\x08blockers\x18\x05 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x08blockers\x122\n\x05cycle\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x05cycle\x12 \n\x0bunavailable\x18\x07 \x01(\x08R\x0bunavailable\x12$\n\x0eretry_after_ms\x18\x08 \x01(\rR\x0cretryAfterMs"\xf8\x02\n\x06Handle\x12\x12\n\x04held\x18\x01 \x01(\x08R\x04held\x12\x12\n\x04lost\x18\x02 \x01(\tR\x04lost\x12\x14\n\x05token\x18\x03 \x01(\x03R\x05token\x12\x19\n\x08grant_id\x18\x04 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x126\n\x06claims\x18\x06 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12!\n\x0cremaining_ms\x18\x07 \x01(\rR\x0bremainingMs\x12\x17\n\x07at_risk\x18\x08 \x01(\x08R\x06atRisk\x12\x14\n\x05ended\x18\t \x01(\x08R\x05ended\x12#\n\rrelease_cause\x18\n \x01(\tR\x0creleaseCause\x12%\n\x0erelease_reason\x18\x0b \x01(\tR\rreleaseReason\x12 \n\x0crevoke_in_ms\x18\x0c \x01(\rR\nrevokeInMs"~\n\x03Row\x12=\n\x05cells\x18\x01 \x03(\x0b2\'.holdfast.conformance.v1.Row.CellsEntryR\x05cells\x1a8\n\nCellsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01"\xb5\x01\n\x05Event\x126\n\x04kind\x18\x01 \x01(\x0e2".holdfast.conformance.v1.EventKindR\x04kind\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x18\n\x07command\x18\x04 \x01(\x04R\x07command\x12.\n\x03row\x18\x05 \x01(\x0b2\x1c.holdfast.conformance.v1.RowR\x03row"j\n\x06Driver\x12\x10\n\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n\x07version\x18\x02 \x01(\tR\x07version\x12\x18\n\x07flavors\x18\x03 \x03(\tR\x07flavors\x12\x1a\n\x08features\x18\x04 \x03(\tR\x08features*\xaa\x01\n\x08LookKind\x12\x19\n\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n\x0fLOOK_KIND_LOCKS\x10\x02\x12\x16\n\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n\x11LOOK_KIND_SESSION\x10\x06*U\n\tWatchKind\x12\x1a\n\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n\x12WATCH_KIND_LEADERS\x10\x02*\xb5\x01\n\tEventKind\x12\x1a\n\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fEVENT_KIND_LOST\x10\x01\x12\x16\n\x12EVENT_KIND_AT_RISK\x10\x02\x12\x14\n\x10EVENT_KIND_ENDED\x10\x03\x12\x12\n\x0eEVENT_KIND_ROW\x10\x04\x12\x13\n\x0fEVENT_KIND_STEP\x10\x05\x12 \n\x1cEVENT_KIND_RELEASE_REQUESTED\x10\x06BUZSgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1;conformancev1b\x06proto3',
     [],
     {
         "Command": Command,
         "Hello": Hello,
         "Open": Open,
         "Close": Close,
+        "Revoke": Revoke,
         "Claim": Claim,
         "Acquire": Acquire,
         "Release": Release,

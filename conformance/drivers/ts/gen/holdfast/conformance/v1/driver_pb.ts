@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/conformance/v1/driver.proto.
  */
 export const file_holdfast_conformance_v1_driver: GenFile = /*@__PURE__*/
-  fileDesc("CiRob2xkZmFzdC9jb25mb3JtYW5jZS92MS9kcml2ZXIucHJvdG8SF2hvbGRmYXN0LmNvbmZvcm1hbmNlLnYxIpYGCgdDb21tYW5kEgoKAmlkGAEgASgEEgwKBGxpbmUYAiABKAkSLwoFaGVsbG8YAyABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IZWxsb0gAEi0KBG9wZW4YBCABKAsyHS5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5PcGVuSAASLwoFY2xvc2UYBSABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5DbG9zZUgAEjMKB2FjcXVpcmUYBiABKAsyIC5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5BY3F1aXJlSAASMwoHcmVsZWFzZRgHIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbGVhc2VIABIvCgVyZW5ldxgIIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbmV3SAASMwoHY29udmVydBgJIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNvbnZlcnRIABIvCgVjaGVjaxgKIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNoZWNrSAASMQoGY2FuY2VsGAsgASgLMh8uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2FuY2VsSAASLQoEbG9vaxgMIAEoCzIdLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkxvb2tIABIvCgV3YXRjaBgNIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLldhdGNoSAASKwoDcnVuGA4gASgLMhwuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuUnVuSAASMwoHcHJvY2VlZBgPIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlByb2NlZWRIABIvCgVmZW5jZRgQIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkZlbmNlSAASLwoFZXh0cmEYESABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5FeHRyYUgAQggKBmFjdGlvbiIHCgVIZWxsbyLNAwoET3BlbhIOCgZjbGllbnQYASABKAkSDgoGZmxhdm9yGAIgASgJEhEKCWVuZHBvaW50cxgDIAMoCRIRCgluYW1lc3BhY2UYBCABKAkSEwoGdHRsX21zGAUgASgNSACIAQESHAoPY2FsbF90aW1lb3V0X21zGAYgASgNSAGIAQESHQoQc2FmZXR5X21hcmdpbl9tcxgHIAEoDUgCiAEBEhoKDWZvbGxvd19sZWFkZXIYCCABKAhIA4gBARIQCghtZXRhZGF0YRgJIAEoCRIRCglhdXRob3JpdHkYCiABKAkSEAoIaWRlbnRpdHkYCyABKAkSEgoKYXV0aF90b2tlbhgMIAEoCRIXCg9hdXRoX3Rva2VuX2ZpbGUYDSABKAkSGgoSYXV0aF9jYWxsYmFja19maWxlGA4gASgJEg8KB2NhX2ZpbGUYDyABKAkSEQoJY2VydF9maWxlGBAgASgJEhAKCGtleV9maWxlGBEgASgJEhUKDXRydXN0ZWRfaG9zdHMYEiADKAlCCQoHX3R0bF9tc0ISChBfY2FsbF90aW1lb3V0X21zQhMKEV9zYWZldHlfbWFyZ2luX21zQhAKDl9mb2xsb3dfbGVhZGVyIhcKBUNsb3NlEg4KBmNsaWVudBgBIAEoCSJCCgVDbGFpbRIMCgRuYW1lGAEgASgJEgwKBG1vZGUYAiABKAkSDwoHcGVybWl0cxgDIAEoDRIMCgR0YWtlGAQgASgNIsQECgdBY3F1aXJlEg4KBmNsaWVudBgBIAEoCRIOCgZoYW5kbGUYAiABKAkSLgoGY2xhaW1zGAMgAygLMh4uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2xhaW0SCwoDdHJ5GAQgASgIEhQKB3dhaXRfbXMYBSABKA1IAIgBARIYCgtkZWFkbGluZV9tcxgGIAEoDUgBiAEBEhUKCHByaW9yaXR5GAcgASgRSAKIAQESFQoIbGVhc2VfbXMYCCABKA1IA4gBARIYCgttYXhfaG9sZF9tcxgJIAEoDUgEiAEBEhoKDWxvY2tfZGVsYXlfbXMYCiABKA1IBYgBARIVCg1yZWxlYXNlX293bmVyGAsgASgIEhIKCm5vX3JlZW50cnkYDCABKAgSEAoIbWV0YWRhdGEYDSABKAkSEAoIY2FtcGFpZ24YDiABKAgSDgoGcGFyZW50GA8gASgJEg0KBW93bmVyGBAgASgJEhgKC21pbl9ob2xkX21zGBEgASgNSAaIAQESGQoRbm90aWZ5X2NvbnRlbnRpb24YEiABKAgSCwoDam9iGBMgASgJEjAKCGRlY2xhcmVkGBQgAygLMh4uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2xhaW1CCgoIX3dhaXRfbXNCDgoMX2RlYWRsaW5lX21zQgsKCV9wcmlvcml0eUILCglfbGVhc2VfbXNCDgoMX21heF9ob2xkX21zQhAKDl9sb2NrX2RlbGF5X21zQg4KDF9taW5faG9sZF9tcyJTCgdSZWxlYXNlEg4KBmhhbmRsZRgBIAEoCRIOCgZyZXNpZ24YAiABKAgSGAoLZGVhZGxpbmVfbXMYAyABKA1IAIgBAUIOCgxfZGVhZGxpbmVfbXMiZQoFUmVuZXcSDgoGaGFuZGxlGAEgASgJEhUKCGxlYXNlX21zGAIgASgNSACIAQESGAoLbWluX2hvbGRfbXMYAyABKA1IAYgBAUILCglfbGVhc2VfbXNCDgoMX21pbl9ob2xkX21zInsKB0NvbnZlcnQSDgoGaGFuZGxlGAEgASgJEgwKBG5hbWUYAiABKAkSDAoEbW9kZRgDIAEoCRIUCgd3YWl0X21zGAQgASgNSACIAQESFQoIcHJpb3JpdHkYBSABKBFIAYgBAUIKCghfd2FpdF9tc0ILCglfcHJpb3JpdHkiFwoFQ2hlY2sSDgoGaGFuZGxlGAEgASgJIhkKBkNhbmNlbBIPCgdjb21tYW5kGAEgASgEIooBCgRMb29rEg4KBmNsaWVudBgBIAEoCRIvCgRraW5kGAIgASgOMiEuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuTG9va0tpbmQSDAoEbmFtZRgDIAEoCRINCgVzdGFsZRgEIAEoCBIWCglwYWdlX3NpemUYBSABKA1IAIgBAUIMCgpfcGFnZV9zaXplImcKBVdhdGNoEg4KBmNsaWVudBgBIAEoCRIwCgRraW5kGAIgASgOMiIuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuV2F0Y2hLaW5kEgwKBG5hbWUYAyABKAkSDgoGY3Vyc29yGAQgASgJIkUKA1J1bhIOCgZjbGllbnQYASABKAkSLgoGY2xhaW1zGAIgAygLMh4uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2xhaW0iGgoHUHJvY2VlZBIPCgdjb21tYW5kGAEgASgEIjYKBUZlbmNlEhAKCHJlc291cmNlGAEgASgJEg0KBXRva2VuGAIgASgDEgwKBHJlYWQYAyABKAgiNQoFRXh0cmESDAoEbmFtZRgBIAEoCRIOCgZjbGllbnQYAiABKAkSDgoGaGFuZGxlGAMgASgJInYKBlJlcG9ydBIxCgZyZXN1bHQYASABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5SZXN1bHRIABIvCgVldmVudBgCIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50SABCCAoGcmVwb3J0Io0CCgZSZXN1bHQSDwoHY29tbWFuZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIxCgdmYWlsdXJlGAQgASgLMiAuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuRmFpbHVyZRIvCgZoYW5kbGUYBSABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IYW5kbGUSKgoEcm93cxgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIQCghhdHRlbXB0cxgHIAEoDRIvCgZkcml2ZXIYCCABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5Ecml2ZXIi0QEKB0ZhaWx1cmUSDQoFZmllbGQYASABKAkSDQoFbGltaXQYAiABKAkSDAoEbG9zdBgDIAEoCRIQCghwb3NpdGlvbhgEIAEoDRIuCghibG9ja2VycxgFIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIrCgVjeWNsZRgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxITCgt1bmF2YWlsYWJsZRgHIAEoCBIWCg5yZXRyeV9hZnRlcl9tcxgIIAEoDSKEAgoGSGFuZGxlEgwKBGhlbGQYASABKAgSDAoEbG9zdBgCIAEoCRINCgV0b2tlbhgDIAEoAxIQCghncmFudF9pZBgEIAEoAxISCgpzZXNzaW9uX2lkGAUgASgEEi4KBmNsYWltcxgGIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEhQKDHJlbWFpbmluZ19tcxgHIAEoDRIPCgdhdF9yaXNrGAggASgIEg0KBWVuZGVkGAkgASgIEhUKDXJlbGVhc2VfY2F1c2UYCiABKAkSFgoOcmVsZWFzZV9yZWFzb24YCyABKAkSFAoMcmV2b2tlX2luX21zGAwgASgNImsKA1JvdxI2CgVjZWxscxgBIAMoCzInLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdy5DZWxsc0VudHJ5GiwKCkNlbGxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKTAQoFRXZlbnQSMAoEa2luZBgBIAEoDjIiLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50S2luZBIOCgZoYW5kbGUYAiABKAkSDAoEbG9zdBgDIAEoCRIPCgdjb21tYW5kGAQgASgEEikKA3JvdxgFIAEoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdyJJCgZEcml2ZXISCwoDc2RrGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSDwoHZmxhdm9ycxgDIAMoCRIQCghmZWF0dXJlcxgEIAMoCSq/AQoITG9va0tpbmQSGQoVTE9PS19LSU5EX1VOU1BFQ0lGSUVEEAASEgoOTE9PS19LSU5EX0xPQ0sQARITCg9MT09LX0tJTkRfTE9DS1MQAhIWChJMT09LX0tJTkRfU0VTU0lPTlMQAxIVChFMT09LX0tJTkRfRVhQTEFJThAEEhQKEExPT0tfS0lORF9MRUFERVIQBRIVChFMT09LX0tJTkRfU0VTU0lPThAGEhMKD0xPT0tfS0lORF9TVEFUUxAHKlUKCVdhdGNoS2luZBIaChZXQVRDSF9LSU5EX1VOU1BFQ0lGSUVEEAASFAoQV0FUQ0hfS0lORF9MT0NLUxABEhYKEldBVENIX0tJTkRfTEVBREVSUxACKrUBCglFdmVudEtpbmQSGgoWRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhMKD0VWRU5UX0tJTkRfTE9TVBABEhYKEkVWRU5UX0tJTkRfQVRfUklTSxACEhQKEEVWRU5UX0tJTkRfRU5ERUQQAxISCg5FVkVOVF9LSU5EX1JPVxAEEhMKD0VWRU5UX0tJTkRfU1RFUBAFEiAKHEVWRU5UX0tJTkRfUkVMRUFTRV9SRVFVRVNURUQQBkJVWlNnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvY29uZm9ybWFuY2UvdjE7Y29uZm9ybWFuY2V2MWIGcHJvdG8z");
+  fileDesc("CiRob2xkZmFzdC9jb25mb3JtYW5jZS92MS9kcml2ZXIucHJvdG8SF2hvbGRmYXN0LmNvbmZvcm1hbmNlLnYxIskGCgdDb21tYW5kEgoKAmlkGAEgASgEEgwKBGxpbmUYAiABKAkSLwoFaGVsbG8YAyABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IZWxsb0gAEi0KBG9wZW4YBCABKAsyHS5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5PcGVuSAASLwoFY2xvc2UYBSABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5DbG9zZUgAEjMKB2FjcXVpcmUYBiABKAsyIC5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5BY3F1aXJlSAASMwoHcmVsZWFzZRgHIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbGVhc2VIABIvCgVyZW5ldxgIIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbmV3SAASMwoHY29udmVydBgJIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNvbnZlcnRIABIvCgVjaGVjaxgKIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNoZWNrSAASMQoGY2FuY2VsGAsgASgLMh8uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2FuY2VsSAASLQoEbG9vaxgMIAEoCzIdLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkxvb2tIABIvCgV3YXRjaBgNIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLldhdGNoSAASKwoDcnVuGA4gASgLMhwuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuUnVuSAASMwoHcHJvY2VlZBgPIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlByb2NlZWRIABIvCgVmZW5jZRgQIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkZlbmNlSAASLwoFZXh0cmEYESABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5FeHRyYUgAEjEKBnJldm9rZRgSIAEoCzIfLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJldm9rZUgAQggKBmFjdGlvbiIHCgVIZWxsbyLNAwoET3BlbhIOCgZjbGllbnQYASABKAkSDgoGZmxhdm9yGAIgASgJEhEKCWVuZHBvaW50cxgDIAMoCRIRCgluYW1lc3BhY2UYBCABKAkSEwoGdHRsX21zGAUgASgNSACIAQESHAoPY2FsbF90aW1lb3V0X21zGAYgASgNSAGIAQESHQoQc2FmZXR5X21hcmdpbl9tcxgHIAEoDUgCiAEBEhoKDWZvbGxvd19sZWFkZXIYCCABKAhIA4gBARIQCghtZXRhZGF0YRgJIAEoCRIRCglhdXRob3JpdHkYCiABKAkSEAoIaWRlbnRpdHkYCyABKAkSEgoKYXV0aF90b2tlbhgMIAEoCRIXCg9hdXRoX3Rva2VuX2ZpbGUYDSABKAkSGgoSYXV0aF9jYWxsYmFja19maWxlGA4gASgJEg8KB2NhX2ZpbGUYDyABKAkSEQoJY2VydF9maWxlGBAgASgJEhAKCGtleV9maWxlGBEgASgJEhUKDXRydXN0ZWRfaG9zdHMYEiADKAlCCQoHX3R0bF9tc0ISChBfY2FsbF90aW1lb3V0X21zQhMKEV9zYWZldHlfbWFyZ2luX21zQhAKDl9mb2xsb3dfbGVhZGVyIlAKBUNsb3NlEg4KBmNsaWVudBgBIAEoCRIXCgp0aW1lb3V0X21zGAIgASgNSACIAQESDwoHcmVsZWFzZRgDIAEoCEINCgtfdGltZW91dF9tcyI+CgZSZXZva2USDgoGY2xpZW50GAEgASgJEhIKCnNlc3Npb25faWQYAiABKAQSEAoIZ3JhbnRfaWQYAyABKAMiQgoFQ2xhaW0SDAoEbmFtZRgBIAEoCRIMCgRtb2RlGAIgASgJEg8KB3Blcm1pdHMYAyABKA0SDAoEdGFrZRgEIAEoDSLnBAoHQWNxdWlyZRIOCgZjbGllbnQYASABKAkSDgoGaGFuZGxlGAIgASgJEi4KBmNsYWltcxgDIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEgsKA3RyeRgEIAEoCBIUCgd3YWl0X21zGAUgASgNSACIAQESGAoLZGVhZGxpbmVfbXMYBiABKA1IAYgBARIVCghwcmlvcml0eRgHIAEoEUgCiAEBEhUKCGxlYXNlX21zGAggASgNSAOIAQESGAoLbWF4X2hvbGRfbXMYCSABKA1IBIgBARIaCg1sb2NrX2RlbGF5X21zGAogASgNSAWIAQESFQoNcmVsZWFzZV9vd25lchgLIAEoCBISCgpiYWNrZ3JvdW5kGAwgASgIEhAKCG1ldGFkYXRhGA0gASgJEhAKCGNhbXBhaWduGA4gASgIEg4KBnBhcmVudBgPIAEoCRINCgVvd25lchgQIAEoCRIYCgttaW5faG9sZF9tcxgRIAEoDUgGiAEBEhkKEW5vdGlmeV9jb250ZW50aW9uGBIgASgIEgsKA2pvYhgTIAEoCRIwCghkZWNsYXJlZBgUIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEg4KBmluc2lkZRgVIAEoCRIRCglyZWVudHJhbnQYFiABKAhCCgoIX3dhaXRfbXNCDgoMX2RlYWRsaW5lX21zQgsKCV9wcmlvcml0eUILCglfbGVhc2VfbXNCDgoMX21heF9ob2xkX21zQhAKDl9sb2NrX2RlbGF5X21zQg4KDF9taW5faG9sZF9tcyJTCgdSZWxlYXNlEg4KBmhhbmRsZRgBIAEoCRIOCgZyZXNpZ24YAiABKAgSGAoLZGVhZGxpbmVfbXMYAyABKA1IAIgBAUIOCgxfZGVhZGxpbmVfbXMiZQoFUmVuZXcSDgoGaGFuZGxlGAEgASgJEhUKCGxlYXNlX21zGAIgASgNSACIAQESGAoLbWluX2hvbGRfbXMYAyABKA1IAYgBAUILCglfbGVhc2VfbXNCDgoMX21pbl9ob2xkX21zInsKB0NvbnZlcnQSDgoGaGFuZGxlGAEgASgJEgwKBG5hbWUYAiABKAkSDAoEbW9kZRgDIAEoCRIUCgd3YWl0X21zGAQgASgNSACIAQESFQoIcHJpb3JpdHkYBSABKBFIAYgBAUIKCghfd2FpdF9tc0ILCglfcHJpb3JpdHkiFwoFQ2hlY2sSDgoGaGFuZGxlGAEgASgJIhkKBkNhbmNlbBIPCgdjb21tYW5kGAEgASgEIooBCgRMb29rEg4KBmNsaWVudBgBIAEoCRIvCgRraW5kGAIgASgOMiEuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuTG9va0tpbmQSDAoEbmFtZRgDIAEoCRINCgVzdGFsZRgEIAEoCBIWCglwYWdlX3NpemUYBSABKA1IAIgBAUIMCgpfcGFnZV9zaXplImcKBVdhdGNoEg4KBmNsaWVudBgBIAEoCRIwCgRraW5kGAIgASgOMiIuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuV2F0Y2hLaW5kEgwKBG5hbWUYAyABKAkSDgoGY3Vyc29yGAQgASgJIkUKA1J1bhIOCgZjbGllbnQYASABKAkSLgoGY2xhaW1zGAIgAygLMh4uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2xhaW0iGgoHUHJvY2VlZBIPCgdjb21tYW5kGAEgASgEIjYKBUZlbmNlEhAKCHJlc291cmNlGAEgASgJEg0KBXRva2VuGAIgASgDEgwKBHJlYWQYAyABKAgiNQoFRXh0cmESDAoEbmFtZRgBIAEoCRIOCgZjbGllbnQYAiABKAkSDgoGaGFuZGxlGAMgASgJInYKBlJlcG9ydBIxCgZyZXN1bHQYASABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5SZXN1bHRIABIvCgVldmVudBgCIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50SABCCAoGcmVwb3J0Io0CCgZSZXN1bHQSDwoHY29tbWFuZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIxCgdmYWlsdXJlGAQgASgLMiAuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuRmFpbHVyZRIvCgZoYW5kbGUYBSABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IYW5kbGUSKgoEcm93cxgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIQCghhdHRlbXB0cxgHIAEoDRIvCgZkcml2ZXIYCCABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5Ecml2ZXIi0QEKB0ZhaWx1cmUSDQoFZmllbGQYASABKAkSDQoFbGltaXQYAiABKAkSDAoEbG9zdBgDIAEoCRIQCghwb3NpdGlvbhgEIAEoDRIuCghibG9ja2VycxgFIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIrCgVjeWNsZRgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxITCgt1bmF2YWlsYWJsZRgHIAEoCBIWCg5yZXRyeV9hZnRlcl9tcxgIIAEoDSKEAgoGSGFuZGxlEgwKBGhlbGQYASABKAgSDAoEbG9zdBgCIAEoCRINCgV0b2tlbhgDIAEoAxIQCghncmFudF9pZBgEIAEoAxISCgpzZXNzaW9uX2lkGAUgASgEEi4KBmNsYWltcxgGIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEhQKDHJlbWFpbmluZ19tcxgHIAEoDRIPCgdhdF9yaXNrGAggASgIEg0KBWVuZGVkGAkgASgIEhUKDXJlbGVhc2VfY2F1c2UYCiABKAkSFgoOcmVsZWFzZV9yZWFzb24YCyABKAkSFAoMcmV2b2tlX2luX21zGAwgASgNImsKA1JvdxI2CgVjZWxscxgBIAMoCzInLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdy5DZWxsc0VudHJ5GiwKCkNlbGxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKTAQoFRXZlbnQSMAoEa2luZBgBIAEoDjIiLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50S2luZBIOCgZoYW5kbGUYAiABKAkSDAoEbG9zdBgDIAEoCRIPCgdjb21tYW5kGAQgASgEEikKA3JvdxgFIAEoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdyJJCgZEcml2ZXISCwoDc2RrGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSDwoHZmxhdm9ycxgDIAMoCRIQCghmZWF0dXJlcxgEIAMoCSqqAQoITG9va0tpbmQSGQoVTE9PS19LSU5EX1VOU1BFQ0lGSUVEEAASEgoOTE9PS19LSU5EX0xPQ0sQARITCg9MT09LX0tJTkRfTE9DS1MQAhIWChJMT09LX0tJTkRfU0VTU0lPTlMQAxIVChFMT09LX0tJTkRfRVhQTEFJThAEEhQKEExPT0tfS0lORF9MRUFERVIQBRIVChFMT09LX0tJTkRfU0VTU0lPThAGKlUKCVdhdGNoS2luZBIaChZXQVRDSF9LSU5EX1VOU1BFQ0lGSUVEEAASFAoQV0FUQ0hfS0lORF9MT0NLUxABEhYKEldBVENIX0tJTkRfTEVBREVSUxACKrUBCglFdmVudEtpbmQSGgoWRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhMKD0VWRU5UX0tJTkRfTE9TVBABEhYKEkVWRU5UX0tJTkRfQVRfUklTSxACEhQKEEVWRU5UX0tJTkRfRU5ERUQQAxISCg5FVkVOVF9LSU5EX1JPVxAEEhMKD0VWRU5UX0tJTkRfU1RFUBAFEiAKHEVWRU5UX0tJTkRfUkVMRUFTRV9SRVFVRVNURUQQBkJVWlNnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvY29uZm9ybWFuY2UvdjE7Y29uZm9ybWFuY2V2MWIGcHJvdG8z");
 
 /**
  * Command instructs the driver to make one SDK call. The runner may send further commands before
@@ -32,7 +32,7 @@ export type Command = Message<"holdfast.conformance.v1.Command"> & {
   id: bigint;
 
   /**
-   * Name of the logical thread that makes the call, which determines the lock owner (HF-11.5).
+   * Name of the logical thread that makes the call (HF-11.5).
    * Commands with the same name run sequentially. If empty, the command runs independently.
    *
    * @generated from field: string line = 2;
@@ -164,6 +164,14 @@ export type Command = Message<"holdfast.conformance.v1.Command"> & {
      */
     value: Extra;
     case: "extra";
+  } | {
+    /**
+     * Revokes a grant through the SDK's administrative API.
+     *
+     * @generated from field: holdfast.conformance.v1.Revoke revoke = 18;
+     */
+    value: Revoke;
+    case: "revoke";
   } | { case: undefined; value?: undefined };
 };
 
@@ -348,6 +356,21 @@ export type Close = Message<"holdfast.conformance.v1.Close"> & {
    * @generated from field: string client = 1;
    */
   client: string;
+
+  /**
+   * How many milliseconds to wait for held locks to be released (HF-11.9). If unset, the SDK's
+   * default applies.
+   *
+   * @generated from field: optional uint32 timeout_ms = 2;
+   */
+  timeoutMs?: number | undefined;
+
+  /**
+   * If true, selects the option that releases held locks at once.
+   *
+   * @generated from field: bool release = 3;
+   */
+  release: boolean;
 };
 
 /**
@@ -356,6 +379,41 @@ export type Close = Message<"holdfast.conformance.v1.Close"> & {
  */
 export const CloseSchema: GenMessage<Close> = /*@__PURE__*/
   messageDesc(file_holdfast_conformance_v1_driver, 3);
+
+/**
+ * Revoke revokes a grant, which may belong to any client or may not exist.
+ *
+ * @generated from message holdfast.conformance.v1.Revoke
+ */
+export type Revoke = Message<"holdfast.conformance.v1.Revoke"> & {
+  /**
+   * Name of the client to use.
+   *
+   * @generated from field: string client = 1;
+   */
+  client: string;
+
+  /**
+   * ID of the grant's session.
+   *
+   * @generated from field: uint64 session_id = 2;
+   */
+  sessionId: bigint;
+
+  /**
+   * ID of the grant.
+   *
+   * @generated from field: int64 grant_id = 3;
+   */
+  grantId: bigint;
+};
+
+/**
+ * Describes the message holdfast.conformance.v1.Revoke.
+ * Use `create(RevokeSchema)` to create a new message.
+ */
+export const RevokeSchema: GenMessage<Revoke> = /*@__PURE__*/
+  messageDesc(file_holdfast_conformance_v1_driver, 4);
 
 /**
  * Claim is a lock name and a mode.
@@ -397,11 +455,10 @@ export type Claim = Message<"holdfast.conformance.v1.Claim"> & {
  * Use `create(ClaimSchema)` to create a new message.
  */
 export const ClaimSchema: GenMessage<Claim> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 4);
+  messageDesc(file_holdfast_conformance_v1_driver, 5);
 
 /**
- * Acquire acquires one or more locks atomically. If the command's logical thread already has a
- * handle, the acquire uses the same owner.
+ * Acquire acquires one or more locks atomically.
  *
  * @generated from message holdfast.conformance.v1.Acquire
  */
@@ -486,11 +543,11 @@ export type Acquire = Message<"holdfast.conformance.v1.Acquire"> & {
   releaseOwner: boolean;
 
   /**
-   * If true, uses the non-reentrant acquire, which waits like an unrelated caller (HF-11.5).
+   * If true, makes a background acquire, which waits like an unrelated caller (HF-11.5).
    *
-   * @generated from field: bool no_reentry = 12;
+   * @generated from field: bool background = 12;
    */
-  noReentry: boolean;
+  background: boolean;
 
   /**
    * Metadata of the grant.
@@ -508,8 +565,7 @@ export type Acquire = Message<"holdfast.conformance.v1.Acquire"> & {
   campaign: boolean;
 
   /**
-   * Name of a handle. The acquire opens a new child scope of that handle, as a concurrent task
-   * would (HF-11.5).
+   * Name of a handle to pass as the explicit parent (HF-11.5).
    *
    * @generated from field: string parent = 15;
    */
@@ -550,6 +606,21 @@ export type Acquire = Message<"holdfast.conformance.v1.Acquire"> & {
    * @generated from field: repeated holdfast.conformance.v1.Claim declared = 20;
    */
   declared: Claim[];
+
+  /**
+   * Name of a handle. The acquire is made by a new task that was started inside the block of that
+   * handle, and that does not pass the handle to the SDK (HF-11.5).
+   *
+   * @generated from field: string inside = 21;
+   */
+  inside: string;
+
+  /**
+   * If true, uses the SDK's reentrant lock.
+   *
+   * @generated from field: bool reentrant = 22;
+   */
+  reentrant: boolean;
 };
 
 /**
@@ -557,7 +628,7 @@ export type Acquire = Message<"holdfast.conformance.v1.Acquire"> & {
  * Use `create(AcquireSchema)` to create a new message.
  */
 export const AcquireSchema: GenMessage<Acquire> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 5);
+  messageDesc(file_holdfast_conformance_v1_driver, 6);
 
 /**
  * Release releases a handle.
@@ -594,7 +665,7 @@ export type Release = Message<"holdfast.conformance.v1.Release"> & {
  * Use `create(ReleaseSchema)` to create a new message.
  */
 export const ReleaseSchema: GenMessage<Release> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 6);
+  messageDesc(file_holdfast_conformance_v1_driver, 7);
 
 /**
  * Renew renews the lease of a handle.
@@ -629,7 +700,7 @@ export type Renew = Message<"holdfast.conformance.v1.Renew"> & {
  * Use `create(RenewSchema)` to create a new message.
  */
 export const RenewSchema: GenMessage<Renew> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 7);
+  messageDesc(file_holdfast_conformance_v1_driver, 8);
 
 /**
  * Convert changes the mode of one claim of a handle, or drops the claim.
@@ -678,7 +749,7 @@ export type Convert = Message<"holdfast.conformance.v1.Convert"> & {
  * Use `create(ConvertSchema)` to create a new message.
  */
 export const ConvertSchema: GenMessage<Convert> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 8);
+  messageDesc(file_holdfast_conformance_v1_driver, 9);
 
 /**
  * Check runs the SDK's local validity check on a handle (HF-11.2) and reports the handle's state.
@@ -700,7 +771,7 @@ export type Check = Message<"holdfast.conformance.v1.Check"> & {
  * Use `create(CheckSchema)` to create a new message.
  */
 export const CheckSchema: GenMessage<Check> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 9);
+  messageDesc(file_holdfast_conformance_v1_driver, 10);
 
 /**
  * Cancel cancels a blocked command with the language's own mechanism, or ends a Watch.
@@ -721,7 +792,7 @@ export type Cancel = Message<"holdfast.conformance.v1.Cancel"> & {
  * Use `create(CancelSchema)` to create a new message.
  */
 export const CancelSchema: GenMessage<Cancel> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 10);
+  messageDesc(file_holdfast_conformance_v1_driver, 11);
 
 /**
  * Look reads server state and returns it in `Result.rows`.
@@ -770,7 +841,7 @@ export type Look = Message<"holdfast.conformance.v1.Look"> & {
  * Use `create(LookSchema)` to create a new message.
  */
 export const LookSchema: GenMessage<Look> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 11);
+  messageDesc(file_holdfast_conformance_v1_driver, 12);
 
 /**
  * Watch reports each item of a stream as an `Event` until it is cancelled. The driver sends the
@@ -813,7 +884,7 @@ export type Watch = Message<"holdfast.conformance.v1.Watch"> & {
  * Use `create(WatchSchema)` to create a new message.
  */
 export const WatchSchema: GenMessage<Watch> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 12);
+  messageDesc(file_holdfast_conformance_v1_driver, 13);
 
 /**
  * Run calls the SDK's `run` helper with a function that acquires each claim separately, in order.
@@ -843,7 +914,7 @@ export type Run = Message<"holdfast.conformance.v1.Run"> & {
  * Use `create(RunSchema)` to create a new message.
  */
 export const RunSchema: GenMessage<Run> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 13);
+  messageDesc(file_holdfast_conformance_v1_driver, 14);
 
 /**
  * Proceed resumes a Run command that has emitted STEP.
@@ -864,7 +935,7 @@ export type Proceed = Message<"holdfast.conformance.v1.Proceed"> & {
  * Use `create(ProceedSchema)` to create a new message.
  */
 export const ProceedSchema: GenMessage<Proceed> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 14);
+  messageDesc(file_holdfast_conformance_v1_driver, 15);
 
 /**
  * Fence checks a token with the SDK's in-memory fencing helper (HF-6.4). A rejected token is
@@ -900,7 +971,7 @@ export type Fence = Message<"holdfast.conformance.v1.Fence"> & {
  * Use `create(FenceSchema)` to create a new message.
  */
 export const FenceSchema: GenMessage<Fence> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 15);
+  messageDesc(file_holdfast_conformance_v1_driver, 16);
 
 /**
  * Extra performs a language-specific action, such as a fork. PROTOCOL.md lists the actions.
@@ -935,7 +1006,7 @@ export type Extra = Message<"holdfast.conformance.v1.Extra"> & {
  * Use `create(ExtraSchema)` to create a new message.
  */
 export const ExtraSchema: GenMessage<Extra> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 16);
+  messageDesc(file_holdfast_conformance_v1_driver, 17);
 
 /**
  * Report is a message from the driver to the runner.
@@ -972,7 +1043,7 @@ export type Report = Message<"holdfast.conformance.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 17);
+  messageDesc(file_holdfast_conformance_v1_driver, 18);
 
 /**
  * Result reports the completion of a command.
@@ -1044,7 +1115,7 @@ export type Result = Message<"holdfast.conformance.v1.Result"> & {
  * Use `create(ResultSchema)` to create a new message.
  */
 export const ResultSchema: GenMessage<Result> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 18);
+  messageDesc(file_holdfast_conformance_v1_driver, 19);
 
 /**
  * Failure contains the structured details of an SDK error.
@@ -1114,7 +1185,7 @@ export type Failure = Message<"holdfast.conformance.v1.Failure"> & {
  * Use `create(FailureSchema)` to create a new message.
  */
 export const FailureSchema: GenMessage<Failure> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 19);
+  messageDesc(file_holdfast_conformance_v1_driver, 20);
 
 /**
  * Handle is the state of a lock handle as reported by the SDK.
@@ -1213,7 +1284,7 @@ export type Handle = Message<"holdfast.conformance.v1.Handle"> & {
  * Use `create(HandleSchema)` to create a new message.
  */
 export const HandleSchema: GenMessage<Handle> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 20);
+  messageDesc(file_holdfast_conformance_v1_driver, 21);
 
 /**
  * Row is one record returned by a read or a stream.
@@ -1234,7 +1305,7 @@ export type Row = Message<"holdfast.conformance.v1.Row"> & {
  * Use `create(RowSchema)` to create a new message.
  */
 export const RowSchema: GenMessage<Row> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 21);
+  messageDesc(file_holdfast_conformance_v1_driver, 22);
 
 /**
  * Event is an asynchronous notification from the driver.
@@ -1283,7 +1354,7 @@ export type Event = Message<"holdfast.conformance.v1.Event"> & {
  * Use `create(EventSchema)` to create a new message.
  */
 export const EventSchema: GenMessage<Event> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 22);
+  messageDesc(file_holdfast_conformance_v1_driver, 23);
 
 /**
  * Driver describes the driver and the SDK that it wraps.
@@ -1326,7 +1397,7 @@ export type Driver = Message<"holdfast.conformance.v1.Driver"> & {
  * Use `create(DriverSchema)` to create a new message.
  */
 export const DriverSchema: GenMessage<Driver> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 23);
+  messageDesc(file_holdfast_conformance_v1_driver, 24);
 
 /**
  * LookKind selects the read that a Look command performs.
@@ -1382,14 +1453,6 @@ export enum LookKind {
    * @generated from enum value: LOOK_KIND_SESSION = 6;
    */
   SESSION = 6,
-
-  /**
-   * Reads the statistics of a prefix for the last hour, with a time series. The page size is the
-   * limit of the top lists.
-   *
-   * @generated from enum value: LOOK_KIND_STATS = 7;
-   */
-  STATS = 7,
 }
 
 /**
