@@ -298,7 +298,7 @@ func options(a *pb.Acquire) []holdfast.AcquireOption {
 	if a.GetReleaseOwner() {
 		opts = append(opts, holdfast.WithDeadlockAction(holdfast.ReleaseOwner))
 	}
-	if a.GetNoReentry() {
+	if a.GetBackground() {
 		opts = append(opts, holdfast.WithoutReentry())
 	}
 	if a.GetMetadata() != "" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"time"
 
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -40,13 +39,6 @@ func read(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error
 			return nil, err
 		}
 		return explainRows(e), nil
-	case pb.LookKind_LOOK_KIND_STATS:
-		opts = append(opts, holdfast.StatsWindow(time.Hour), holdfast.StatsLimit(int(l.GetPageSize())), holdfast.StatsSeries())
-		stats, err := c.Stats(ctx, l.GetName(), opts...)
-		if err != nil {
-			return nil, err
-		}
-		return statsRows(stats), nil
 	case pb.LookKind_LOOK_KIND_LEADER:
 		leader, ok, err := c.Election(l.GetName()).Leader(ctx, opts...)
 		if err != nil || !ok {
@@ -100,26 +92,6 @@ func explainRows(e *holdfast.Explanation) []*pb.Row {
 		rows = append(rows, row("what", "step", "distance", s.Distance, "kind", s.Blocker.Kind,
 			"name", s.Blocker.Name, "mode", s.Blocker.Mode.Short(), "session", s.Blocker.SessionID,
 			"grant", s.Blocker.GrantID, "at_risk", s.SessionAtRisk))
-	}
-	return rows
-}
-
-func statsRows(s *holdfast.Stats) []*pb.Row {
-	a, series := s.Total.Activity, uint64(0)
-	for _, i := range s.Series {
-		series += i.Activity.Requests
-	}
-	rows := []*pb.Row{row("what", "stats", "accuracy", a.Accuracy, "holders", s.Total.Holders, "waiters", s.Total.Waiters,
-		"requests", a.Requests, "acquisitions", a.Acquisitions, "contended", a.Contended, "timeouts", a.Timeouts, "series", series)}
-	for _, l := range s.MostContended {
-		rows = append(rows, row("what", "contended", "name", l.Name))
-	}
-	for _, h := range s.LongestHolders {
-		rows = append(rows, row("what", "holder", "name", h.Name, "session", h.SessionID, "holding", h.Holding))
-	}
-	for _, h := range s.WorstBlockers {
-		rows = append(rows, row("what", "blocker", "name", h.Name, "session", h.SessionID, "grant", h.GrantID,
-			"metadata", h.Metadata, "requests", h.BlockedRequests))
 	}
 	return rows
 }
