@@ -178,8 +178,8 @@ cases:
       - wait 6s
       - A: renew $a -> ok before=4s
       - B: renew $b -> ok before=4s
-      - A: close -> ok
-      - B: close -> ok
+      - A: close release -> ok
+      - B: close release -> ok
 
   - name: failing callback without a token is reported
     clauses: [HF-11.14]

@@ -34,7 +34,7 @@ cases:
       - C@z: acquire a -> DEADLOCK_VICTIM cycle=3
       - C: release $c -> ok
       - await $w2 -> granted $b
-      - B: close -> ok
+      - B: close release -> ok
       - await $w1 -> granted
 
   - name: lowest priority is the victim

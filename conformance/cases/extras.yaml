@@ -66,3 +66,16 @@ cases:
       - A: acquire orders/42 -> granted $a
       - A: extra lock-unlock-other $a -> row exception=IllegalMonitorStateException
       - A: check $a -> held
+
+  - name: blocking calls belong to the thread
+    clauses: [HF-11.5, HF-5.1]
+    extra: [thread-owner]
+    steps:
+      - A@job: acquire orders/42 -> granted $a
+      - A@job: acquire orders/42 -> granted $b
+      - expect $a.grant = $b.grant
+      - wire A acquire -> calls n=1
+      - A: release $b -> ok
+      - A@other: try orders/42 -> HELD
+      - A: release $a -> ok
+      - A@other: try orders/42 -> granted

@@ -70,8 +70,8 @@ cases:
   - name: duplicated release decrements depth once
     clauses: [HF-5.3]
     steps:
-      - A@job: acquire orders/42 lease=60s -> granted $a
-      - A@job: acquire orders/42 lease=60s -> granted $b
+      - A: acquire orders/42 lease=60s owner=job -> granted $a
+      - A: acquire orders/42 lease=60s owner=job -> granted $b
       - server lock orders/42 -> 1 holder depth=2
       - fault A release duplicate
       - A: release $b -> ok
@@ -333,7 +333,7 @@ cases:
     steps:
       - A: acquire orders/42 -> granted $a
       - fault A close drop-response
-      - A: close -> ok
+      - A: close release -> ok
       - B: try orders/42 -> granted
 
   - name: closing an ended session succeeds

@@ -163,7 +163,7 @@ cases:
     clauses: [HF-4.11, HF-11.9]
     steps:
       - A: acquire orders/42 lock-delay=30s -> granted $a
-      - A: close -> ok
+      - A: close release -> ok
       - B: try orders/42 -> granted
 
   - name: tombstone blocks its former owner

@@ -66,5 +66,5 @@ cases:
       - A: open -> ok
       - A: flood 1100 bulk -> granted
       - B: acquire bulk -> queued $w
-      - A: close -> ok
+      - A: close release -> ok
       - await $w -> granted within=20s

@@ -204,6 +204,6 @@ cases:
     clauses: [HF-11.3, HF-11.9]
     steps:
       - A: acquire orders/42 -> granted $a
-      - A: close -> ok
+      - A: close release -> ok
       - A: check $a -> lost reason=closed
       - B: try orders/42 -> granted

@@ -46,7 +46,7 @@ cases:
       - A: read explain b -> waiter session=C; step distance=1 session=B kind=holder name=b; step distance=2 session=A kind=holder name=a
       - A: release $a -> ok
       - await $w1 -> granted
-      - B: close -> ok
+      - B: close release -> ok
       - await $w2 -> granted
 
   - name: explain is empty without waiters

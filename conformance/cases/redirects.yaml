@@ -29,6 +29,19 @@ cases:
       - A: acquire orders/42 -> granted $a
       - server lock orders/42 -> 1 holder token=$a
 
+  - name: holder can take further locks while a move drains
+    clauses: [HF-30.4]
+    sharded: true
+    steps:
+      - A: acquire orders/42 -> granted $a
+      - move other start
+      - A: sees $a -> release-requested
+      - B: try bills -> HELD
+      - A: try bills -> granted $b
+      - A: release $b -> ok
+      - A: release $a -> ok
+      - move other
+
   - name: waiters and watches continue after a move
     clauses: [HF-11.31]
     sharded: true

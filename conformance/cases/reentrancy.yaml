@@ -4,8 +4,8 @@ cases:
     clauses: [HF-5.1, HF-11.5, HF-6.1]
     level: core
     steps:
-      - A@job: acquire orders/42 -> granted $a
-      - A@job: acquire orders/42 -> granted $b
+      - A: acquire orders/42 owner=job -> granted $a
+      - A: acquire orders/42 owner=job -> granted $b
       - expect $a.token = $b.token
       - expect $a.grant = $b.grant
       - wire A acquire -> calls n=1
@@ -14,8 +14,8 @@ cases:
     clauses: [HF-5.1, HF-5.3, HF-11.5]
     level: core
     steps:
-      - A@job: acquire orders/42 -> granted $a
-      - A@job: acquire orders/42 -> granted $b
+      - A: acquire orders/42 owner=job -> granted $a
+      - A: acquire orders/42 owner=job -> granted $b
       - A: release $b -> ok
       - A: check $a -> held
       - B: try orders/42 -> HELD
@@ -25,9 +25,9 @@ cases:
   - name: release order does not matter
     clauses: [HF-5.1, HF-11.5]
     steps:
-      - A@job: acquire orders/42 -> granted $a
-      - A@job: acquire orders/42 -> granted $b
-      - A@job: acquire orders/42 -> granted $c
+      - A: acquire orders/42 owner=job -> granted $a
+      - A: acquire orders/42 owner=job -> granted $b
+      - A: acquire orders/42 owner=job -> granted $c
       - A: release $a -> ok
       - A: release $c -> ok
       - B: try orders/42 -> HELD
@@ -49,8 +49,8 @@ cases:
   - name: S does not cover X
     clauses: [HF-5.1, HF-4.3]
     steps:
-      - A@job: acquire orders/42:S -> granted $a
-      - A@job: try orders/42 -> granted $b
+      - A: acquire orders/42:S owner=job -> granted $a
+      - A: try orders/42 owner=job -> granted $b
       - expect $b.grant != $a.grant
       - expect $b.token > $a.token
       - B: try orders/42:S -> HELD
@@ -60,32 +60,24 @@ cases:
   - name: X covers S
     clauses: [HF-5.1, HF-11.5]
     steps:
-      - A@job: acquire orders/42 -> granted $a
-      - A@job: acquire orders/42:S -> granted $b
+      - A: acquire orders/42 owner=job -> granted $a
+      - A: acquire orders/42:S owner=job -> granted $b
       - expect $a.grant = $b.grant
       - expect $a.token = $b.token
-
-  - name: non-reentrant acquire waits for its caller
-    clauses: [HF-11.5, HF-4.2]
-    steps:
-      - A@job: acquire orders/42 -> granted $a
-      - A@job: acquire orders/42 no-reentry wait=0s -> HELD
-      - A@job: acquire orders/42 no-reentry wait=300ms -> WAIT_LIMIT_REACHED after=300ms
-      - A: check $a -> held
 
   - name: acquire after the last release gets a new token
     clauses: [HF-5.1, HF-6.1]
     steps:
-      - A@job: acquire orders/42 -> granted $a
+      - A: acquire orders/42 owner=job -> granted $a
       - A: release $a -> ok
-      - A@job: acquire orders/42 -> granted $b
+      - A: acquire orders/42 owner=job -> granted $b
       - expect $b.token > $a.token
 
   - name: ancestor does not cover a descendant
     clauses: [HF-5.1]
     steps:
-      - A@job: acquire orders -> granted $a
-      - A@job: try orders/42 -> granted $b
+      - A: acquire orders owner=job -> granted $a
+      - A: try orders/42 owner=job -> granted $b
       - expect $b.grant != $a.grant
       - A: release $a -> ok
       - A: check $b -> held
@@ -95,8 +87,8 @@ cases:
   - name: subset of claims re-enters the grant
     clauses: [HF-5.1]
     steps:
-      - A@job: acquire orders/1 orders/2 -> granted $a
-      - A@job: acquire orders/2 -> granted $b
+      - A: acquire orders/1 orders/2 owner=job -> granted $a
+      - A: acquire orders/2 owner=job -> granted $b
       - expect $a.grant = $b.grant
       - A: release $a -> ok
       - B: try orders/1 -> HELD
@@ -106,8 +98,8 @@ cases:
   - name: re-entry with a lease calls the server
     clauses: [HF-5.1, HF-11.5]
     steps:
-      - A@job: acquire orders/42 lease=60s -> granted $a
-      - A@job: acquire orders/42 lease=90s -> granted $b
+      - A: acquire orders/42 lease=60s owner=job -> granted $a
+      - A: acquire orders/42 lease=90s owner=job -> granted $b
       - expect $a.grant = $b.grant
       - wire A acquire -> calls n=2
       - server lock orders/42 -> 1 holder depth=2
@@ -120,8 +112,8 @@ cases:
     clauses: [HF-11.5, HF-5.2]
     level: core
     steps:
-      - A@job: acquire catalog -> granted $outer
-      - A@job: acquire catalog -> granted $inner
+      - A: acquire catalog owner=job -> granted $outer
+      - A: acquire catalog owner=job -> granted $inner
       - A: convert $inner catalog S -> ok
       - B: try catalog:S -> HELD
       - A: release $inner -> ok
@@ -133,8 +125,8 @@ cases:
   - name: inner drop keeps the outer claim
     clauses: [HF-11.5, HF-5.2]
     steps:
-      - A@job: acquire accounts/1 accounts/2 -> granted $outer
-      - A@job: acquire accounts/1 accounts/2 -> granted $inner
+      - A: acquire accounts/1 accounts/2 owner=job -> granted $outer
+      - A: acquire accounts/1 accounts/2 owner=job -> granted $inner
       - A: drop $inner accounts/2 -> ok
       - B: try accounts/2 -> HELD
       - A: check $outer -> held claims=accounts/1:X,accounts/2:X
@@ -146,8 +138,8 @@ cases:
   - name: inner IX joins outer S as SIX
     clauses: [HF-11.5, HF-3.2]
     steps:
-      - A@job: acquire catalog:S -> granted $outer
-      - A@job: acquire catalog:S -> granted $inner
+      - A: acquire catalog:S owner=job -> granted $outer
+      - A: acquire catalog:S owner=job -> granted $inner
       - A: convert $inner catalog IX -> ok
       - B: try catalog:IX -> HELD
       - A: check $outer -> held claims=catalog:SIX
@@ -156,9 +148,9 @@ cases:
     clauses: [HF-11.5, HF-11.3]
     steps:
       - A: open safety-margin=2s
-      - A@job: acquire orders/42 lease=5s -> granted $a
+      - A: acquire orders/42 lease=5s owner=job -> granted $a
       - A: sees $a -> lost reason=expired
-      - A@job: acquire orders/42 -> granted $b
+      - A: acquire orders/42 owner=job -> granted $b
       - never lost $b during=2500ms
       - A: check $b -> held
       - expect $b.grant != $a.grant

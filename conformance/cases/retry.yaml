@@ -110,3 +110,44 @@ cases:
       - fault A open error=NO_QUORUM times=2
       - A: acquire orders/42 -> granted
       - wire A open -> calls n=3 nonces=1
+
+  - name: later rejections do not hide an unknown outcome
+    clauses: [HF-11.7, HF-7.3]
+    nodes: 1
+    steps:
+      - A: open call-timeout=1500ms
+      - A: warm-up
+      - B: acquire orders/42 -> granted $b
+      - fault A revoke error=OUTCOME_UNKNOWN
+      - fault A revoke error=NO_QUORUM times=1000
+      - A: revoke-grant $b -> OUTCOME_UNKNOWN
+
+  - name: later rejections do not hide a lost response
+    clauses: [HF-11.7, HF-7.3]
+    nodes: 1
+    steps:
+      - A: open call-timeout=1500ms
+      - A: warm-up
+      - B: acquire orders/42 -> granted $b
+      - fault A revoke drop-response
+      - fault A revoke error=NO_QUORUM times=1000
+      - A: revoke-grant $b -> OUTCOME_UNKNOWN
+      - B: sees $b -> lost reason=revoked
+
+  - name: revocation with a lost response succeeds
+    clauses: [HF-11.7]
+    steps:
+      - B: acquire orders/42 -> granted $b
+      - fault A revoke drop-response
+      - A: revoke-grant $b -> ok
+      - B: sees $b -> lost reason=revoked
+
+  - name: retried revocation of a missing grant fails
+    clauses: [HF-11.7]
+    steps:
+      - B: acquire orders/42 -> granted $old
+      - B: release $old -> ok
+      - B: acquire orders/42 -> granted $b
+      - fault A revoke error=NO_QUORUM
+      - A: revoke-grant $old -> NOT_HOLDER
+      - B: check $b -> held

@@ -1,5 +1,106 @@
 area: scopes
 cases:
+  - name: task in a block does not enter its lock
+    clauses: [HF-11.5, HF-5.5]
+    level: core
+    steps:
+      - A@job: acquire orders -> granted $job
+      - A: try orders inside=$job -> HELD
+      - A: try orders/1 inside=$job -> HELD
+      - A: acquire orders inside=$job -> SELF_DEADLOCK mentions=orders
+      - A: acquire orders/1:S inside=$job wait=60s -> SELF_DEADLOCK mentions=orders
+      - server lock orders -> 1 holder; no waiter
+      - A: check $job -> held
+
+  - name: task in a block does not enter an outer block
+    clauses: [HF-11.5, HF-5.5]
+    steps:
+      - A@job: acquire orders -> granted $job
+      - A@job: acquire bills -> granted $step
+      - A: try orders/1 inside=$step -> HELD
+
+  - name: task in a shared block cannot upgrade over it
+    clauses: [HF-11.5, HF-5.5]
+    steps:
+      - A@job: acquire orders:S -> granted $job
+      - A: acquire orders inside=$job -> SELF_DEADLOCK
+      - A: acquire orders:S inside=$job -> granted $a
+      - expect $a.token > $job.token
+      - A: convert $a orders X -> SELF_DEADLOCK
+      - A: check $a -> held claims=orders:S
+
+  - name: task in a block passes a waiter that the block delays
+    clauses: [HF-5.5, HF-4.4]
+    steps:
+      - A@job: acquire orders/1 -> granted $job
+      - B: acquire orders -> queued $w
+      - A: acquire orders/2 inside=$job -> granted $a
+      - A: release $a -> ok
+      - A: release $job -> ok
+      - await $w -> granted
+
+  - name: deadlock through tasks in blocks is detected
+    clauses: [HF-11.5, HF-5.5, HF-8.1]
+    level: core
+    steps:
+      - A@job: acquire left -> granted $a
+      - B@job: acquire right -> granted $b
+      - A: acquire right inside=$a -> queued $w
+      - B: acquire left inside=$b -> DEADLOCK_VICTIM
+      - B: release $b -> ok
+      - await $w -> granted
+
+  - name: reentrant lock enters its block one task at a time
+    clauses: [HF-11.5, HF-5.4]
+    level: core
+    steps:
+      - A@job: acquire orders -> granted $job
+      - A: acquire orders inside=$job reentrant -> granted $a
+      - expect $a.token = $job.token
+      - A: try orders inside=$job reentrant -> HELD
+      - A: acquire orders/1 inside=$job reentrant -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - A: release $b -> ok
+      - B: try orders -> HELD
+
+  - name: reentrant lock outside the block waits
+    clauses: [HF-11.5]
+    steps:
+      - A@job: acquire orders reentrant -> granted $job
+      - A@other: try orders reentrant -> HELD
+
+  - name: background acquire waits for its block
+    clauses: [HF-11.5]
+    level: core
+    steps:
+      - A@job: acquire orders -> granted $job
+      - A: acquire orders inside=$job background -> queued $w
+      - A: release $job -> ok
+      - await $w -> granted $b
+      - expect $b.token > $job.token
+
+  - name: background acquire is not part of a deadlock
+    clauses: [HF-11.5, HF-8.5]
+    steps:
+      - A@job: acquire left -> granted $a
+      - B@job: acquire right -> granted $b
+      - A: acquire right inside=$a background -> queued $v
+      - B@job: acquire left -> queued $w
+      - A: release $a -> ok
+      - await $w -> granted
+      - B: release $b -> ok
+      - await $v -> granted
+
+  - name: minimum hold of a child does not block re-entry
+    clauses: [HF-5.4, HF-28.1]
+    steps:
+      - A: acquire reports -> granted $job
+      - A: acquire reports/daily parent=$job min-hold=1h -> granted $a
+      - A: release $a -> ok
+      - A: try reports/daily parent=$job -> HELD
+      - A: try reports parent=$job -> granted
+
   - name: siblings exclude each other on an unrelated name
     clauses: [HF-5.4, HF-11.5]
     level: core
@@ -166,17 +267,6 @@ cases:
       - B: acquire left owner=tx -> DEADLOCK_VICTIM cycle=2
       - B: release $b -> ok
       - await $w -> granted
-
-  - name: non-reentrant acquire waits for parent and owner
-    clauses: [HF-11.5]
-    level: core
-    steps:
-      - A: acquire orders owner=tx -> granted $a
-      - A: try orders/1 parent=$a no-reentry -> HELD
-      - A: acquire orders owner=tx no-reentry -> queued $w
-      - A: release $a -> ok
-      - await $w -> granted $b
-      - expect $b.token > $a.token
 
   - name: child with an inherited token is lost with its parent
     clauses: [HF-11.5, HF-11.3]

@@ -19,12 +19,12 @@ cases:
   - name: permits are not reentrant
     clauses: [HF-11.25]
     steps:
-      - A@job: acquire pool:1/3 -> granted $a
-      - A@job: acquire pool:1/3 -> granted $b
+      - A: acquire pool:1/3 owner=job -> granted $a
+      - A: acquire pool:1/3 owner=job -> granted $b
       - A: acquire pool:1/3 parent=$b -> granted $c
       - expect $b.token > $a.token
       - expect $c.token > $b.token
-      - A@job: try pool:1/3 -> HELD
+      - A: try pool:1/3 owner=job -> HELD
       - A: release $c -> ok
       - A: release $b -> ok
       - server lock pool -> lock taken=1; 1 holder token=$a

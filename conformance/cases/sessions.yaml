@@ -66,7 +66,7 @@ cases:
       - A: acquire orders/1 -> granted $a
       - B: acquire orders/2 -> granted $b
       - expect $a.session != $b.session
-      - A: close -> ok
+      - A: close release -> ok
       - B: check $b -> held
 
   - name: killed holder expires after its TTL
@@ -109,3 +109,15 @@ cases:
       - fault A keep-alive drop-request times=1000
       - A: sees $a -> lost reason=expired
       - server sessions within=10s -> no session
+
+  - name: endpoint without a scheme uses http
+    clauses: [HF-11.34]
+    nodes: 1
+    steps:
+      - A: open scheme=none
+      - A: try orders/42 -> granted
+
+  - name: endpoint with an unknown scheme is rejected
+    clauses: [HF-11.34]
+    steps:
+      - A: open scheme=grpc -> INVALID_ARGUMENT field=endpoints

@@ -126,7 +126,7 @@ func (r *round) startSDK(ctx context.Context, sdk string, t *driver.Driver) {
 			Client: client, Flavor: t.Info.GetFlavors()[0], Endpoints: r.endpoints, Namespace: r.namespace,
 		}}})
 		r.cleanups = append(r.cleanups, func() {
-			r.call(ctx, t, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: client}}})
+			r.call(ctx, t, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: client, Release: true}}})
 		})
 	}
 	r.acquire(ctx, t, activeCaller, "warm")

@@ -42,6 +42,8 @@ func (ex *execution) step(s *scenario.Step) error {
 		return ex.flood(a, s)
 	case "release", "resign", "renew", "convert", "drop":
 		return ex.handleStep(a, s)
+	case "revoke-grant":
+		return ex.revokeGrant(a, s)
 	case "check":
 		return ex.check(s)
 	case "cancel":
@@ -146,14 +148,42 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 	return ex.checkResult(a, r, 0, wants)
 }
 
+// closeClient closes an actor's client. If the step expects "pending", the actor stays in use, and its
+// handles must not be lost.
 func (ex *execution) closeClient(a *actor, s *scenario.Step) error {
+	c := &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client,
+		TimeoutMs: millis(s, "timeout"), Release: s.Opt("release") != ""}}}
+	if w := s.Want[0]; w.Outcome == "pending" {
+		v := ex.newValue(a, s)
+		v.pending = a.driver.Send(c)
+		ex.bind(w.Bind, v)
+		return nil
+	}
 	start := time.Now()
-	r, err := ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}})
+	r, err := ex.call(a, c)
 	if err != nil {
 		return err
 	}
 	a.closed = time.Now()
 	ex.expectLosses(a)
+	return ex.checkResult(a, r, time.Since(start), s.Want)
+}
+
+// revokeGrant revokes the grant of any actor's handle through the SDK of actor a.
+func (ex *execution) revokeGrant(a *actor, s *scenario.Step) error {
+	h, err := ex.variable(s.Args[0])
+	if err != nil {
+		return err
+	}
+	ex.mu.Lock()
+	h.lossExpected = true
+	revoke := &pb.Revoke{Client: a.client, SessionId: h.state.GetSessionId(), GrantId: h.state.GetGrantId()}
+	ex.mu.Unlock()
+	start := time.Now()
+	r, err := ex.call(a, &pb.Command{Action: &pb.Command_Revoke{Revoke: revoke}})
+	if err != nil {
+		return err
+	}
 	return ex.checkResult(a, r, time.Since(start), s.Want)
 }
 
@@ -205,20 +235,25 @@ func (ex *execution) sendAcquire(a *actor, v *value, s *scenario.Step) error {
 	q := &pb.Acquire{Client: a.client, Handle: v.handle, Try: s.Verb == "try", Campaign: s.Verb == "campaign",
 		WaitMs: millis(s, "wait"), DeadlineMs: millis(s, "deadline"), LeaseMs: millis(s, "lease"),
 		MaxHoldMs: millis(s, "max-hold"), LockDelayMs: millis(s, "lock-delay"),
-		ReleaseOwner: s.Opt("release-owner") != "", NoReentry: s.Opt("no-reentry") != "", Metadata: s.Opt("meta"),
-		Owner: s.Opt("owner"), MinHoldMs: millis(s, "min-hold"), NotifyContention: s.Opt("notify") != "", Job: s.Opt("declaration")}
+		ReleaseOwner: s.Opt("release-owner") != "", Background: s.Opt("background") != "", Reentrant: s.Opt("reentrant") != "",
+		Metadata: s.Opt("meta"),
+		Owner:    s.Opt("owner"), MinHoldMs: millis(s, "min-hold"), NotifyContention: s.Opt("notify") != "", Job: s.Opt("declaration")}
 	for text := range strings.FieldsFuncSeq(s.Opt("declares"), func(r rune) bool { return r == ',' }) {
 		q.Declared = append(q.Declared, claimOf(text))
 	}
-	if name := s.Opt("parent"); name != "" {
-		parent, err := ex.variable(name)
+	for option, field := range map[string]*string{"parent": &q.Parent, "inside": &q.Inside} {
+		name := s.Opt(option)
+		if name == "" {
+			continue
+		}
+		h, err := ex.variable(name)
 		if err != nil {
 			return err
 		}
-		if parent.actor != a {
-			return fmt.Errorf("parent=%s is not a handle of %s", name, a.name)
+		if h.actor != a {
+			return fmt.Errorf("%s=%s is not a handle of %s", option, name, a.name)
 		}
-		q.Parent = parent.handle
+		*field = h.handle
 	}
 	if text := s.Opt("priority"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
@@ -410,7 +445,7 @@ func (ex *execution) check(s *scenario.Step) error {
 func (ex *execution) read(a *actor, s *scenario.Step) error {
 	kinds := map[string]pb.LookKind{"lock": pb.LookKind_LOOK_KIND_LOCK, "locks": pb.LookKind_LOOK_KIND_LOCKS,
 		"sessions": pb.LookKind_LOOK_KIND_SESSIONS, "explain": pb.LookKind_LOOK_KIND_EXPLAIN,
-		"leader": pb.LookKind_LOOK_KIND_LEADER, "session": pb.LookKind_LOOK_KIND_SESSION, "stats": pb.LookKind_LOOK_KIND_STATS}
+		"leader": pb.LookKind_LOOK_KIND_LEADER, "session": pb.LookKind_LOOK_KIND_SESSION}
 	l := &pb.Look{Client: a.client, Kind: kinds[s.Args[0]], Stale: s.Opt("stale") != ""}
 	if l.GetKind() == 0 {
 		return fmt.Errorf("unknown read type %q: must be one of %s", s.Args[0], strings.Join(slices.Sorted(maps.Keys(kinds)), ", "))

@@ -102,7 +102,7 @@ func (ex *execution) finish() error {
 		if !a.opened || a.killed || !a.closed.IsZero() {
 			continue
 		}
-		r, err := ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}})
+		r, err := ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client, Release: true}}})
 		a.closed = time.Now()
 		switch {
 		case err != nil:
@@ -152,7 +152,7 @@ func (ex *execution) cleanUp() {
 			continue
 		}
 		ex.expectLosses(a)
-		_, _ = ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client}}}) // best effort
+		_, _ = ex.call(a, &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client, Release: true}}}) // best effort
 	}
 }
 

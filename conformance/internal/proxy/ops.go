@@ -44,7 +44,7 @@ func (o Op) String() string {
 var kindByMethod = map[string]string{"OpenSession": "open", "RenewSession": "keep-alive", "CloseSession": "close",
 	"Events": "events", "WatchLocks": "watch", "GetLock": "read", "ListLocks": "read", "ListSessions": "read",
 	"ExplainWait": "read", "Acquire": "acquire", "Release": "release", "Convert": "convert", "Renew": "renew",
-	"Cancel": "cancel", "GetStatus": "read", "ListDeadlocks": "read", "GetStats": "read", "AwaitLeader": "await-leader"}
+	"Cancel": "cancel", "GetStatus": "read", "ListDeadlocks": "read", "RevokeGrant": "revoke", "AwaitLeader": "await-leader"}
 
 // bodyCodec describes how messages are encoded in an HTTP body.
 type bodyCodec struct {

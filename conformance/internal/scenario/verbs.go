@@ -25,11 +25,11 @@ type verb struct {
 
 var (
 	acquireOpts = []string{"wait", "deadline", "priority", "lease", "max-hold", "lock-delay", "release-owner",
-		"no-reentry", "meta", "parent", "owner", "min-hold", "notify", "declaration", "declares"}
-	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "stats", "contended", "blocker"}
+		"background", "reentrant", "inside", "meta", "parent", "owner", "min-hold", "notify", "declaration", "declares"}
+	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
 		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after",
-		"min-hold", "revoke-after", "grace"}
+		"min-hold", "revoke-after", "grace", "timeout"}
 	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank"}
 )
 
@@ -41,7 +41,10 @@ var verbs = map[string]verb{
 			"trusted-hosts", "redirect-to"},
 		hasOutcome: true, outcomeOptional: true, canFail: true, outcomes: []string{"ok"}},
 	"warm-up": {usage: "A: warm-up", actor: true},
-	"close":   {usage: "A: close -> ok", actor: true, hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
+	"close": {usage: "A: close [timeout=] [release] -> ok | pending $c", actor: true, opts: []string{"timeout", "release"},
+		hasOutcome: true, canFail: true, outcomes: []string{"ok", "pending"}},
+	"revoke-grant": {usage: "A: revoke-grant $h -> ok", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$",
+		hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
 	"acquire": {usage: "A: acquire NAME[:MODE]... [options] -> granted $h | queued $w | pending $w | REASON", actor: true,
 		minArgs: 1, maxArgs: -1, opts: acquireOpts, hasOutcome: true, canFail: true, outcomes: []string{"granted", "queued", "pending"}},
 	"try": {usage: "A: try NAME[:MODE]... [options] -> granted $h | HELD", actor: true, minArgs: 1, maxArgs: -1,
@@ -62,7 +65,7 @@ var verbs = map[string]verb{
 	"check": {usage: "A: check $h -> held | lost | released", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", hasOutcome: true,
 		outcomes: []string{"held", "lost", "released"}},
 	"cancel": {usage: "A: cancel $w", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$"},
-	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | stats PREFIX | leader NAME | session -> rows",
+	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | leader NAME | session -> rows",
 		actor: true, minArgs: 1, maxArgs: 2, opts: []string{"stale", "page", "times"}, hasOutcome: true, canFail: true,
 		outcomes: append([]string{"ok"}, rowTypes...)},
 	"watch": {usage: "A: watch PREFIX [cursor=] -> stream $s", actor: true, maxArgs: 1, opts: []string{"cursor"}, hasOutcome: true,

@@ -62,7 +62,7 @@ func warmUpTimedOut(ctx context.Context, d *driver.Driver, flavor string, c *ser
 		{Action: &pb.Command_Acquire{Acquire: &pb.Acquire{Client: client, Handle: client,
 			Claims: []*pb.Claim{{Name: "warm/" + client, Mode: "S"}}}}},
 		{Action: &pb.Command_Release{Release: &pb.Release{Handle: client}}},
-		{Action: &pb.Command_Close{Close: &pb.Close{Client: client}}},
+		{Action: &pb.Command_Close{Close: &pb.Close{Client: client, Release: true}}},
 	} {
 		if r, err := d.Call(ctx, command); err != nil || r.GetReason() != "" {
 			return err == nil && (r.GetFailure().GetUnavailable() || r.GetReason() == "SESSION_EXPIRED")
