@@ -120,14 +120,14 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 	}
 	spec := grantSpec{
 		GrantOptions: c.GrantOptions.clone(), owner: o, named: named, expanded: claims, locks: locks,
-		parents: t.resolveParents(s, c.Owner, c.Parents), arrival: t.at,
+		nesting: t.resolveNesting(s, c), arrival: t.at,
 	}
 	if t.admission.Policy.HasLockPolicies() && !t.applyLockPolicies(s, named, &spec.GrantOptions) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
 	spec.inherited = t.inheritedDeadline(&spec)
-	if !t.checkPrevention(&spec, c.WaitLimit) {
+	if c.WaitLimit > 0 && !t.checkEnclosing(spec.nesting, claims) || !t.checkPrevention(&spec, c.WaitLimit) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
@@ -141,7 +141,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, deadline: t.globals.time + c.WaitLimit, priority: c.Priority,
 		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
-		noReentry: c.NoReentry, parents: spec.parents, ns: ns, owner: o, suspension: suspension,
+		noReentry: c.NoReentry, nesting: spec.nesting, ns: ns, owner: o, suspension: suspension,
 	}
 	r.inherited, r.deadline = spec.inherited, earlier(r.deadline, spec.inherited.due())
 	r.pureConversion = ns.isPureConversion(o, named)

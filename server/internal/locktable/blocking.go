@@ -1,9 +1,6 @@
 package locktable
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // maxBlockingScan bounds the holds or waiters of one lock that are examined to describe an event.
 const maxBlockingScan = 32
@@ -60,8 +57,7 @@ func (l *lock) blockingGrant(r *request, mode Mode) *grant {
 
 // isRelatedTo is like ignores, but also works for a request that has left the queue.
 func (r *request) isRelatedTo(g *grant) bool {
-	_, isParent := slices.BinarySearch(r.parents, g.id)
-	return isParent || g.session() == r.session && g.owner.key == r.ownerKey
+	return r.enters(g.id) || g.session() == r.session && g.owner.key == r.ownerKey
 }
 
 // firstBlockingGrant returns a grant that blocks a queued request and the contested lock, or nil.

@@ -40,6 +40,9 @@ const (
 	TooManyDeclaredMembers
 	TooManyDeclaredWaiters
 
+	// For SelfDeadlock (HF-5.5). Names[0] is an explicit claim of the enclosing grant Numbers[0].
+	WaitsForEnclosing
+
 	// CauseCodeEnd follows the last code.
 	CauseCodeEnd
 )

@@ -126,7 +126,8 @@ type (
 		Priority   int32
 		OnDeadlock DeadlockAction
 		NoReentry  bool
-		Parents    []GrantRef // grants of the enclosing scopes (HF-5.4)
+		Parents    []GrantRef // grants that the request enters (HF-5.4)
+		Enclosing  []GrantRef // grants that the caller keeps while it waits, but does not enter (HF-5.5)
 
 		// The remaining fields describe the implicit session of a sessionless acquire.
 		Namespace string

@@ -91,8 +91,11 @@ func (c *Acquire) Idempotent() bool {
 	return c.Request != 0 || c.Session == 0 && c.Nonce != ""
 }
 
+// Listed returns the number of parents and enclosing grants that the acquire lists.
+func (c *Acquire) Listed() int { return len(c.Parents) + len(c.Enclosing) }
+
 func (c *Acquire) Size() int {
-	n := commandOverhead + waitOverhead + grantRefSize*len(c.Parents) + c.Declaration.bytes() +
+	n := commandOverhead + waitOverhead + grantRefSize*c.Listed() + c.Declaration.bytes() +
 		senderSize(c.Sender()) + len(c.Owner) + len(c.Metadata) + len(c.Namespace) + len(c.Nonce)
 	for _, claim := range c.Claims {
 		n += claimOverhead + len(claim.Name)

@@ -93,15 +93,15 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
 		ownerKey: o.key, named: []Claim{to}, converts: g.id, deadline: t.globals.time + c.WaitLimit,
 		priority: c.Priority, pureConversion: true, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
-		parents: t.conversionParents(g, c.Parents), ns: s.ns, owner: o, grant: g,
+		nesting: t.conversionNesting(g, c.Parents), ns: s.ns, owner: o, grant: g,
 	}
-	if !t.checkUpgradePrevention(r, c.WaitLimit) {
+	changed := g.upgradeClaims(to)
+	if c.WaitLimit > 0 && !t.checkEnclosing(r.nesting, changed) || !t.checkUpgradePrevention(r, c.WaitLimit) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
 	// If the grant's other claims already imply the new mode, the upgrade has no queue entries. It takes
 	// nothing that the grant does not hold, so it must not be suspended.
-	changed := g.upgradeClaims(to)
 	if len(changed) > 0 {
 		r.suspension = t.suspensionOf(&requestInfo{owner: o, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: t.at, upgrade: true})
 	}

@@ -86,6 +86,9 @@ func (t *Table) abortSuspects(ns *namespace) {
 func (t *Table) planForCycle(ns *namespace) func() {
 	cycle := ns.cycles.next()
 	if cycle == nil {
+		if abort := t.planForEnclosing(ns); abort != nil {
+			return abort
+		}
 		cycle = t.findCycle(ns)
 	}
 	if cycle == nil {

@@ -100,7 +100,7 @@ func (wg *waitForGraph) HasEdgeToTarget(o *owner) bool {
 
 // hasHardEdgeToTarget reports whether the entry has a hard edge to one of the search's targets.
 func (wg *waitForGraph) hasHardEdgeToTarget(qe *queueEntry, scan *lockScan) bool {
-	if !compatible[qe.mode][scan.targetCover] && (qe.request.parents == nil || slices.ContainsFunc(wg.targets, qe.waitsForHolder)) {
+	if !compatible[qe.mode][scan.targetCover] && (qe.request.entered == nil || slices.ContainsFunc(wg.targets, qe.waitsForHolder)) {
 		return true
 	}
 	for m, parents := range scan.targetParents {

@@ -13,6 +13,48 @@ import "slices"
 // same claim can have different edges, and the shortcuts that assume otherwise do not apply.
 func (ns *namespace) hasNesting() bool { return len(ns.children) > 0 || ns.overlaps > 0 }
 
+// planForEnclosing returns a function that aborts the first waiter to have arrived among those that one of
+// their own parents blocks, or nil if there is none. That is a cycle of one owner (HF-5.5). It arises when
+// the parent is upgraded, which makes its children suspects.
+func (t *Table) planForEnclosing(ns *namespace) func() {
+	if len(ns.children) == 0 {
+		return nil
+	}
+	var first cycleEdge
+	for _, o := range ns.suspects {
+		for _, r := range o.requests {
+			t.meter.visit(1)
+			if len(r.entered) == len(r.parents) || first.request != nil && first.arrival.before(r.arrival) {
+				continue
+			}
+			if qe := r.entryBlockedByParent(); qe != nil {
+				first = cycleEdge{r, qe}
+			}
+		}
+	}
+	if first.request == nil {
+		return nil
+	}
+	return func() { t.abortRequest(first.request, cycleSteps([]cycleEdge{first})) }
+}
+
+// entryBlockedByParent returns the first entry that has to wait for one of r's parents, or nil.
+func (r *request) entryBlockedByParent() *queueEntry {
+	for i := range r.entries {
+		qe := &r.entries[i]
+		r.ns.t.meter.visit(1)
+		if qe.lock.conflictingHolds(qe.mode) == 0 {
+			continue
+		}
+		for g := range r.ns.t.liveGrants(r.parents) {
+			if qe.isBlockedBy(g) {
+				return qe
+			}
+		}
+	}
+	return nil
+}
+
 // isBlockedBy reports whether the entry has to wait for a live grant.
 func (qe *queueEntry) isBlockedBy(g *grant) bool {
 	qe.lock.ns.t.meter.visit(1)
@@ -163,7 +205,8 @@ func (r *request) duplicatesSibling() bool {
 	}
 	sibling := prev.request
 	if r.owner.isBranching || sibling.owner.isBranching ||
-		sibling.isSuspended() || !slices.Equal(r.parents, sibling.parents) || !slices.Equal(r.named, sibling.named) {
+		sibling.isSuspended() || !slices.Equal(r.parents, sibling.parents) || !slices.Equal(r.entered, sibling.entered) ||
+		!slices.Equal(r.named, sibling.named) {
 		return false
 	}
 	for i := range r.entries {

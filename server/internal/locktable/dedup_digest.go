@@ -36,7 +36,8 @@ func (c *Acquire) encodeDigest(e *encoder) {
 		e.Int(c.TTL)
 	}
 	e.grantOptions(&c.GrantOptions)
-	e.parentRefs(c.Parents)
+	e.grantRefs(extParents, c.Parents)
+	e.grantRefs(extEnclosing, c.Enclosing)
 }
 
 func (c *Release) encodeDigest(e *encoder) {
@@ -53,7 +54,7 @@ func (c *Convert) encodeDigest(e *encoder) {
 	e.Int(c.WaitLimit)
 	e.Int(int64(c.Priority))
 	e.Uint(uint64(c.OnDeadlock))
-	e.parentRefs(c.Parents)
+	e.grantRefs(extParents, c.Parents)
 }
 
 func (c *Renew) encodeDigest(e *encoder) {
@@ -62,8 +63,8 @@ func (c *Renew) encodeDigest(e *encoder) {
 	e.grantOptions(&GrantOptions{Lease: c.Lease, MinHold: c.MinHold})
 }
 
-func (e *encoder) parentRefs(refs []GrantRef) {
-	if !e.extension(extParents, len(refs) > 0) {
+func (e *encoder) grantRefs(tag extensionTag, refs []GrantRef) {
+	if !e.extension(tag, len(refs) > 0) {
 		return
 	}
 	e.Uint(uint64(len(refs)))

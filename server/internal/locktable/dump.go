@@ -47,7 +47,7 @@ func (l *lock) print(b *strings.Builder) {
 		if g.depth > 1 {
 			line += fmt.Sprintf(" x%d", g.depth)
 		}
-		for _, parent := range g.parents {
+		for _, parent := range g.entered {
 			line += fmt.Sprintf(" in #%d", parent)
 		}
 		if g.isEnding() {

@@ -62,11 +62,11 @@ func (g *grant) namedClaims(to []Claim) []Claim {
 // grantSpec holds the arguments of newGrant. Its options and parents are stored without copying.
 type grantSpec struct {
 	GrantOptions
+	nesting
 	owner    *owner
 	named    []Claim
 	expanded []Claim
 	locks    []*lock // parallel to expanded; nil where the lock does not exist yet
-	parents  []GrantID
 	arrival  Index
 
 	inherited operatorDeadline
@@ -88,7 +88,7 @@ func (t *Table) newGrant(spec *grantSpec) *grant {
 		g.mutableExtras().operatorDeadline = d
 	}
 	if spec.parents != nil {
-		t.nest(g, spec.parents, spec.expanded)
+		t.nest(g, spec.nesting, spec.expanded)
 	}
 	if g.mayLeaveTombstone() {
 		g.reserved = delayedClaimSize * int64(len(spec.expanded))
@@ -270,7 +270,7 @@ func (t *Table) freeIfUnreferenced(g *grant) {
 // info describes the grant with its current deadlines.
 func (g *grant) info(named []Claim) GrantInfo {
 	return GrantInfo{
-		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.parents, Notice: g.notice,
+		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.entered, Notice: g.notice,
 		Deadlines: Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHoldEnd()},
 	}
 }

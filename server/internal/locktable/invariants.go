@@ -175,7 +175,7 @@ func (t *Table) checkGrants() error {
 			return fmt.Errorf("grant %d is not indexed", g.id)
 		case tokens[token] && !inherited:
 			return fmt.Errorf("duplicate token %d", token)
-		case inherited && g.parents == nil || uint64(token) > t.globals.tokenCounter:
+		case inherited && g.entered == nil || uint64(token) > t.globals.tokenCounter:
 			return fmt.Errorf("grant %d has invalid token %d", g.id, token)
 		case g.depth < 1 || g.ended != NotEnded:
 			return fmt.Errorf("grant %d has depth %d, ended %d", g.id, g.depth, g.ended)
@@ -345,7 +345,7 @@ func (l *lock) check() (indexed int, err error) {
 	return indexed, nil
 }
 
-// checkExclusion verifies that grants of different owners conflict only if one is a parent of the
+// checkExclusion verifies that grants of different owners conflict only if one has entered the
 // other (HF-3.1, HF-5.4).
 func (l *lock) checkExclusion() error {
 	var earlier [modeCount][]*grant
@@ -360,7 +360,7 @@ func (l *lock) checkExclusion() error {
 				if g.owner == other.owner {
 					continue
 				}
-				if !slices.Contains(g.parents, other.id) {
+				if !g.enters(other.id) {
 					return fmt.Errorf("grants %d and %d hold conflicting modes %s and %s", other.id, g.id, mode, h.mode)
 				}
 				overlapped = true

@@ -4,14 +4,16 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
 )
 
-// Nested grants (HF-5.4).
+// Nested grants (HF-5.4, HF-5.5).
 //
-// A request lists the grants of its enclosing scopes as parents and does not conflict with them.
-// For example, a job holds a (grant 1), an unrelated owner W waits for a, and two tasks of the job
-// request a/x with parent 1:
+// A request lists the grants that its caller keeps while it waits. This package calls all of them
+// parents, because they differ in one respect only: the request does not conflict with those that it
+// "enters". The others are the enclosing grants of HF-5.5. For example, a job holds a (grant 1), an
+// unrelated owner W waits for a, and two tasks of the job enter grant 1 and request a/x:
 //
 //	lock   holders               queue
 //	a      job X, task1 IX       task2 IX, W X
@@ -20,11 +22,45 @@ import (
 // Both tasks ignore the job's hold on a, and task2 waits for task1 on a/x. They are queued ahead of
 // W, which cannot be granted until the job ends.
 //
-// Invariant: two grants of different owners conflict only if one is a parent of the other. A lock
+// Invariant: two grants of different owners conflict only if one has entered the other. A lock
 // with such a pair, like a above, is "overlapped". On any other lock a satisfied claim is compatible
 // with all other holders, so only overlapped locks need to check satisfied claims.
+//
+// Invariant: no parent blocks its child between commands. checkEnclosing rejects such a request on
+// arrival, and planForEnclosing aborts a waiter if its parent is upgraded later.
 
-// resolveParents returns the valid parents of a request in ascending order.
+// nesting has the parents of a request or grant, which may have ended. The slices are in ascending
+// order and are never modified.
+type nesting struct {
+	parents []GrantID
+	entered []GrantID // a subset of parents
+}
+
+func (n *nesting) enters(id GrantID) bool {
+	_, found := slices.BinarySearch(n.entered, id)
+	return found
+}
+
+// union returns the IDs that are in either of two ascending lists. It may return one of them.
+func union(a, b []GrantID) []GrantID {
+	switch {
+	case len(b) == 0:
+		return a
+	case len(a) == 0:
+		return b
+	}
+	ids := slices.Concat(a, b)
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// resolveNesting returns the valid parents of an acquire.
+func (t *Table) resolveNesting(s *session, c *Acquire) nesting {
+	entered := t.resolveParents(s, c.Owner, c.Parents)
+	return nesting{parents: union(entered, t.resolveParents(s, c.Owner, c.Enclosing)), entered: entered}
+}
+
+// resolveParents returns the listed grants that can be parents of a request, in ascending order.
 func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []GrantID {
 	var parents []GrantID
 	for _, ref := range refs {
@@ -45,13 +81,44 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 	return slices.Compact(parents)
 }
 
-// conversionParents returns the parents of g followed by the listed grants that are nested in g.
-// The result is in ascending order, because a grant is always newer than its parents.
-func (t *Table) conversionParents(g *grant, refs []GrantRef) []GrantID {
-	return slices.Concat(g.parents, slices.DeleteFunc(t.resolveParents(g.session(), g.owner.key, refs), func(id GrantID) bool {
-		_, isChild := slices.BinarySearch(t.grant(id).parents, g.id)
-		return !isChild
-	}))
+// conversionNesting returns the parents of g and the listed grants. Of the latter, an upgrade enters
+// only those that have entered g.
+func (t *Table) conversionNesting(g *grant, refs []GrantRef) nesting {
+	listed := t.resolveParents(g.session(), g.owner.key, refs)
+	children := slices.DeleteFunc(slices.Clone(listed), func(id GrantID) bool { return !t.grant(id).enters(g.id) })
+	return nesting{parents: union(g.parents, listed), entered: union(g.entered, children)}
+}
+
+// conflictingEnclosing returns the oldest live parent that is not entered and conflicts with one of the
+// expanded claims, and the last such claim. It returns nil if there is none.
+func (t *Table) conflictingEnclosing(n nesting, claims []Claim) (*grant, Claim) {
+	if len(n.entered) == len(n.parents) {
+		return nil, Claim{}
+	}
+	for g := range t.liveGrants(n.parents) {
+		if n.enters(g.id) {
+			continue
+		}
+		for _, c := range slices.Backward(claims) {
+			if !compatible[c.Mode][g.modeOn(c.Name)] {
+				return g, c
+			}
+		}
+	}
+	return nil, Claim{}
+}
+
+// checkEnclosing rejects the command and returns false if the expanded claims would wait for an enclosing
+// grant (HF-5.5).
+func (t *Table) checkEnclosing(n nesting, claims []Claim) bool {
+	g, conflict := t.conflictingEnclosing(n, claims)
+	if g == nil {
+		return true
+	}
+	named := g.namedClaims(nil)
+	at := slices.IndexFunc(named, func(c Claim) bool { return lockname.InSubtree(c.Name, conflict.Name) })
+	t.rejectBecause(SelfDeadlock, newCause(WaitsForEnclosing, named[at].Name, int64(g.id)))
+	return false
 }
 
 // liveGrants yields the listed grants that are held and not ending.
@@ -66,10 +133,10 @@ func (t *Table) liveGrants(ids []GrantID) iter.Seq[*grant] {
 	}
 }
 
-// nest records the parents of a new grant. If a parent covers the claims, the grant inherits its token.
-func (t *Table) nest(g *grant, parents []GrantID, claims []Claim) {
-	g.mutableExtras().parents = parents
-	for parent := range t.liveGrants(parents) {
+// nest records the parents of a new grant. It inherits the token of an entered one that covers the claims.
+func (t *Table) nest(g *grant, n nesting, claims []Claim) {
+	g.mutableExtras().nesting = n
+	for parent := range t.liveGrants(n.entered) {
 		if parent.covers(claims) {
 			g.newToken = max(g.newToken, parent.token())
 			g.MinHold = 0 // this is a re-entry, so a tombstone would block the enclosing scope (HF-28.1)
@@ -77,18 +144,17 @@ func (t *Table) nest(g *grant, parents []GrantID, claims []Claim) {
 	}
 }
 
-// ignores reports whether g is a grant of the request's own owner or one of its live parents.
+// ignores reports whether g is a grant of the request's own owner or a live parent that it enters.
 func (r *request) ignores(g *grant) bool {
 	if g.owner == r.owner {
 		return true
 	}
-	_, isParent := slices.BinarySearch(r.parents, g.id)
-	return isParent && !g.isEnding()
+	return r.enters(g.id) && !g.isEnding()
 }
 
-// conflictingParents yields the live parents whose hold on the entry's lock is incompatible with it.
+// conflictingParents yields the live, entered parents whose hold on the entry's lock is incompatible with it.
 func (qe *queueEntry) conflictingParents(yield func(*grant) bool) {
-	for g := range qe.lock.ns.t.liveGrants(qe.request.parents) {
+	for g := range qe.lock.ns.t.liveGrants(qe.request.entered) {
 		if !compatible[qe.mode][g.modeOn(qe.lock.name)] && !yield(g) {
 			return
 		}

@@ -191,7 +191,7 @@ func (t *Table) deadlineOfPassing(spec *grantSpec) operatorDeadline {
 	if w == nil {
 		return operatorDeadline{}
 	}
-	passed := grantSpec{owner: spec.owner, parents: spec.parents, named: w.named}
+	passed := grantSpec{owner: spec.owner, nesting: spec.nesting, named: w.named}
 	for i := range w.entries {
 		qe := &w.entries[i]
 		t.meter.add(entrySteps)

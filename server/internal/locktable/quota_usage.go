@@ -156,7 +156,7 @@ func claimBytes(expanded []Claim) (n int64) {
 
 // usage returns what the acquire needs for a new grant.
 func (c *Acquire) usage(expanded []Claim) Usage {
-	n := grantBytes(c.Owner, c.Metadata, len(c.Parents)) + int64(c.Declaration.charge()) + claimBytes(expanded)
+	n := grantBytes(c.Owner, c.Metadata, c.Listed()) + int64(c.Declaration.charge()) + claimBytes(expanded)
 	if c.mayLeaveTombstone() {
 		n += delayedClaimSize * int64(len(expanded))
 	}

@@ -57,6 +57,7 @@ const (
 	PlacementRefused              // a sharding command cannot take effect; see Result.Err
 	Throttled                     // the batch has no steps left for the sender, so the command had no effect (HF-12.1)
 	QueueTooLarge                 // the sender has used its share of the namespace's wait queue (HF-12.2)
+	SelfDeadlock                  // the request would wait for the enclosing grant in Result.Cause (HF-5.5)
 )
 
 // EndReason is the reason why a session or grant ended.

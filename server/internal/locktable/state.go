@@ -136,8 +136,8 @@ type grantExtras struct {
 	newToken Token // from an upgrade or a parent; 0 means the grant ID
 	leaseEnd Millis
 	detail   string
-	parents  []GrantID // ascending, never modified; may include grants that have ended (HF-5.4)
-	reserved int64     // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
+	reserved int64 // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
+	nesting
 	operatorDeadline
 
 	// Derived.
@@ -199,6 +199,7 @@ func (g *grant) endReason() (EndReason, string) {
 type request struct {
 	entityHeader
 	GrantOptions
+	nesting        // an upgrade may also list children (see conversionNesting)
 	arrival        Index
 	arrivedAt      Millis
 	session        *session
@@ -213,12 +214,11 @@ type request struct {
 	onDeadlock     DeadlockAction
 	noReentry      bool
 	suspension     suspension
-	reviewNext     bool      // the request is namespace.review
-	parents        []GrantID // as in grantExtras; an upgrade may also list children (see conversionParents)
-	predecessor    Index     // arrival of the previous waiter in the wait order, or zero
-	starved        bool      // promoted after reaching the pass limit (HF-4.6)
-	overtakers     []Index   // arrivals of the distinct requests that overtook it
-	groups         []string  // of the sender, for checking the request against a new policy; never modified
+	reviewNext     bool     // the request is namespace.review
+	predecessor    Index    // arrival of the previous waiter in the wait order, or zero
+	starved        bool     // promoted after reaching the pass limit (HF-4.6)
+	overtakers     []Index  // arrivals of the distinct requests that overtook it
+	groups         []string // of the sender, for checking the request against a new policy; never modified
 
 	inherited operatorDeadline // on arrival, because the request keeps its place if those grants end (HF-28.12)
 

@@ -48,8 +48,12 @@ func (d *decoder) claims() []Claim {
 	return claims
 }
 
-func (d *decoder) parents() (ids []GrantID) {
-	if !d.extension(extParents) {
+func (d *decoder) nesting() nesting {
+	return nesting{parents: d.grantIDs(extParents), entered: d.grantIDs(extEntered)}
+}
+
+func (d *decoder) grantIDs(tag extensionTag) (ids []GrantID) {
+	if !d.extension(tag) {
 		return nil
 	}
 	for range d.Size() {
@@ -160,7 +164,7 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.ended = EndReason(d.Uint())
 	extras.detail = d.Text()
 	extras.GrantOptions = d.grantOptions()
-	extras.parents = d.parents()
+	extras.nesting = d.nesting()
 	extras.operatorDeadline = d.operatorDeadline()
 	if d.extension(extReserved) {
 		extras.reserved = d.Int()
@@ -194,7 +198,7 @@ func (r *request) decode(d *decoder) SessionID {
 	r.ended = EndReason(d.Uint())
 	r.detail = d.Text()
 	r.GrantOptions = d.grantOptions()
-	r.parents = d.parents()
+	r.nesting = d.nesting()
 	if d.extension(extSuspension) {
 		r.suspension = suspension(d.Uint())
 		d.FailIf(r.suspension > byDeclaration)

@@ -68,8 +68,13 @@ func (e *encoder) claim(c Claim) {
 	e.Uint(uint64(c.Take))
 }
 
-func (e *encoder) parents(ids []GrantID) {
-	if !e.extension(extParents, len(ids) > 0) {
+func (e *encoder) nesting(n nesting) {
+	e.grantIDs(extParents, n.parents)
+	e.grantIDs(extEntered, n.entered)
+}
+
+func (e *encoder) grantIDs(tag extensionTag, ids []GrantID) {
+	if !e.extension(tag, len(ids) > 0) {
 		return
 	}
 	e.Uint(uint64(len(ids)))
@@ -201,7 +206,7 @@ func (g *grant) encode(to []byte) []byte {
 	e.Uint(uint64(g.ended))
 	e.Text(g.detail)
 	e.grantOptions(&g.GrantOptions)
-	e.parents(g.parents)
+	e.nesting(g.nesting)
 	e.operatorDeadline(g.operatorDeadline)
 	if e.extension(extReserved, g.reserved != 0) {
 		e.Int(g.reserved)
@@ -235,7 +240,7 @@ func (r *request) encode(to []byte) []byte {
 	e.Uint(uint64(r.ended))
 	e.Text(r.detail)
 	e.grantOptions(&r.GrantOptions)
-	e.parents(r.parents)
+	e.nesting(r.nesting)
 	if e.extension(extSuspension, r.isSuspended()) {
 		e.Uint(uint64(r.suspension))
 	}

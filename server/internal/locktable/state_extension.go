@@ -51,6 +51,8 @@ const (
 	extReserved
 	extHoldLimit
 	extReviewNext // has no value
+	extEnclosing
+	extEntered
 
 	firstUnknownTag
 )

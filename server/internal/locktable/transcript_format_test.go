@@ -30,7 +30,8 @@ var rejections = map[locktable.Rejection]string{
 	locktable.TooManyTokens: "too many tokens",
 	locktable.Throttled:     "throttled", locktable.QueueTooLarge: "queue too large",
 	locktable.PolicyViolated: "policy violated", locktable.NotFrozen: "not frozen", locktable.NoSuchTombstone: "no such tombstone",
-	locktable.NotServed: "not served", locktable.WrongIncarnation: "wrong incarnation", locktable.PlacementRefused: "refused",
+	locktable.SelfDeadlock: "self-deadlock",
+	locktable.NotServed:    "not served", locktable.WrongIncarnation: "wrong incarnation", locktable.PlacementRefused: "refused",
 }
 
 var reasons = map[locktable.EndReason]string{
@@ -153,6 +154,8 @@ func formatCause(r locktable.Result) string {
 		return fmt.Sprintf(" (%v)", r.Err)
 	case r.Rejection == locktable.PolicyViolated:
 		return fmt.Sprintf(" (%s %d %d %s)", nameOf(violatedFields, c.Code), c.Numbers[0], c.Numbers[1], c.Names[0])
+	case r.Rejection == locktable.SelfDeadlock:
+		return fmt.Sprintf(" (%s #%d)", c.Names[0], c.Numbers[0])
 	case c != nil:
 		return fmt.Sprintf(" %v", *c)
 	}

@@ -182,7 +182,7 @@ func (s *script) acquire(in *inputLine) locktable.Command {
 		},
 		OnDeadlock: onDeadlock(in), NoReentry: in.flag("no-reentry"),
 	}
-	c.Parents = s.parents(in)
+	c.Parents, c.Enclosing = s.grantRefs(in, "in"), s.grantRefs(in, "under")
 	if caller.Session == 0 {
 		c.Namespace = in.text("ns", locktable.DefaultNamespace)
 		c.TTL = cmp.Or(in.millis("ttl"), 30_000)
@@ -195,7 +195,7 @@ func (s *script) acquire(in *inputLine) locktable.Command {
 func (s *script) convert(in *inputLine) locktable.Command {
 	caller, _ := s.caller(in)
 	c := &locktable.Convert{
-		Caller: caller, Grant: grant(in), Parents: s.parents(in), Namespace: in.text("ns", ""),
+		Caller: caller, Grant: grant(in), Parents: s.grantRefs(in, "in"), Namespace: in.text("ns", ""),
 		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)), OnDeadlock: onDeadlock(in),
 	}
 	if len(in.args) == 2 {
@@ -300,9 +300,9 @@ func onDeadlock(in *inputLine) locktable.DeadlockAction {
 	return locktable.AbortWait
 }
 
-// parents reads "in=#1,s2#5".
-func (s *script) parents(in *inputLine) (refs []locktable.GrantRef) {
-	for _, ref := range strings.FieldsFunc(in.text("in", ""), func(r rune) bool { return r == ',' }) {
+// grantRefs reads an option such as "in=#1,s2#5".
+func (s *script) grantRefs(in *inputLine, option string) (refs []locktable.GrantRef) {
+	for _, ref := range strings.FieldsFunc(in.text(option, ""), func(r rune) bool { return r == ',' }) {
 		session, id, _ := strings.Cut(ref, "#")
 		parent := locktable.GrantRef{Grant: locktable.GrantID(in.parseInt(id))}
 		if session != "" {

@@ -231,7 +231,7 @@ func (r *request) view() WaiterView {
 		Arrival: r.arrival, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Claims: r.named,
 		Frozen: r.suspension == byFreeze || r.suspension == byMove, Deferred: r.isDeferred(),
 		Priority: r.priority, ArrivedAt: r.arrivedAt, Until: r.deadline, Metadata: r.Metadata, Converts: r.converts,
-		Principal: r.session.principal, SessionMetadata: r.session.metadata, Mode: r.named[0].Mode, Parents: r.parents,
+		Principal: r.session.principal, SessionMetadata: r.session.metadata, Mode: r.named[0].Mode, Parents: r.entered,
 	}
 }
 

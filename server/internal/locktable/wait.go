@@ -117,7 +117,7 @@ func (t *Table) grantQueuedAcquire(r *request) Result {
 	s := r.session
 	spec := grantSpec{
 		GrantOptions: r.GrantOptions, owner: r.owner, named: r.named, expanded: claims, locks: locks,
-		parents: r.parents, arrival: r.arrival,
+		nesting: r.nesting, arrival: r.arrival,
 	}
 	spec.inherited = r.inherited.orEarlier(t.inheritedDeadline(&spec))
 	g = t.newGrant(&spec)

@@ -77,6 +77,7 @@ var (
 
 		locktable.LockOrderViolated:   "lock_order_violated",
 		locktable.DeclarationViolated: "declaration_violated",
+		locktable.SelfDeadlock:        "self_deadlock",
 		locktable.DeclarationLimit:    "declaration_limit",
 	}
 	//exhaustive:enforce

@@ -35,6 +35,7 @@ const (
 
 	LockOrderViolated   = v1.ErrorReason_ERROR_REASON_LOCK_ORDER_VIOLATED
 	DeclarationViolated = v1.ErrorReason_ERROR_REASON_DECLARATION_VIOLATED
+	SelfDeadlock        = v1.ErrorReason_ERROR_REASON_SELF_DEADLOCK
 
 	WrongCluster         = v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER
 	NamespaceUnavailable = v1.ErrorReason_ERROR_REASON_NAMESPACE_UNAVAILABLE
@@ -99,6 +100,11 @@ var catalog = map[v1.ErrorReason]catalogEntry{
 		code:   connect.CodeFailedPrecondition,
 		format: "declaration violated: %s",
 		hint:   "use one declaration per job, and list every lock that the job may hold in its strongest mode",
+	},
+	SelfDeadlock: {
+		code:   connect.CodeFailedPrecondition,
+		format: "the request would wait for the enclosing lock on %s (grant %d)",
+		hint:   "list the grant as a parent to enter it, or leave it out to wait for it",
 	},
 	NotLeader: {
 		code:   connect.CodeUnavailable,

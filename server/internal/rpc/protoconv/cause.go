@@ -46,6 +46,8 @@ func causeError(c *locktable.Cause) *v1.Error {
 		return declarationLimitError(n[0], "grants and requests per declaration")
 	case locktable.TooManyDeclaredWaiters:
 		return declarationLimitError(n[0], "waiting requests with a declaration per namespace, or fewer while other principals have some")
+	case locktable.WaitsForEnclosing:
+		return apierror.New(apierror.SelfDeadlock, name, n[0])
 	case locktable.CauseCodeEnd:
 	}
 	return apierror.Unsupported("cause", c.Code)

@@ -169,10 +169,13 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockta
 	if c.Declaration, err = path.parseDeclaration(req.GetDeclaration()); err != nil {
 		return nil, err
 	}
-	if c.Parents, err = path.parseParents(req.GetParents()); err != nil {
+	if c.Parents, err = path.parseGrantRefs("parents", req.GetParents(), 0); err != nil {
 		return nil, err
 	}
-	if size := locktable.RequestSize(c.Claims, len(c.Parents)); size > locktable.MaxRequestSize {
+	if c.Enclosing, err = path.parseGrantRefs("enclosing", req.GetEnclosing(), len(c.Parents)); err != nil {
+		return nil, err
+	}
+	if size := locktable.RequestSize(c.Claims, c.Listed()); size > locktable.MaxRequestSize {
 		return nil, path.invalid("parents", fmt.Sprintf("the segments of all names, times one more than the parents, are %d", size),
 			fmt.Sprintf("at most %d", locktable.MaxRequestSize))
 	}
@@ -195,14 +198,15 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockta
 	return c, nil
 }
 
-// parseParents validates and converts the parent grants of a request (HF-5.4).
-func (p fieldPath) parseParents(refs []*v1.GrantRef) (parents []locktable.GrantRef, err *v1.Error) {
-	if len(refs) > maxParents {
-		return nil, p.invalid("parents", fmt.Sprintf("%d parents", len(refs)), fmt.Sprintf("at most %d", maxParents))
+// parseGrantRefs validates and converts the parents or the enclosing grants of a request, which share a
+// limit (HF-5.4, HF-5.5). listed is the number that the request has in its other list.
+func (p fieldPath) parseGrantRefs(field string, refs []*v1.GrantRef, listed int) (parents []locktable.GrantRef, err *v1.Error) {
+	if n := listed + len(refs); n > maxParents {
+		return nil, p.invalid(field, fmt.Sprintf("%d parents and enclosing grants", n), fmt.Sprintf("at most %d", maxParents))
 	}
 	for i, ref := range refs {
 		if ref.GetGrantId() < 1 {
-			return nil, p.invalid(fmt.Sprintf("parents[%d].grant_id", i), strconv.FormatInt(ref.GetGrantId(), 10), "at least 1")
+			return nil, p.invalid(fmt.Sprintf("%s[%d].grant_id", field, i), strconv.FormatInt(ref.GetGrantId(), 10), "at least 1")
 		}
 		parents = append(parents, locktable.GrantRef{
 			Grant: locktable.GrantID(ref.GetGrantId()), Session: locktable.SessionID(ref.GetSessionId()),
@@ -330,7 +334,7 @@ func (b *commandBuilder) convert(path fieldPath, req *v1.ConvertRequest) (lockta
 			return nil, err
 		}
 	}
-	if c.Parents, err = path.parseParents(req.GetParents()); err != nil {
+	if c.Parents, err = path.parseGrantRefs("parents", req.GetParents(), 0); err != nil {
 		return nil, err
 	}
 	if c.Mode, err = path.parseTargetMode(req); err != nil {

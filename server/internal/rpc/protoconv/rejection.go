@@ -73,7 +73,7 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 			detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
 		}
 		return detail
-	case locktable.PolicyViolated, locktable.LockOrderViolated, locktable.DeclarationViolated, locktable.DeclarationLimit:
+	case locktable.PolicyViolated, locktable.LockOrderViolated, locktable.DeclarationViolated, locktable.DeclarationLimit, locktable.SelfDeadlock:
 		return causeError(a.Cause)
 	case locktable.ConversionWaiting:
 		return apierror.New(apierror.ConversionWaiting, subject.Grant)

@@ -91,6 +91,7 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 			OnDeadlock: deadlockAction(m.ReleaseOwner),
 			NoReentry:  m.NotReentrant,
 			Parents:    decodeGrantRefs(m.Parents),
+			Enclosing:  decodeGrantRefs(m.Enclosing),
 			Namespace:  d.str(m.Namespace),
 			TTL:        m.TtlMs,
 			Nonce:      d.str(m.Nonce),

@@ -78,6 +78,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner,
 			NotReentrant: c.NoReentry,
 			Parents:      encodeGrantRefs(c.Parents),
+			Enclosing:    encodeGrantRefs(c.Enclosing),
 			Namespace:    e.str(c.Namespace),
 			TtlMs:        c.TTL,
 			Nonce:        e.str(c.Nonce),

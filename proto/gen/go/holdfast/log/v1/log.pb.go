@@ -1026,8 +1026,10 @@ type Acquire struct {
 	TtlMs int64 `protobuf:"varint,15,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// Idempotency key of an acquire that opens an implicit session.
 	Nonce string `protobuf:"bytes,16,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Grants of the enclosing scopes.
+	// Grants that the request enters (HF-5.4).
 	Parents []*GrantRef `protobuf:"bytes,17,rep,name=parents,proto3" json:"parents,omitempty"`
+	// Grants that the caller keeps while it waits, but does not enter (HF-5.5).
+	Enclosing []*GrantRef `protobuf:"bytes,18,rep,name=enclosing,proto3" json:"enclosing,omitempty"`
 	// Maximum claims of the job (HF-29.5).
 	Declaration *Declaration `protobuf:"bytes,50,opt,name=declaration,proto3" json:"declaration,omitempty"`
 	// Milliseconds after the grant for which its claims stay taken, even if it ends (HF-28.1).
@@ -1183,6 +1185,13 @@ func (x *Acquire) GetNonce() string {
 func (x *Acquire) GetParents() []*GrantRef {
 	if x != nil {
 		return x.Parents
+	}
+	return nil
+}
+
+func (x *Acquire) GetEnclosing() []*GrantRef {
+	if x != nil {
+		return x.Enclosing
 	}
 	return nil
 }
@@ -3254,7 +3263,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\fCloseSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n" +
-	"\aabandon\x18\x02 \x01(\bR\aabandon\"\xaa\x05\n" +
+	"\aabandon\x18\x02 \x01(\bR\aabandon\"\xe3\x05\n" +
 	"\aAcquire\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3275,7 +3284,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\tnamespace\x18\x0e \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06ttl_ms\x18\x0f \x01(\x03R\x05ttlMs\x12\x14\n" +
 	"\x05nonce\x18\x10 \x01(\tR\x05nonce\x123\n" +
-	"\aparents\x18\x11 \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\x12>\n" +
+	"\aparents\x18\x11 \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\x127\n" +
+	"\tenclosing\x18\x12 \x03(\v2\x19.holdfast.log.v1.GrantRefR\tenclosing\x12>\n" +
 	"\vdeclaration\x182 \x01(\v2\x1c.holdfast.log.v1.DeclarationR\vdeclaration\x12\x1e\n" +
 	"\vmin_hold_ms\x18( \x01(\x03R\tminHoldMs\x12+\n" +
 	"\x11notify_contention\x18) \x01(\bR\x10notifyContention\"D\n" +
@@ -3513,19 +3523,20 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	36, // 30: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
 	3,  // 31: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
 	8,  // 32: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	28, // 33: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
-	8,  // 34: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	3,  // 35: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
-	30, // 36: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
-	30, // 37: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
-	30, // 38: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
-	35, // 39: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
-	30, // 40: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	8,  // 33: holdfast.log.v1.Acquire.enclosing:type_name -> holdfast.log.v1.GrantRef
+	28, // 34: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
+	8,  // 35: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	3,  // 36: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
+	30, // 37: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
+	30, // 38: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
+	30, // 39: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
+	35, // 40: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
+	30, // 41: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }

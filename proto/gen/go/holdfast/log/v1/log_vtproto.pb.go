@@ -1053,6 +1053,20 @@ func (m *Acquire) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xc0
 	}
+	if len(m.Enclosing) > 0 {
+		for iNdEx := len(m.Enclosing) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Enclosing[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = encodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x1
+			i--
+			dAtA[i] = 0x92
+		}
+	}
 	if len(m.Parents) > 0 {
 		for iNdEx := len(m.Parents) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Parents[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -3356,6 +3370,12 @@ func (m *Acquire) SizeVT() (n int) {
 	}
 	if len(m.Parents) > 0 {
 		for _, e := range m.Parents {
+			l = e.SizeVT()
+			n += 2 + l + sov(uint64(l))
+		}
+	}
+	if len(m.Enclosing) > 0 {
+		for _, e := range m.Enclosing {
 			l = e.SizeVT()
 			n += 2 + l + sov(uint64(l))
 		}
@@ -6522,6 +6542,40 @@ func (m *Acquire) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Parents = append(m.Parents, &GrantRef{})
 			if err := m.Parents[len(m.Parents)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 18:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Enclosing", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Enclosing = append(m.Enclosing, &GrantRef{})
+			if err := m.Enclosing[len(m.Enclosing)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
