@@ -39,6 +39,7 @@ type Case struct {
 	DisruptsServers bool     // needs a dedicated cluster
 	DisruptsDrivers bool     // needs dedicated driver processes
 	Heavy           bool     // makes many calls, so it runs with reduced parallelism
+	RealTime        bool     // has a limit that the time scale does not extend, such as a TTL
 	Allow           []string // intended invariant violations: lost-handles, leaked-sessions
 	Actors          []string
 	Steps           []*Step
@@ -70,6 +71,12 @@ type Want struct {
 
 // Opt returns the value of an option, or "" if it is not set.
 func (s *Step) Opt(name string) string { return s.Opts[name] }
+
+// hasRealTimeLimit reports whether a slow machine can fail the step, or later ones, at any time scale.
+func (s *Step) hasRealTimeLimit() bool {
+	return s.Opt("ttl") != "" || s.Opt("call-timeout") != "" || s.Opt("lease") != "" || s.Opt("max-hold") != "" ||
+		slices.ContainsFunc(s.Want, func(w Want) bool { return w.Conds["before"] != "" })
+}
 
 type file struct {
 	Area  string     `yaml:"area"`
@@ -186,6 +193,7 @@ func compile(name, area string, y yamlCase) (*Case, error) {
 		}
 		c.DisruptsServers = c.DisruptsServers || verbs[s.Verb].disruptsServers || slices.Contains(processVerbs, s.Verb) && !actorName.MatchString(s.Args[0])
 		c.Heavy = c.Heavy || s.Verb == "flood" && isHeavy(s.Args[0]) || s.Verb == "read" && isHeavy(s.Opt("times"))
+		c.RealTime = c.RealTime || s.hasRealTimeLimit()
 		c.DisruptsDrivers = c.DisruptsDrivers || slices.Contains(processVerbs, s.Verb) && actorName.MatchString(s.Args[0])
 	}
 	slices.Sort(c.Actors)

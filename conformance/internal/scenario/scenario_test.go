@@ -129,3 +129,20 @@ func TestLargeFloodMarksCaseHeavy(t *testing.T) {
 		}
 	}
 }
+
+func TestUnscaledLimitsMarkCaseRealTime(t *testing.T) {
+	for line, want := range map[string]bool{
+		"A: open ttl=3s":                    true,
+		"A: try a lease=5s -> granted":      true,
+		"A: try a -> granted before=1s":     true,
+		"A: acquire a -> granted within=1s": false,
+	} {
+		cases, err := Parse("t.yaml", []byte("area: t\ncases:\n  - name: n\n    clauses: [HF-1.1]\n    steps:\n      - "+line+"\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cases[0].RealTime; got != want {
+			t.Errorf("%s: RealTime = %v, want %v", line, got, want)
+		}
+	}
+}

@@ -107,6 +107,7 @@ type runner struct {
 	mu      sync.Mutex
 	next    int
 	done    int
+	failed  int
 	running int
 }
 
@@ -131,7 +132,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	reducedJobs := max(1, cfg.Jobs/4)
 	var wg sync.WaitGroup // disruptive cases mostly sleep, so overlap them
 	wg.Go(func() { r.runAll(ctx, plan.disruptive, reducedJobs) })
-	r.runAll(ctx, plan.regular, cfg.Jobs)
+	// Regular cases keep the CPUs busy and the drivers are still cold, so real-time cases follow them.
+	r.runAll(ctx, slices.Concat(plan.regular, plan.realTime), cfg.Jobs)
 	wg.Wait()
 	r.runAll(ctx, plan.heavy, reducedJobs)
 	if ctx.Err() == nil {
@@ -179,9 +181,9 @@ func (r *runner) startDriver(ctx context.Context, sdk string) (*driver.Driver, e
 	return d, err
 }
 
-// plan groups runs for scheduling. Regular runs share clusters and drivers, disruptive runs have
-// their own, and heavy runs execute last with reduced parallelism.
-type plan struct{ regular, disruptive, heavy []*CaseRun }
+// plan groups runs for scheduling. Regular and real-time runs share clusters and drivers, disruptive
+// runs have their own, and heavy runs execute last with reduced parallelism.
+type plan struct{ regular, realTime, disruptive, heavy []*CaseRun }
 
 func (r *runner) plan() plan {
 	var groups plan
@@ -214,10 +216,13 @@ func (r *runner) plan() plan {
 				}
 				for _, assignment := range engine.Assignments(c, r.infos, pairs) {
 					group := &groups.regular
-					if c.Heavy {
+					switch {
+					case c.Heavy:
 						group = &groups.heavy
-					} else if c.DisruptsServers || c.DisruptsDrivers {
+					case c.DisruptsServers || c.DisruptsDrivers:
 						group = &groups.disruptive
+					case c.RealTime:
+						group = &groups.realTime
 					}
 					*group = append(*group, newCaseRun(c, nodes, assignment))
 				}
@@ -228,8 +233,9 @@ func (r *runner) plan() plan {
 			}
 		}
 	}
-	r.report.Runs = slices.Concat(groups.regular, groups.disruptive, groups.heavy) // report in file order
+	r.report.Runs = slices.Concat(groups.regular, groups.realTime, groups.disruptive, groups.heavy) // report in file order
 	shuffle(groups.regular)
+	shuffle(groups.realTime)
 	shuffle(groups.disruptive)
 	shuffle(groups.heavy)
 	return groups
@@ -446,6 +452,18 @@ func (r *runner) cleanUp() {
 	}
 }
 
+// The first failures are printed with the end of their traces, because CI may keep only the output.
+const (
+	maxTracedFailures = 3
+	maxTraceLines     = 20
+)
+
+func printTail(w io.Writer, title string, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(w, "    last %s:\n    %s\n", title, strings.Join(lines[max(0, len(lines)-maxTraceLines):], "\n    "))
+	}
+}
+
 // printProgress reports a finished run. tools/project/mutants parses the "FAILED <ID>" prefix.
 func (r *runner) printProgress(run *CaseRun) {
 	r.mu.Lock()
@@ -457,6 +475,11 @@ func (r *runner) printProgress(run *CaseRun) {
 		}
 		fmt.Fprintf(r.cfg.Console, "FAILED %s [%s, %d node(s)]\n    %s\n", run.ID, strings.Join(run.Actors, " "), run.Nodes,
 			strings.ReplaceAll(run.Failure, "\n", "\n    "))
+		r.failed++
+		if r.failed <= maxTracedFailures {
+			printTail(r.cfg.Console, "steps", run.Steps)
+			printTail(r.cfg.Console, "calls", run.Wire)
+		}
 	}
 	total := len(r.report.Runs)
 	switch {
