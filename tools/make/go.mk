@@ -29,14 +29,14 @@ seaweedfs:
 go-test:
 	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/... ./conformance/...
 
-# The macOS build compiles the files that Linux excludes.
+# The type check for macOS covers the files that Linux excludes.
 # The last command verifies that each module lists its dependencies without relying on go.work.
 .PHONY: go-lint
 go-lint: .bin/golangci-lint
 	GOWORK=$(ROOT)/go.work $(GOLANGCI_LINT) $(MODULES:%=./%/...)
 	cd tools/project && GOWORK=off $(GOLANGCI_LINT)
 	cd tools/dashboards && GOWORK=off $(GOLANGCI_LINT)
-	GOOS=darwin GOGC=400 go build $(UNOPTIMIZED) ./server/... ./sdk-go/... ./conformance/...
+	$(PROJECT_TOOL) ./typecheck $(ROOT) darwin ./server/... ./sdk-go/... ./conformance/...
 	@for module in $(MODULES); do GOWORK=off go -C $$module mod tidy -diff; done
 
 # The Go 1.26 race detector crashes when two threads fire timers in one synctest bubble
