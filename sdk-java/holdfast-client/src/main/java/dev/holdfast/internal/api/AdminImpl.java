@@ -49,15 +49,15 @@ final class AdminImpl implements Admin {
   }
 
   /**
-   * Revokes a grant or session. If a retry finds it ended, an earlier attempt may have done that, so the call
-   * succeeds.
+   * Revokes a grant or session. If it has ended, the call succeeds only if an earlier attempt may have done that
+   * (HF-11.7).
    */
   private <Q, A> void revoke(Method<Q, A> method, Q request, String label) {
     RetryingCall<Q, A> call = core.call(CallKind.ADMIN, method, request, label);
     try {
       core.await(call, label, null);
     } catch (NotHolderException | SessionExpiredException e) {
-      if (!call.wasRetried()) {
+      if (!call.mayHaveTakenEffect()) {
         throw e;
       }
     }

@@ -94,6 +94,7 @@ final class Detached {
     private final long startedAt = core.config.clock.now();
     private final CompletableFuture<DetachedGrant> outcome = new CompletableFuture<>();
     private volatile Cancellable currentStep = Cancellable.NOOP;
+    private volatile RetryingCall<?, ?> unsettled; // the request whose outcome is not known yet, or null
     private int attempts;
 
     DetachedAcquire(List<Claim> claims, AcquireOptions options) {
@@ -122,6 +123,7 @@ final class Detached {
       options.detachedTtl().ifPresent(ttl -> request.setTtl(ProtoConv.toProto(ttl)));
       RetryingCall<AcquireRequest, AcquireResponse> call = RetryingCall.start(core.router, core.timers,
           CallKind.WAIT, Method.ACQUIRE, request.build(), label, 0);
+      unsettled = call;
       setCurrentStep(() -> call.abort(Reason.CANCELLED.exception(label)));
       call.outcome().whenComplete((response, e) -> {
         if (AcquireCall.endedByMove(e) && options.nonce().isEmpty()) {
@@ -141,6 +143,7 @@ final class Detached {
       if (kind == Outcome.OUTCOME_GRANTED) {
         onGranted(response);
       } else if (cancelled && options.nonce().isEmpty()) {
+        unsettled = null;
         setCurrentStep(core.timers.schedule(Backoff.after(attempts), this::submit));
       } else {
         outcome.completeExceptionally(Outcomes.toError(label, response));
@@ -172,7 +175,8 @@ final class Detached {
 
     @Override
     public void abort(HoldfastException error) {
-      if (outcome.completeExceptionally(error)) {
+      RetryingCall<?, ?> call = unsettled;
+      if (outcome.completeExceptionally(call == null ? error : call.stop(error))) {
         currentStep.cancel();
       }
     }
@@ -223,9 +227,10 @@ final class Detached {
   // Release.
 
   int release(String text) {
-    CompletableFuture<Integer> released = startRelease(Ref.parse(text));
-    Await.uninterruptibly(released, releaseTimeout(), () -> CallErrors.timeout(
-        "release grant " + text + ": timed out", core.router.lastError()));
+    RetryingCall<ReleaseRequest, ReleaseResponse> call = startRelease(Ref.parse(text));
+    CompletableFuture<Integer> released = remainingDepth(call);
+    Await.uninterruptibly(released, releaseTimeout(), () -> call.stop(CallErrors.timeout(
+        "release grant " + text + ": timed out", core.router.lastError())));
     return released.join();
   }
 
@@ -237,7 +242,7 @@ final class Detached {
       return CompletableFuture.failedFuture(e);
     }
     CompletableFuture<Integer> out = new CompletableFuture<>();
-    startRelease(ref).whenComplete((depth, e) -> core.execute(() -> {
+    remainingDepth(startRelease(ref)).whenComplete((depth, e) -> core.execute(() -> {
       if (e == null) {
         out.complete(depth);
       } else {
@@ -251,19 +256,21 @@ final class Detached {
     return Math.max(Config.RELEASE_GRACE, core.callTimeout());
   }
 
-  private CompletableFuture<Integer> startRelease(Ref ref) {
+  private RetryingCall<ReleaseRequest, ReleaseResponse> startRelease(Ref ref) {
     // No client tracks the request IDs of an implicit session, so pick a random one. The acquire used ID 1.
     long requestId = ThreadLocalRandom.current().nextLong(1L << 32, 1L << 62);
     ReleaseRequest request = ReleaseRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
         .setNamespace(core.config.namespace).setRequestId(requestId).build();
-    RetryingCall<ReleaseRequest, ReleaseResponse> call = core.start(CallKind.DETACHED, Method.RELEASE, request,
-        "release grant " + ref.grantId(), releaseTimeout());
+    return core.start(CallKind.DETACHED, Method.RELEASE, request, "release grant " + ref.grantId(), releaseTimeout());
+  }
+
+  private static CompletableFuture<Integer> remainingDepth(RetryingCall<ReleaseRequest, ReleaseResponse> call) {
     CompletableFuture<Integer> released = new CompletableFuture<>();
     call.outcome().whenComplete((response, e) -> {
       boolean ended = e instanceof NotHolderException || e instanceof SessionExpiredException;
       if (e == null) {
         released.complete(response.message().getDepth());
-      } else if (ended && call.wasRetried()) {
+      } else if (ended && call.mayHaveTakenEffect()) {
         released.complete(0);
       } else {
         released.completeExceptionally(e);

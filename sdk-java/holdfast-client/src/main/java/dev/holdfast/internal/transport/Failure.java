@@ -13,9 +13,14 @@ import dev.holdfast.internal.gen.ErrorsProto.NamespaceHome;
  * @param permanent whether an INTERNAL error is permanent, so that retrying cannot help
  * @param networkError whether this is a network failure or timeout rather than a response from the server
  * @param home the cluster that WRONG_CLUSTER names, and otherwise null
+ * @param unsent whether the request is known not to have left the client, as when the connection is refused
  */
 public record Failure(HoldfastException error, String leader, boolean permanent, boolean networkError,
-    NamespaceHome home) {
+    NamespaceHome home, boolean unsent) {
+  Failure(HoldfastException error, String leader, boolean permanent, boolean networkError, NamespaceHome home) {
+    this(error, leader, permanent, networkError, home, false);
+  }
+
   public static Failure of(Reason reason, String message) {
     return of(reason.exception(message));
   }
@@ -28,8 +33,18 @@ public record Failure(HoldfastException error, String leader, boolean permanent,
     return new Failure(error, "", true, false, null);
   }
 
+  Failure asUnsent() {
+    return new Failure(error, leader, permanent, networkError, home, true);
+  }
+
   public Reason reason() {
     return error.reason();
+  }
+
+  /** Reports whether the attempt may have taken effect (HF-11.7). A reset stream is reported as INTERNAL. */
+  boolean mayHaveTakenEffect() {
+    return reason() == Reason.OUTCOME_UNKNOWN
+        || !unsent && (reason() == Reason.UNAVAILABLE || reason() == Reason.INTERNAL && !permanent);
   }
 
   /**

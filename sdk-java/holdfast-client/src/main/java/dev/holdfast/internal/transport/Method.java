@@ -15,6 +15,7 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /**
  * An RPC of the Holdfast API. These constants replace generated gRPC stubs (ADR 15).
@@ -156,6 +157,12 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
             .setResponseMarshaller(new ProtoMarshaller<>(response))
             .build(),
         cluster);
+  }
+
+  /** Reports whether the RPC changes state without the client's session, which could otherwise settle its outcome. */
+  boolean changesState() {
+    return Stream.of(ACQUIRE, RENEW, RELEASE, REVOKE_GRANT, REVOKE_SESSION, REQUEST_RELEASE, CLEAR_TOMBSTONE, FREEZE,
+        THAW).anyMatch(this::equals);
   }
 
   /** A protobuf marshaller that avoids a dependency on grpc-protobuf. */

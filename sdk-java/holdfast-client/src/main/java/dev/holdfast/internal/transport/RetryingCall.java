@@ -1,6 +1,7 @@
 package dev.holdfast.internal.transport;
 
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.PendingCall;
@@ -23,7 +24,9 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
   private volatile Cancellable currentStep = Cancellable.NOOP;
   private volatile int failures;
   private volatile int redirects;
-  private volatile boolean mayHaveExecuted;
+  private volatile boolean mayHaveTakenEffect; // set by a failed attempt
+  private volatile boolean attempting; // an attempt has started and not failed
+  private volatile boolean stopped;
   private volatile Throwable rateLimitError; // kept here because any successful call clears lastError
 
   private RetryingCall(RpcClient rpc, Timers timers, CallKind kind, Method<Q, A> method, Q request) {
@@ -48,9 +51,9 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
     return call;
   }
 
-  /** Reports whether an earlier attempt failed at the home of the namespace, and so may have taken effect. */
-  public boolean wasRetried() {
-    return mayHaveExecuted;
+  /** Reports whether an attempt that failed may have taken effect (HF-11.7). */
+  public boolean mayHaveTakenEffect() {
+    return mayHaveTakenEffect;
   }
 
   private Throwable cause() {
@@ -73,7 +76,8 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
   }
 
   private void attempt() {
-    if (outcome.isDone()) {
+    attempting = true; // written before stopped is read, so that stop() either sees the attempt or prevents it
+    if (stopped || outcome.isDone()) {
       releasePermit();
       return;
     }
@@ -84,13 +88,16 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
     releasePermit();
     if (failure == null) {
       outcome.complete(response);
-    } else if (failure.reason() == Reason.WRONG_CLUSTER && redirects < UnaryAttempt.MAX_REDIRECTS) {
+      return;
+    }
+    if (failure.mayHaveTakenEffect()) {
+      mayHaveTakenEffect = true;
+    }
+    attempting = false;
+    if (failure.reason() == Reason.WRONG_CLUSTER && redirects < UnaryAttempt.MAX_REDIRECTS) {
       redirects = redirects + 1;
       timers.execute(this::scheduleAttempt);
     } else if (failure.retryable()) {
-      if (failure.reason() != Reason.WRONG_CLUSTER && failure.reason() != Reason.NAMESPACE_UNAVAILABLE) {
-        mayHaveExecuted = true;
-      }
       failures = failures + 1;
       rateLimitError = failure.reason() == Reason.RATE_LIMITED ? failure.error() : null;
       setCurrentStep(timers.schedule(Backoff.after(failures, failure), this::scheduleAttempt));
@@ -111,9 +118,22 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
     return outcome;
   }
 
+  /**
+   * Prevents further attempts, and returns the error to report instead of the given one. A timeout becomes
+   * OUTCOME_UNKNOWN if the call may have changed state (HF-11.7).
+   */
+  public HoldfastException stop(HoldfastException error) {
+    stopped = true;
+    if (error.reason() != Reason.UNAVAILABLE || !method.changesState() || !(attempting || mayHaveTakenEffect)) {
+      return error;
+    }
+    return Reason.OUTCOME_UNKNOWN.exception(new Details()
+        .message(error.getMessage() + "; the request may have taken effect").cause(error.getCause()));
+  }
+
   @Override
   public void abort(HoldfastException error) {
-    if (outcome.completeExceptionally(error)) {
+    if (outcome.completeExceptionally(stop(error))) {
       currentStep.cancel();
       releasePermit();
     }

@@ -3,8 +3,10 @@ package dev.holdfast.internal.transport;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Cancellable;
+import io.grpc.Attributes;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.ClientStreamTracer;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
@@ -80,6 +82,21 @@ final class UnaryAttempt<Q, A> implements Cancellable {
     }
   }
 
+  /** Records whether a call was assigned to a connection. If it was not, the server cannot have received it. */
+  private static final class ConnectionTracer extends ClientStreamTracer.Factory {
+    volatile boolean connected;
+
+    @Override
+    public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
+      return new ClientStreamTracer() {
+        @Override
+        public void streamCreated(Attributes transport, Metadata sent) {
+          connected = true;
+        }
+      };
+    }
+  }
+
   /** The part of the attempt that goes to one node. */
   private final class Hop extends ClientCall.Listener<A> {
     private final ManagedChannel channel;
@@ -89,6 +106,8 @@ final class UnaryAttempt<Q, A> implements Cancellable {
     private volatile Cancellable periodicProbe = Cancellable.NOOP;
     private volatile ClientCall<Q, A> call;
     private volatile boolean timedOut;
+    private volatile boolean written; // the request was passed to gRPC
+    private final ConnectionTracer tracer = new ConnectionTracer();
     private long sentAt;
     private A message;
 
@@ -154,7 +173,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
 
     private void send() {
       sentAt = transport.clock.now();
-      CallOptions options = CallOptions.DEFAULT;
+      CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(tracer);
       if (budget.timeout() > 0) {
         long remaining = Math.max(1_000_000, startedAt + budget.timeout() - sentAt);
         options = options.withDeadlineAfter(remaining, TimeUnit.NANOSECONDS);
@@ -163,6 +182,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       started.start(this, transport.credentials.headers());
       started.request(2); // one more than expected, as gRPC's unary stubs do
       if (!cancelled && !timedOut) { // a request that was abandoned while connecting must not execute
+        written = true;
         started.sendMessage(request);
         started.halfClose();
       }
@@ -251,7 +271,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
         updateNodeHealth(status, failure, node, elapsed);
       }
       if (failure != null) {
-        return failure;
+        return written && tracer.connected ? failure : failure.asUnsent();
       }
       if (message == null) {
         return Failure.of(Reason.INTERNAL, "call ended without a response");

@@ -6,7 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.AcquireOptions;
+import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.internal.common.Config;
@@ -28,6 +30,7 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
 /** Tests retries of detached operations against a fake node. */
 class DetachedRetryTest {
@@ -107,5 +110,44 @@ class DetachedRetryTest {
     assertEquals(0, client.releaseDetached("7-9"));
     respond(Method.RELEASE, notHolder);
     assertThrows(NotHolderException.class, () -> client.releaseDetached("7-9"));
+  }
+
+  /** HF-11.7: a missing grant is a success only if an earlier attempt may have removed it. */
+  @Test
+  void removalFailsIfEarlierAttemptsHadNoEffect() throws IOException {
+    Object notHolder = FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_HOLDER, "");
+    Object noQuorum = FakeNode.rejection(ErrorReason.ERROR_REASON_NO_QUORUM, "");
+    respond(Method.RELEASE, noQuorum, notHolder);
+    assertEquals(Reason.NOT_HOLDER, reasonOf(() -> client.releaseDetached("7-9")));
+    respond(Method.REVOKE_GRANT, noQuorum, notHolder);
+    assertEquals(Reason.NOT_HOLDER, reasonOf(() -> client.admin().revokeGrant("7-9", "test")));
+    respond(Method.REVOKE_GRANT, BROKEN, noQuorum, notHolder);
+    client.admin().revokeGrant("7-9", "test");
+
+    FakeNode down = new FakeNode();
+    down.close();
+    Config config = new Config();
+    config.endpoints.addAll(List.of(down.url(), node.url()));
+    try (ClientImpl refused = new ClientImpl(config)) {
+      assertEquals(Reason.NOT_HOLDER, reasonOf(() -> refused.admin().revokeGrant("7-9", "test")));
+    }
+  }
+
+  /** HF-11.7: the grant may exist, and the caller can recover it with its nonce. */
+  @Test
+  void unansweredAcquireHasUnknownOutcome() {
+    respond(Method.ACQUIRE, FakeNode.NO_RESPONSE);
+    Config config = new Config();
+    config.endpoints.add(node.url());
+    config.callTimeout = Duration.ofMillis(200);
+    try (ClientImpl impatient = new ClientImpl(config)) {
+      AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ZERO);
+      assertEquals(Reason.OUTCOME_UNKNOWN,
+          reasonOf(() -> impatient.acquireDetached(impatient.lock("a").with(options))));
+    }
+  }
+
+  private static Reason reasonOf(Executable call) {
+    return assertThrows(HoldfastException.class, call).reason();
   }
 }

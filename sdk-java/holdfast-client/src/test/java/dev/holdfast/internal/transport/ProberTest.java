@@ -139,7 +139,7 @@ class ProberTest {
     var call = RetryingCall.start(transport, time, CallKind.WAIT, Method.ACQUIRE, ACQUIRE, "a", 0);
     awaitRequests(1);
     time.advance(SECOND);
-    eventually("first attempt is aborted", call::wasRetried);
+    eventually("first attempt is aborted", call::mayHaveTakenEffect);
     eventually("retry completes", () -> {
       time.advance(50 * Fakes.MS);
       return call.outcome().isDone();
