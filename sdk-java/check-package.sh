@@ -74,6 +74,14 @@ succeeds 'works on the class path' -cp "$classes:consumer/target/lib/*" consumer
 jar xf consumer/target/lib/holdfast-client-*.jar META-INF/LICENSE
 cmp META-INF/LICENSE "$sdk/../LICENSE"
 
+# A single-jar build keeps one copy of each file in META-INF/services, so it can lose all of grpc-core's.
+mkdir unmerged
+cp -r consumer/target/lib unmerged/lib
+(cd unmerged && jar xf lib/grpc-core-*.jar && rm -r lib/grpc-core-*.jar META-INF/services)
+succeeds 'works on the class path' -cp "$classes:unmerged:unmerged/lib/*" consumer.Main
+rm unmerged/lib/grpc-netty-shaded-*.jar
+fails '*cannot load gRPC*META-INF/services*Holdfast.connect*' -cp "$classes:unmerged:unmerged/lib/*" consumer.Main
+
 # An older grpc-stub that is declared first downgrades grpc-api, but not the transport.
 dependencies="<dependencies>
   <dependency><groupId>io.grpc</groupId><artifactId>grpc-stub</artifactId><version>$old_grpc</version></dependency>

@@ -5,56 +5,66 @@ import dev.holdfast.errors.Reason;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.util.Locale;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
- * A node's address.
+ * A node's address (HF-11.34).
  *
  * @param secure whether to use TLS
- * @param host a DNS name or IP address, with IPv6 addresses in brackets
+ * @param host a DNS name or IP address in lower case, with IPv6 addresses in brackets
  * @param port the TCP port
+ * @param prefix the path that precedes the path of every call, such as {@code /locks}, or an empty string
  */
-public record Endpoint(boolean secure, String host, int port) {
-  /** Parses {@code host:port} or a URL without a path. */
+public record Endpoint(boolean secure, String host, int port, String prefix) {
+  private static final Pattern SYNTAX = Pattern.compile("(?i)(?:(?<scheme>https?)://)?"
+      + "(?<host>[\\w-]++(?:\\.[\\w-]++)*+\\.?|\\[[0-9a-f:.]++])(?::(?<port>\\d{1,5}))?"
+      + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~-]++)*+)/*+");
+  private static final Pattern LOOPBACK =
+      Pattern.compile("localhost|127(\\.(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)){3}|\\[::1]");
+
+  /** Parses {@code [http[s]://]HOST[:PORT][/PREFIX]}, or throws INVALID_ARGUMENT. */
   public static Endpoint parse(String text) {
-    String full = text.strip();
-    if (!full.contains("://")) {
-      full = "http://" + full;
+    Matcher parts = SYNTAX.matcher(text.strip());
+    if (!parts.matches()) {
+      throw invalid(text);
     }
-    try {
-      URI url = new URI(full);
-      String scheme = url.getScheme() == null ? "" : url.getScheme().toLowerCase(Locale.ROOT);
-      boolean secure = scheme.equals("https");
-      boolean plain = url.getQuery() == null && url.getFragment() == null && url.getUserInfo() == null
-          && (url.getPath().isEmpty() || url.getPath().equals("/"));
-      if ((secure || scheme.equals("http")) && plain && url.getHost() != null && url.getPort() != 0
-          && url.getPort() < 65536) {
-        int port = url.getPort() > 0 ? url.getPort() : secure ? 443 : 80;
-        return new Endpoint(secure, url.getHost(), port);
-      }
-    } catch (URISyntaxException e) {
-      throw invalid(text, e);
+    boolean secure = "https".equalsIgnoreCase(parts.group("scheme"));
+    int defaultPort = secure ? 443 : 80;
+    int port = parts.group("port") == null ? defaultPort : Integer.parseInt(parts.group("port"));
+    Endpoint endpoint = new Endpoint(secure, parts.group("host").toLowerCase(Locale.ROOT), port, parts.group("prefix"));
+    if (port < 1 || port > 65535 || endpoint.host.startsWith("[") && !endpoint.hasUriHost()) {
+      throw invalid(text);
     }
-    throw invalid(text, null);
+    return endpoint;
   }
 
-  private static RuntimeException invalid(String text, Exception cause) {
+  private static RuntimeException invalid(String text) {
+    String redacted = text.replaceFirst("(?s)^(\\w+://)?.*@", "$1***@").replaceFirst("(?s)\\?.*", "?***");
     return Reason.INVALID_ARGUMENT.exception(new Details()
-        .message("endpoints: \"" + text + "\" is not a base URL").field("endpoints", "")
-        .hint("use a URL such as \"http://127.0.0.1:7480\"").cause(cause));
+        .message("endpoints: \"" + redacted + "\" is not of the form [http[s]://]HOST[:PORT][/PREFIX]")
+        .field("endpoints", "").hint("use a URL such as \"http://127.0.0.1:7480\""));
+  }
+
+  /**
+   * Reports whether {@link URI} accepts the host. It rejects names that container platforms generate: those with an
+   * underscore, or whose last label starts with a digit.
+   */
+  boolean hasUriHost() {
+    try {
+      return new URI("//" + host).getHost() != null;
+    } catch (URISyntaxException e) {
+      return false;
+    }
   }
 
   /** Reports whether the host is this machine. Other names are not resolved, because DNS is not trusted. */
   boolean loopback() {
-    return host.matches("(?i)localhost|127(\\.\\d+){3}|\\[::1]");
-  }
-
-  /** Returns the gRPC target URI. The host is part of the URI's path, so it must be escaped. */
-  public String target() {
-    return "dns:///" + host.replace("%", "%25").replace("[", "%5B").replace("]", "%5D") + ":" + port;
+    return LOOPBACK.matcher(host).matches();
   }
 
   @Override
   public String toString() {
-    return (secure ? "https://" : "http://") + host + ":" + port;
+    return (secure ? "https://" : "http://") + host + ":" + port + prefix;
   }
 }

@@ -1,8 +1,8 @@
 package dev.holdfast.internal.transport;
 
-import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import java.lang.module.ModuleDescriptor;
+import java.net.InetAddress;
 import java.util.Map;
 import java.util.Optional;
 import java.util.ServiceConfigurationError;
@@ -23,7 +23,7 @@ public final class GrpcVersions {
 
   private GrpcVersions() {}
 
-  /** Throws IllegalStateException if the libraries do not match. Opens no connection. */
+  /** Throws IllegalStateException if the libraries do not match or cannot be loaded. Opens no connection. */
   public static void check() {
     if (verified) {
       return;
@@ -34,7 +34,12 @@ public final class GrpcVersions {
       throw new IllegalStateException("mismatched gRPC versions " + versions + REMEDY);
     }
     try { // a merged jar has lost the versions, so also check that the classes link
-      Grpc.newChannelBuilder("dns:///localhost:1", InsecureChannelCredentials.create()).build().shutdownNow();
+      Channels.registerLoadBalancer();
+      Channels.builder(Endpoint.parse("localhost"), InsecureChannelCredentials.create(), InetAddress::getAllByName)
+          .build().shutdownNow();
+    } catch (ReflectiveOperationException | RuntimeException e) {
+      throw new IllegalStateException("cannot load gRPC (" + e + "); a single-jar build must keep gRPC's classes and"
+          + " merge the files in META-INF/services, for example with the shade plugin's ServicesResourceTransformer", e);
     } catch (LinkageError | ServiceConfigurationError e) {
       throw new IllegalStateException("cannot load gRPC, probably because of mismatched gRPC versions (" + e + ")"
           + REMEDY, e);

@@ -2,9 +2,9 @@ package dev.holdfast.internal.transport;
 
 import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
-import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -111,8 +111,9 @@ public final class Node {
    */
   private ManagedChannel dial(ChannelCredentials tls, boolean shuffle) {
     Map<String, ?> order = Map.of("pick_first", Map.of("shuffleAddressList", shuffle));
+    ChannelCredentials security = endpoint.secure() ? tls : InsecureChannelCredentials.create();
     // Call callbacks never block, so they can run on gRPC's event loop.
-    return Grpc.newChannelBuilder(endpoint.target(), endpoint.secure() ? tls : InsecureChannelCredentials.create())
+    return Channels.builder(endpoint, security, InetAddress::getAllByName)
         .directExecutor()
         .disableRetry()
         .defaultServiceConfig(Map.of("loadBalancingConfig", List.of(order)))

@@ -24,7 +24,7 @@ final class RedirectPolicy {
     }
 
     boolean matches(Endpoint endpoint) {
-      String host = endpoint.host().toLowerCase(Locale.ROOT);
+      String host = endpoint.host();
       return (port == 0 || port == endpoint.port())
           && (name.startsWith("*") ? host.endsWith(name.substring(1)) : host.equals(name));
     }
@@ -70,6 +70,6 @@ final class RedirectPolicy {
       return trusted.stream().anyMatch(host -> host.matches(endpoint));
     }
     return anonymous || ownCa && endpoint.secure()
-        || configuredHosts.stream().anyMatch(endpoint.host()::equalsIgnoreCase);
+        || configuredHosts.contains(endpoint.host());
   }
 }

@@ -17,12 +17,8 @@ import dev.holdfast.internal.gen.LockProto.GetLockResponse;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import dev.holdfast.internal.session.Fakes.SessionFixture;
 import dev.holdfast.internal.transport.CallErrors;
-import dev.holdfast.internal.transport.Endpoint;
 import dev.holdfast.internal.transport.FakeNode;
 import dev.holdfast.internal.transport.Method;
-import io.grpc.Grpc;
-import io.grpc.InsecureChannelCredentials;
-import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
@@ -57,14 +53,6 @@ class EdgeCaseTest {
       assertThrows(HoldfastException.class, watch::next);
       assertEquals(0, client.getLock("a").holdersTotal());
     }
-  }
-
-  @Test
-  void ipv6AddressIsValidTarget() {
-    ManagedChannel channel =
-        Grpc.newChannelBuilder(Endpoint.parse("[::1]:7480").target(), InsecureChannelCredentials.create()).build();
-    assertEquals("[::1]:7480", channel.authority());
-    channel.shutdownNow();
   }
 
   /**

@@ -33,11 +33,20 @@ public final class FakeNode implements AutoCloseable {
 
   public final List<Object> requests = new CopyOnWriteArrayList<>();
   private final Map<String, Function<Object, Object>> handlers = new ConcurrentHashMap<>();
+  private final String prefix;
   private Server server;
   private int port;
 
-  /** Listens below the ephemeral port range, so that the port is still free on restart. */
   public FakeNode() throws IOException {
+    this("");
+  }
+
+  /**
+   * Serves only paths below a prefix, such as {@code a/b/}. Listens below the ephemeral port range, so that the port is
+   * still free on restart.
+   */
+  FakeNode(String prefix) throws IOException {
+    this.prefix = prefix;
     for (int tries = 1; server == null; tries++) {
       port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
       try {
@@ -53,19 +62,19 @@ public final class FakeNode implements AutoCloseable {
 
   private Server start(int at) throws IOException {
     ServerServiceDefinition.Builder locks =
-        ServerServiceDefinition.builder("holdfast.v1.LockService");
+        ServerServiceDefinition.builder(prefix + "holdfast.v1.LockService");
     add(locks, Method.GET_LOCK);
     add(locks, Method.EXECUTE);
     add(locks, Method.ACQUIRE);
     add(locks, Method.RELEASE);
     add(locks, Method.WATCH_LOCKS);
     ServerServiceDefinition.Builder sessions =
-        ServerServiceDefinition.builder("holdfast.v1.SessionService");
+        ServerServiceDefinition.builder(prefix + "holdfast.v1.SessionService");
     add(sessions, Method.OPEN_SESSION);
     add(sessions, Method.RENEW_SESSION);
     add(sessions, Method.CLOSE_SESSION);
     add(sessions, Method.EVENTS);
-    ServerServiceDefinition.Builder admin = ServerServiceDefinition.builder("holdfast.v1.AdminService");
+    ServerServiceDefinition.Builder admin = ServerServiceDefinition.builder(prefix + "holdfast.v1.AdminService");
     add(admin, Method.REVOKE_GRANT);
     return Grpc.newServerBuilderForPort(at, InsecureServerCredentials.create())
         .addService(locks.build()).addService(sessions.build()).addService(admin.build()).build().start();
@@ -85,7 +94,8 @@ public final class FakeNode implements AutoCloseable {
   }
 
   private <Q, A> void add(ServerServiceDefinition.Builder server, Method<Q, A> method) {
-    server.addMethod(method.descriptor(), (ServerCall<Q, A> call, Metadata headers) -> {
+    var prefixed = method.descriptor().toBuilder().setFullMethodName(prefix + method.descriptor().getFullMethodName());
+    server.addMethod(prefixed.build(), (ServerCall<Q, A> call, Metadata headers) -> {
       call.request(1);
       return new ServerCall.Listener<Q>() {
         @Override

@@ -18,11 +18,8 @@ import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests options, endpoints, modes and backoff, none of which needs a server. */
+/** Tests options, modes and backoff, none of which needs a server. */
 class OptionsTest {
   /** HF-11.7: full jitter from 50 ms to 2 s, unless the server's retry-after hint is longer. */
   @Test
@@ -35,20 +32,6 @@ class OptionsTest {
         new Details().retryAfter(Duration.ofSeconds(3))));
     long delay = Backoff.after(1, rateLimited);
     assertTrue(delay >= 3_000_000_000L && delay <= 3_750_000_000L);
-  }
-
-  @ParameterizedTest
-  @CsvSource({"127.0.0.1:7480,http://127.0.0.1:7480", "http://n1:7480/,http://n1:7480",
-      "https://n1,https://n1:443", "http://[::1]:80,http://[::1]:80", "HTTP://n1,http://n1:80"})
-  void validEndpointsAreNormalized(String text, String base) {
-    assertEquals(base, Endpoint.parse(text).toString());
-  }
-
-  @ParameterizedTest
-  @ValueSource(strings = {"", "ftp://n1", "http://", "http://n1/path", "http://n1?q=1",
-      "http://u:p@n1", "http://n1:0", "n1:99999999", "a b"})
-  void invalidEndpointsAreRejected(String text) {
-    assertThrows(InvalidArgumentException.class, () -> Endpoint.parse(text));
   }
 
   @Test

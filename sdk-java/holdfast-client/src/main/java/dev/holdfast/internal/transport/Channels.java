@@ -1,0 +1,60 @@
+package dev.holdfast.internal.transport;
+
+import io.grpc.CallOptions;
+import io.grpc.Channel;
+import io.grpc.ChannelCredentials;
+import io.grpc.ClientCall;
+import io.grpc.ClientInterceptor;
+import io.grpc.Grpc;
+import io.grpc.LoadBalancerProvider;
+import io.grpc.LoadBalancerRegistry;
+import io.grpc.ManagedChannelBuilder;
+import io.grpc.MethodDescriptor;
+import io.grpc.NameResolver;
+import java.net.URI;
+
+/** Creates gRPC channels for endpoints (HF-11.34). */
+final class Channels {
+  private static final String SCHEME = "holdfast";
+
+  private Channels() {}
+
+  /** Returns a builder for a channel that connects to the endpoint, and puts its prefix before the path of calls. */
+  @SuppressWarnings("deprecation") // the alternative is to register the resolver for the whole JVM
+  static ManagedChannelBuilder<?> builder(Endpoint endpoint, ChannelCredentials tls, HostResolver.Lookup lookup) {
+    ManagedChannelBuilder<?> builder = Grpc.newChannelBuilder(SCHEME + ":///node", tls)
+        .nameResolverFactory(new NameResolver.Factory() {
+          @Override
+          public NameResolver newNameResolver(URI target, NameResolver.Args args) {
+            return new HostResolver(endpoint, lookup, args);
+          }
+
+          @Override
+          public String getDefaultScheme() {
+            return SCHEME;
+          }
+        });
+    return endpoint.prefix().isEmpty() ? builder : builder.intercept(new PathPrefix(endpoint.prefix()));
+  }
+
+  /**
+   * Registers gRPC's default load balancer if it is missing. Two gRPC jars have a service file for load balancers, and
+   * a single-jar build keeps only one of them unless it is told to merge them.
+   */
+  static void registerLoadBalancer() throws ReflectiveOperationException {
+    LoadBalancerRegistry registry = LoadBalancerRegistry.getDefaultRegistry();
+    if (registry.getProvider("pick_first") == null) {
+      registry.register(Class.forName("io.grpc.internal.PickFirstLoadBalancerProvider")
+          .asSubclass(LoadBalancerProvider.class).getConstructor().newInstance());
+    }
+  }
+
+  /** gRPC sends a call to the path {@code /METHOD}, so the prefix becomes part of the method's name. */
+  private record PathPrefix(String prefix) implements ClientInterceptor {
+    @Override
+    public <Q, A> ClientCall<Q, A> interceptCall(MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
+      String name = prefix.substring(1) + "/" + method.getFullMethodName();
+      return next.newCall(method.toBuilder().setFullMethodName(name).build(), options);
+    }
+  }
+}
