@@ -29,7 +29,7 @@ public final class AcquireOptions {
     Declaration declaration;
     Duration lockDelay = Duration.ZERO;
     DeadlockAction onDeadlock = DeadlockAction.ABORT_WAIT;
-    boolean reentrant = true;
+    boolean transferable;
     String metadata = "";
     Owner owner;
     Handle parent;
@@ -161,15 +161,16 @@ public final class AcquireOptions {
   }
 
   /**
-   * With {@code false}, the acquire has a new owner and no parent, and waits like an unrelated caller, even for a lock
-   * of the calling thread. Later acquires of the thread do not re-enter it. This overrides {@link #owner(Owner)} and
-   * {@link #parent(Handle)} (HF-11.5).
+   * Makes the acquire independent of the calling thread, so that its handle can be given to another task (HF-11.5).
    *
-   * @param reentrant whether to enable the option (default: true)
+   * <p>It has a new owner and waits like an unrelated caller, even for a lock of the calling thread. The thread does
+   * not re-enter it, {@link HoldfastClient#run} does not release it, and any thread may close it. It cannot be
+   * combined with {@link #owner(Owner)} or {@link #parent(Handle)}.
+   *
    * @return a copy with the option set
    */
-  public AcquireOptions reentrant(boolean reentrant) {
-    return with(c -> c.reentrant = reentrant);
+  public AcquireOptions transferable() {
+    return with(c -> c.transferable = true);
   }
 
   /**
@@ -195,7 +196,7 @@ public final class AcquireOptions {
   }
 
   /**
-   * Opens a new child scope of a handle, for a task that works under that lock on another thread (HF-11.5).
+   * Enters a held lock, for a task that works under it on another thread (HF-11.5).
    *
    * <p>The acquire does not wait for the parent, for handles that the parent's owner acquired before it, or for their
    * parents. It waits for everyone else, including other children of the same parent. Released and lost handles are
@@ -285,9 +286,9 @@ public final class AcquireOptions {
     return values.onDeadlock;
   }
 
-  /** {@return whether the owner may re-enter its locks} */
-  public boolean reentrant() {
-    return values.reentrant;
+  /** {@return whether the acquire is independent of the calling thread} */
+  public boolean isTransferable() {
+    return values.transferable;
   }
 
   /** {@return the grant's metadata, or an empty string} */

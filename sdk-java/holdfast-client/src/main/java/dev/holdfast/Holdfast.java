@@ -120,6 +120,17 @@ public final class Holdfast {
     }
 
     /**
+     * Sets how long {@link HoldfastClient#close()}, and a JVM that is exiting, wait for held locks (HF-11.9).
+     *
+     * @param timeout the timeout; zero does not wait (default: 10 s)
+     * @return this builder
+     */
+    public Builder closeTimeout(Duration timeout) {
+      config.closeTimeout = Objects.requireNonNull(timeout, "timeout");
+      return this;
+    }
+
+    /**
      * Reports locks as lost this much earlier, which leaves time to stop work before the server can grant them to
      * another owner.
      *

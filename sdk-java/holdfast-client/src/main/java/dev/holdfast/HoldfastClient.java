@@ -6,6 +6,7 @@ import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
 import dev.holdfast.info.Stats;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -17,7 +18,7 @@ import java.util.stream.Stream;
 /**
  * A client for one namespace of one cluster. It is thread-safe, and most applications need only one.
  *
- * <p>The client connects on first use. It opens a session on the first acquire and renews it until {@link #close}.
+ * <p>The client connects on first use. It opens a session on the first acquire and renews it until {@link #close()}.
  */
 public interface HoldfastClient extends AutoCloseable {
   /** Passed to {@link #semaphore(String, int)}, selects the number of permits that the lock policy sets. */
@@ -31,6 +32,16 @@ public interface HoldfastClient extends AutoCloseable {
    * @return the lock
    */
   HoldfastLock lock(String name);
+
+  /**
+   * Like {@link #lock}, but its acquires also enter the overlapping locks of the calling thread when the thread is not
+   * their owner, as with {@code acquireAsync} (HF-11.5). Each is still a new owner, so they exclude each other. A
+   * blocking acquire re-enters the thread's locks with either kind of lock.
+   *
+   * @param name 1 to 32 slash-separated segments, such as {@code orders/42}
+   * @return the lock
+   */
+  HoldfastLock reentrantLock(String name);
 
   /**
    * Returns a lock that takes one of the permits of a name, without acquiring it.
@@ -72,7 +83,7 @@ public interface HoldfastClient extends AutoCloseable {
   /**
    * Combines locks into one that is granted atomically, so their order cannot cause a deadlock.
    *
-   * @param locks the locks to combine; the result has the options of the first
+   * @param locks the locks to combine; the result has the options of the first, and is reentrant if all are
    * @return the lock
    */
   HoldfastLock lockAll(HoldfastLock... locks);
@@ -198,7 +209,7 @@ public interface HoldfastClient extends AutoCloseable {
    * Returns an election whose campaigns use the given options.
    *
    * @param name the lock name
-   * @param options the acquire options for each campaign
+   * @param options the acquire options for each campaign, without an owner or a parent
    * @return the election
    */
   Election election(String name, AcquireOptions options);
@@ -359,9 +370,27 @@ public interface HoldfastClient extends AutoCloseable {
   Admin admin();
 
   /**
-   * Releases all locks and shuts down the client's threads and connections (HF-11.9). Open handles are lost with
-   * {@link LostReason#CLOSED}. Further calls wait for the first one to finish.
+   * Like {@link #close(Duration)}, with the {@linkplain Holdfast.Builder#closeTimeout close timeout} (default: 10 s).
    */
   @Override
   void close();
+
+  /**
+   * Waits for the work that holds locks, then closes the session and stops the client's threads (HF-11.9).
+   *
+   * <p>Meanwhile, the session is renewed. New and waiting acquires fail with {@code CLOSED}, unless they are made under
+   * a held lock. The call does not wait for the calling thread's own locks, and an interrupt ends the wait.
+   *
+   * <p>Handles that remain are lost with {@link LostReason#CLOSED}, and a warning names them. Their work may still be
+   * running, so their locks are not released, but expire with the session. Further calls wait for the first to finish.
+   *
+   * @param timeout the maximum time to wait for handles to be released
+   */
+  void close(Duration timeout);
+
+  /**
+   * Closes the client and releases all of its locks at once, even if work is still running under them. Open handles
+   * are lost with {@link LostReason#CLOSED}.
+   */
+  void closeNow();
 }

@@ -50,13 +50,10 @@ public interface HoldfastLock {
    * cluster is unreachable, but fails if it has no session and cannot open one within the call timeout.
    * Interrupting the thread cancels the wait.
    *
-   * <p>Close the handle before the current task ends. For a handle that outlives a task on a pooled thread, use
-   * {@link #acquireAsync()} or {@link AcquireOptions#reentrant(boolean) reentrant(false)}, so that the thread's
-   * next task cannot re-enter it (HF-11.5).
+   * <p>As with a {@code ReentrantLock}, the thread must close the handle itself, before its current task ends. To hand
+   * the lock to another task, use {@link AcquireOptions#transferable()} or {@link #acquireAsync()} (HF-11.5).
    *
    * @return the handle: close it to release the lock
-   * @throws dev.holdfast.errors.HeldException if a ForkJoinPool worker runs the caller inside another task that
-   *     holds the lock, so that waiting would never end
    * @throws dev.holdfast.errors.WaitLimitException if the wait limit passed
    * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted; its interrupt status stays set
    * @throws dev.holdfast.errors.HoldfastException on any other failure
@@ -93,6 +90,9 @@ public interface HoldfastLock {
   /**
    * Acquires the lock asynchronously, for a new owner unless the options specify one. Cancelling the future, or
    * completing it by other means such as {@code orTimeout}, cancels the wait.
+   *
+   * <p>If it would wait for a lock of the calling thread, it fails with {@code SELF_DEADLOCK}. Use
+   * {@link HoldfastClient#reentrantLock} to enter that lock, or {@link AcquireOptions#transferable()} to wait for it.
    *
    * @return a future for the handle
    */

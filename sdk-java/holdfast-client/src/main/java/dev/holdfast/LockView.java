@@ -17,8 +17,8 @@ import java.util.concurrent.locks.Lock;
  * its time has elapsed. {@code lock} and {@code lockInterruptibly} throw
  * {@link dev.holdfast.errors.DeadlockVictimException}.
  *
- * <p>With {@link AcquireOptions#parent(Handle)}, each thread is one child scope of that parent. An explicit owner
- * or {@code reentrant(false)} in the lock's options replaces ownership by the thread.
+ * <p>With {@link AcquireOptions#parent(Handle)}, each thread is one child of that parent. An explicit owner
+ * or {@code transferable()} in the lock's options replaces ownership by the thread.
  */
 public interface LockView extends Lock {
   /**

@@ -42,7 +42,7 @@ class AsyncTest {
 
   @AfterAll
   static void close() {
-    client.close();
+    client.closeNow();
   }
 
   private static <T> T await(CompletableFuture<T> f) throws Exception {

@@ -51,7 +51,7 @@ class BlockingTest {
 
   @AfterAll
   static void close() {
-    client.close();
+    client.closeNow();
     other.close();
   }
 
@@ -189,7 +189,7 @@ class BlockingTest {
     Handle same = await(spawn(() -> client.lock(name).acquire(DEFAULTS.owner(outer.owner()))));
     assertEquals(outer.grantId(), same.grantId());
     assertThrows(HeldException.class, () -> client.lock(name)
-        .acquire(DEFAULTS.reentrant(false).waitLimit(Duration.ZERO)));
+        .acquire(DEFAULTS.transferable().waitLimit(Duration.ZERO)));
     outer.release();
     same.release();
     assertTrue(inner.isHeld());

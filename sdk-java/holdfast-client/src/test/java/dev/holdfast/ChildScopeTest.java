@@ -36,7 +36,7 @@ class ChildScopeTest {
 
   @AfterEach
   void close() {
-    client.close();
+    client.closeNow();
   }
 
   @Test
@@ -167,7 +167,7 @@ class ChildScopeTest {
 
   @Test
   void runReleasesNonReentrantAndChildHandlesOfItsThread() throws Exception {
-    client.run(() -> below.acquire(NO_WAIT.parent(lock.acquire(DEFAULTS.reentrant(false)))));
+    client.run(() -> below.acquire(NO_WAIT.parent(lock.acquire(DEFAULTS.transferable()))));
     assertEquals(0, client.getLock(name).holdersTotal());
   }
 

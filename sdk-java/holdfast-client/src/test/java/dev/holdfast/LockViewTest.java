@@ -30,7 +30,7 @@ class LockViewTest {
 
   @AfterAll
   static void close() {
-    client.close();
+    client.closeNow();
   }
 
   @Test

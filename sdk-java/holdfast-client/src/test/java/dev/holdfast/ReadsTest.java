@@ -34,7 +34,7 @@ class ReadsTest {
 
   @AfterAll
   static void close() {
-    client.close();
+    client.closeNow();
     other.close();
   }
 

@@ -35,7 +35,7 @@ class ScopeTest {
 
   @AfterAll
   static void close() {
-    client.close();
+    client.closeNow();
   }
 
   private static <T> T await(CompletableFuture<T> f) throws Exception {

@@ -20,6 +20,8 @@ public enum Reason {
   LOCK_ORDER_VIOLATED(LockOrderViolatedException::new),
   /** The request exceeds or contradicts the declaration of its job. */
   DECLARATION_VIOLATED(DeclarationViolatedException::new),
+  /** The request would wait for a lock that its own caller holds (HF-5.5). */
+  SELF_DEADLOCK(HoldfastException::new),
   /** Events were missed because the reader fell behind. */
   COMPACTED(CompactedException::new),
   /** The session does not exist. */

@@ -14,6 +14,7 @@ import dev.holdfast.Mode;
 import dev.holdfast.Owner;
 import dev.holdfast.driver.gen.Acquire;
 import dev.holdfast.driver.gen.Claim;
+import dev.holdfast.driver.gen.Close;
 import dev.holdfast.driver.gen.Command;
 import dev.holdfast.driver.gen.Convert;
 import dev.holdfast.driver.gen.Driver;
@@ -48,6 +49,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 
 /** Executes conformance commands through the blocking API, the future-based API or a lock view. */
 final class Commands {
@@ -60,6 +62,7 @@ final class Commands {
   private final Map<Long, CompletableFuture<Void>> cancels = new ConcurrentHashMap<>(); // completed by Cancel
   private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // released by Proceed
   private final Map<List<String>, Declaration> declarations = new ConcurrentHashMap<>(); // by client and job
+  private final Map<String, Executor> owningThreads = new ConcurrentHashMap<>(); // by handle
   private final Guard guard = new Guard();
 
   Commands(Main driver) {
@@ -85,7 +88,7 @@ final class Commands {
     void run(Held held) throws Exception;
   }
 
-  /** Registers a command and returns its executor. A view must be unlocked on the thread that locked it. */
+  /** Registers a command and returns its executor. A blocking acquire must be released on its thread. */
   Executor register(Command c) {
     cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
     String handle = switch (c.getActionCase()) {
@@ -103,12 +106,18 @@ final class Commands {
     if (c.hasRun()) {
       steps.put(c.getId(), new CountDownLatch(1));
     }
-    boolean byView = opened != null && opened.flavor.equals("lock") && (c.hasAcquire() || c.hasRelease());
-    if (opened == null || c.getLine().isEmpty() && !byView) {
+    boolean byThread = opened != null && !opened.async() && (c.hasAcquire() || c.hasRelease());
+    if (opened == null || c.getLine().isEmpty() && !byThread) {
       return task -> Main.daemon(task).start();
     }
     String line = c.getLine().isEmpty() ? "of " + handle : c.getLine();
-    return opened.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(Main::daemon));
+    Executor thread = opened.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(Main::daemon));
+    Acquire a = c.getAcquire();
+    if (byThread && c.hasAcquire() && !a.getBackground() && !a.getCampaign()
+        && (a.getParent() + a.getOwner() + a.getInside()).isEmpty()) {
+      owningThreads.put(handle, thread);
+    }
+    return thread;
   }
 
   void unregister(Command c) {
@@ -123,7 +132,7 @@ final class Commands {
       case OPEN -> open(c.getOpen());
       case CLOSE -> {
         Opened closed = clients.get(c.getClose().getClient());
-        closed.client.close();
+        close(closed.client, c.getClose());
         closed.lines.values().removeIf(line -> {
           line.shutdown();
           return true;
@@ -146,6 +155,8 @@ final class Commands {
       case PROCEED -> steps.get(c.getProceed().getCommand()).countDown();
       case FENCE -> guard.check(c.getFence().getResource(), c.getFence().getToken(),
           c.getFence().getRead() ? Access.READ : Access.WRITE);
+      case REVOKE -> clients.get(c.getRevoke().getClient()).client.admin()
+          .revokeGrant(c.getRevoke().getGrantId() + "-" + c.getRevoke().getSessionId(), "");
       case EXTRA -> extra(done, c.getExtra());
       default -> throw new Rows.CommandException("UNSUPPORTED");
     }
@@ -156,7 +167,7 @@ final class Commands {
     Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "auth", "lock-unlock-other"));
+            "auth", "lock-unlock-other", "thread-owner"));
     if (Runtime.version().feature() >= 21) {
       t.addFeatures("virtual-threads");
     }
@@ -179,6 +190,16 @@ final class Commands {
     b = o.getAuthCallbackFile().isEmpty() ? b : b.authTokenProvider(() -> readToken(path(o.getAuthCallbackFile())));
     clients.put(o.getClient(),
         new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
+  }
+
+  private static void close(HoldfastClient client, Close c) {
+    if (c.getRelease()) {
+      client.closeNow();
+    } else if (c.hasTimeoutMs()) {
+      client.close(Duration.ofMillis(c.getTimeoutMs()));
+    } else {
+      client.close();
+    }
   }
 
   private static Path path(String text) {
@@ -208,16 +229,17 @@ final class Commands {
     return result.setHandle(Rows.handle(held.handle));
   }
 
-  private static HoldfastLock lock(HoldfastClient c, List<Claim> claims) {
-    HoldfastLock[] locks = claims.stream().map(claim -> lock(c, claim)).toArray(HoldfastLock[]::new);
+  private static HoldfastLock lock(HoldfastClient c, List<Claim> claims, boolean reentrant) {
+    HoldfastLock[] locks = claims.stream().map(claim -> lock(c, claim, reentrant)).toArray(HoldfastLock[]::new);
     return locks.length == 1 ? locks[0] : c.lockAll(locks);
   }
 
-  private static HoldfastLock lock(HoldfastClient c, Claim claim) {
+  private static HoldfastLock lock(HoldfastClient c, Claim claim, boolean reentrant) {
     if (claim.getTake() > 0) {
       return c.semaphore(claim.getName(), claim.getPermits(), claim.getTake());
     }
-    return claim.getMode().isEmpty() ? c.lock(claim.getName()) : c.lock(claim.getName()).mode(mode(claim.getMode()));
+    HoldfastLock lock = reentrant ? c.reentrantLock(claim.getName()) : c.lock(claim.getName());
+    return claim.getMode().isEmpty() ? lock : lock.mode(mode(claim.getMode()));
   }
 
   private static Mode mode(String letters) {
@@ -234,7 +256,7 @@ final class Commands {
     o = a.getNotifyContention() ? o.notifyContention(true) : o;
     o = a.hasLockDelayMs() ? o.lockDelay(Duration.ofMillis(a.getLockDelayMs())) : o;
     o = a.getReleaseOwner() ? o.onDeadlock(DeadlockAction.RELEASE_OWNER) : o;
-    o = a.getNoReentry() ? o.reentrant(false) : o;
+    o = a.getBackground() ? o.transferable() : o;
     return a.getMetadata().isEmpty() ? o : o.metadata(a.getMetadata());
   }
 
@@ -245,7 +267,8 @@ final class Commands {
     if (!a.getOwner().isEmpty()) {
       return o.owner(opened.owner("owner " + a.getOwner()));
     }
-    boolean byLine = opened.async() && !c.getLine().isEmpty() && a.getParent().isEmpty();
+    boolean byLine = opened.async() && !c.getLine().isEmpty() && a.getParent().isEmpty() && !a.getBackground()
+        && !a.getCampaign();
     return byLine ? o.owner(opened.owner("line " + c.getLine())) : o;
   }
 
@@ -254,9 +277,9 @@ final class Commands {
     long deadline = a.hasDeadlineMs() ? a.getDeadlineMs() : -1;
     AcquireOptions o = scoped(options(a), c, opened);
     Declaration job = a.getJob().isEmpty() ? null : declarations.computeIfAbsent(List.of(a.getClient(), a.getJob()),
-        key -> opened.client.declare(lock(opened.client, a.getDeclaredList())));
+        key -> opened.client.declare(lock(opened.client, a.getDeclaredList(), false)));
     Held held;
-    if (opened.async()) {
+    if (opened.async() || !a.getInside().isEmpty()) {
       held = acquireAsync(c, a, opened, deadline, job == null ? o : o.declaration(job));
     } else {
       Callable<Held> call = () -> opened.flavor.equals("lock")
@@ -280,7 +303,7 @@ final class Commands {
       Election election = opened.client.election(a.getClaims(0).getName(), o);
       return new Held(opened, election.campaign(a.getMetadata()), election, null);
     }
-    HoldfastLock lock = lock(opened.client, a.getClaimsList()).with(o);
+    HoldfastLock lock = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o);
     Handle handle =
         a.getTry() ? lock.tryAcquire().orElseThrow(() -> new Rows.CommandException("HELD")) : lock.acquire();
     return new Held(opened, handle, null, null);
@@ -289,20 +312,34 @@ final class Commands {
   private Held acquireAsync(Command c, Acquire a, Opened opened, long deadline, AcquireOptions o) throws Exception {
     if (a.getCampaign()) {
       Election election = opened.client.election(a.getClaims(0).getName(), o);
-      return new Held(opened, await(c.getId(), deadline, election.campaignAsync(a.getMetadata())), election, null);
+      Handle won = await(c.getId(), deadline, start(a, () -> election.campaignAsync(a.getMetadata())));
+      return new Held(opened, won, election, null);
     }
-    HoldfastLock lock = lock(opened.client, a.getClaimsList()).with(o);
+    HoldfastLock lock = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o);
     Handle handle = a.getTry()
-        ? await(c.getId(), deadline, lock.tryAcquireAsync()).orElseThrow(() -> new Rows.CommandException("HELD"))
-        : await(c.getId(), deadline, lock.acquireAsync());
+        ? await(c.getId(), deadline, start(a, lock::tryAcquireAsync))
+            .orElseThrow(() -> new Rows.CommandException("HELD"))
+        : await(c.getId(), deadline, start(a, lock::acquireAsync));
     return new Held(opened, handle, null, null);
+  }
+
+  /** Starts an asynchronous acquire, on the thread that owns the handle that it is inside, if any. */
+  private <T> CompletableFuture<T> start(Acquire a, Supplier<CompletableFuture<T>> acquire) throws Exception {
+    if (a.getInside().isEmpty()) {
+      return acquire.get();
+    }
+    Executor thread = owningThreads.get(a.getInside());
+    if (thread == null) {
+      throw new Rows.CommandException("UNSUPPORTED"); // only a handle that belongs to a thread has a block
+    }
+    return CompletableFuture.supplyAsync(acquire, thread).get();
   }
 
   private static Held acquireByView(Acquire a, Opened opened, AcquireOptions o) throws InterruptedException {
     if (a.getCampaign()) {
       throw new Rows.CommandException("UNSUPPORTED"); // views do not support elections
     }
-    LockView view = lock(opened.client, a.getClaimsList()).with(o).asLock();
+    LockView view = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o).asLock();
     if (!a.getTry()) {
       view.lockInterruptibly();
     } else if (!view.tryLock()) {
@@ -403,7 +440,7 @@ final class Commands {
           attempts.incrementAndGet();
           CompletableFuture<Void> done = CompletableFuture.completedFuture(null);
           for (Claim claim : r.getClaimsList()) {
-            done = done.thenCompose(v -> lock(opened.client, List.of(claim))
+            done = done.thenCompose(v -> lock(opened.client, claim, false)
                 .acquireAsync(AcquireOptions.defaults().owner(owner))).thenAccept(h -> step(id, attempts.get()));
           }
           return done;
@@ -412,7 +449,7 @@ final class Commands {
         interruptible(id, -1, () -> opened.client.run(() -> {
           attempts.incrementAndGet();
           for (Claim claim : r.getClaimsList()) {
-            lock(opened.client, List.of(claim)).acquire();
+            lock(opened.client, claim, false).acquire();
             step(id, attempts.get());
           }
           return null;

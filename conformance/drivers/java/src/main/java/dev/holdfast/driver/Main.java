@@ -90,7 +90,7 @@ public final class Main {
   /** Closes all clients and exits. Sessions that cannot be closed within 4 s are left to expire. */
   private void shutdown() {
     CompletableFuture<?>[] closes = commands.clients.values().stream()
-        .map(c -> CompletableFuture.runAsync(c.client()::close, task -> daemon(task).start()))
+        .map(c -> CompletableFuture.runAsync(c.client()::closeNow, task -> daemon(task).start()))
         .toArray(CompletableFuture<?>[]::new);
     try {
       CompletableFuture.allOf(closes).exceptionally(e -> null).get(4, TimeUnit.SECONDS);

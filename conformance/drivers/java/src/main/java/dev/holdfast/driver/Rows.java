@@ -3,7 +3,6 @@ package dev.holdfast.driver;
 import dev.holdfast.Election;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastClient;
-import dev.holdfast.StatsOptions;
 import dev.holdfast.Watch;
 import dev.holdfast.driver.gen.Failure;
 import dev.holdfast.driver.gen.Look;
@@ -18,11 +17,8 @@ import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.fence.StaleTokenException;
 import dev.holdfast.info.Explanation;
 import dev.holdfast.info.Leader;
-import dev.holdfast.info.LockActivity;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
-import dev.holdfast.info.Stats;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -123,11 +119,6 @@ final class Rows {
           .toList();
       case LOOK_KIND_EXPLAIN -> explain(async
           ? c.explainLockAsync(l.getName()).join() : c.explainLock(l.getName()));
-      case LOOK_KIND_STATS -> {
-        StatsOptions options =
-            StatsOptions.defaults().window(Duration.ofHours(1)).limit(l.getPageSize()).series(true).stale(l.getStale());
-        yield stats(async ? c.statsAsync(l.getName(), options).join() : c.stats(l.getName(), options));
-      }
       case LOOK_KIND_LEADER -> {
         Election election = c.election(l.getName());
         yield (async ? election.leaderAsync().join() : election.leader()).map(Rows::leader).stream().toList();
@@ -150,20 +141,6 @@ final class Rows {
         w.metadata(), "converts", w.converts(), "principal", w.principal())));
     l.tombstones().forEach(g -> rows.add(row("what", "tombstone", "name", l.name(), "mode", g.mode().letters(), "grant",
         g.grantId(), "min_hold", g.minHold())));
-    return rows;
-  }
-
-  private static List<Row> stats(Stats s) {
-    LockActivity a = s.total().activity();
-    List<Row> rows = new ArrayList<>();
-    rows.add(row("what", "stats", "accuracy", a.accuracy(), "holders", s.total().holders(), "waiters",
-        s.total().waiters(), "requests", a.requests(), "acquisitions", a.acquisitions(), "contended", a.contended(),
-        "timeouts", a.timeouts(), "series", s.series().stream().mapToLong(i -> i.activity().requests()).sum()));
-    s.mostContended().forEach(l -> rows.add(row("what", "contended", "name", l.name())));
-    s.longestHolders().forEach(h -> rows.add(row("what", "holder", "name", h.name(), "session", h.sessionId(),
-        "holding", h.holding())));
-    s.worstBlockers().forEach(h -> rows.add(row("what", "blocker", "name", h.name(), "session", h.sessionId(), "grant",
-        h.grantId(), "metadata", h.metadata(), "requests", h.blockedRequests())));
     return rows;
   }
 

@@ -8,6 +8,7 @@ import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.SessionExpiredException;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.EndReason;
+import dev.holdfast.internal.common.Labels;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
@@ -18,8 +19,10 @@ import dev.holdfast.internal.session.Session;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.Stream;
 
 /**
  * An acquire in progress: tries local re-entry, waits for a session, then submits an {@link Op} to the batcher.
@@ -34,7 +37,8 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   private final ClientCore core;
   private final OwnerImpl owner;
-  private final HandleImpl enclosing; // null unless the caller works under a lock
+  private final Nesting nesting;
+  private final HandleImpl ownersOldest; // null if the owner held nothing
   private final List<Claim> claims;
   private final AcquireOptions options;
   private final TraceContext trace;
@@ -46,22 +50,27 @@ public final class AcquireCall implements PendingCall<Hold> {
   private Op op;
   private HoldfastException abortError; // null while the caller is waiting
 
-  private AcquireCall(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options,
-      TraceContext trace) {
+  private AcquireCall(ClientCore core, OwnerImpl owner, Nesting nesting, List<Claim> claims,
+      AcquireOptions options, TraceContext trace) {
     this.core = core;
     this.owner = owner;
     this.claims = claims;
     this.options = options;
     this.trace = trace;
-    enclosing = owner.enclosing();
+    this.nesting = nesting;
+    var oldest = owner.handles.firstEntry();
+    ownersOldest = oldest == null ? null : oldest.getValue();
     startedAt = options.waitLimit().isPresent() ? core.config.clock.now() : 0;
   }
 
   /** Starts an acquire. It completes immediately if the owner already holds a covering grant. */
-  static AcquireCall start(ClientCore core, OwnerImpl owner, List<Claim> claims, AcquireOptions options,
-      TraceContext trace) {
-    AcquireCall acquire = new AcquireCall(core, owner, claims, options, trace);
+  static AcquireCall start(ClientCore core, OwnerImpl owner, Nesting nesting, List<Claim> claims,
+      AcquireOptions options, TraceContext trace) {
+    AcquireCall acquire = new AcquireCall(core, owner, nesting, claims, options, trace);
     validate(claims, options);
+    if (core.refuses(acquire)) {
+      throw ClientCore.closedError();
+    }
     if (!acquire.tryReenter()) {
       acquire.submit();
     }
@@ -92,8 +101,8 @@ public final class AcquireCall implements PendingCall<Hold> {
   }
 
   /** Returns the client-side timeout, which ends a limited wait even if no node responds. Null means no timeout. */
-  static Duration clientTimeout(ClientCore core, AcquireOptions options) {
-    return options.waitLimit().map(d -> d.compareTo(MAX_WAIT) > 0
+  static Duration clientTimeout(ClientCore core, Optional<Duration> waitLimit) {
+    return waitLimit.map(d -> d.compareTo(MAX_WAIT) > 0
         ? d : d.plus(core.config.callTimeout)).orElse(null); // the server rejects longer limits
   }
 
@@ -146,7 +155,7 @@ public final class AcquireCall implements PendingCall<Hold> {
     } finally {
       core.lock.unlock();
     }
-    Op created = Op.acquire(ownerState, claims, options, remainingWait(), owner.parents(session, claims));
+    Op created = Op.acquire(ownerState, claims, options, remainingWait(), nesting.grants(session, claims));
     created.trace = trace;
     lock.lock();
     try {
@@ -172,9 +181,24 @@ public final class AcquireCall implements PendingCall<Hold> {
     } else if (created.error.reason() == Reason.WAIT_LIMIT_REACHED && options.waitLimit().isEmpty()) {
       // Only the server's maximum wait has elapsed; the caller set no limit.
       resubmit(created, CompletableFuture.completedFuture(null));
+    } else if (created.error.reason() == Reason.SELF_DEADLOCK) {
+      Details details = created.error.details();
+      fail(Reason.SELF_DEADLOCK.exception(details.message(Labels.of(claims) + ": " + details.message())
+          .hint("to enter the lock, use client.reentrantLock(name) or AcquireOptions.parent(handle); "
+              + "to wait for it in the background, use AcquireOptions.transferable()")));
     } else {
       fail(created.error);
     }
+  }
+
+  /** Returns the handles that the caller works under. */
+  private Stream<HandleImpl> outerHandles() {
+    return Stream.concat(Stream.ofNullable(ownersOldest), nesting.handles());
+  }
+
+  @Override
+  public boolean continuesWhileClosing() {
+    return Stream.concat(outerHandles(), owner.handles.values().stream()).anyMatch(HandleImpl::isHeld);
   }
 
   static boolean endedByMove(Throwable e) {
@@ -193,7 +217,7 @@ public final class AcquireCall implements PendingCall<Hold> {
   private void fail(Throwable e) {
     boolean waiting = moved && e instanceof UnavailableException && remainingWait().compareTo(MIN_WAIT) > 0;
     // Work under a lock must fail with that lock instead of continuing in a new session.
-    if (!endedByMove(e) && !waiting || enclosing != null && enclosing.isScopeOpen()) {
+    if (!endedByMove(e) && !waiting || outerHandles().anyMatch(handle -> !handle.isReleased())) {
       outcome.completeExceptionally(e);
       return;
     }

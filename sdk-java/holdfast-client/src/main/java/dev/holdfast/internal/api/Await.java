@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
@@ -27,7 +28,7 @@ public final class Await {
   static <T> T outcome(PendingCall<T> call, String label, Duration timeout,
       Supplier<Throwable> lastError) {
     try {
-      return get(call.outcome(), timeout);
+      return get(call.outcome(), timeout, true);
     } catch (InterruptedException e) {
       call.abort(Reason.CANCELLED.exception(
           new Details().message(label + ": the thread was interrupted").cause(e)));
@@ -39,6 +40,20 @@ public final class Await {
     } catch (TimeoutException e) {
       call.abort(timeoutError(label, lastError));
       return outcomeAfterAbort(call.outcome());
+    } catch (RuntimeException | Error e) {
+      return abortAfter(e, call, label);
+    }
+  }
+
+  /** Aborts a call whose wait threw, as a ForkJoinPool does when it has no spare thread left (HF-11.9). */
+  private static <T> T abortAfter(Throwable thrown, PendingCall<T> call, String label) {
+    if (!call.outcome().isDone()) {
+      call.abort(Reason.CANCELLED.exception(new Details().message(label).cause(thrown)));
+    }
+    try {
+      return outcomeAfterAbort(call.outcome());
+    } catch (HoldfastException aborted) {
+      throw thrown instanceof HoldfastException known ? known : withCallerStack(thrown);
     }
   }
 
@@ -52,12 +67,14 @@ public final class Await {
         Duration remaining = timeout == null ? null
             : timeout.minusNanos(System.nanoTime() - startedAt);
         try {
-          return get(call.outcome(), remaining);
+          return get(call.outcome(), remaining, true);
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
           call.abort(timeoutError(label, lastError));
           return outcomeAfterAbort(call.outcome());
+        } catch (RuntimeException | Error e) {
+          return abortAfter(e, call, label);
         }
       }
     } finally {
@@ -71,10 +88,19 @@ public final class Await {
     return CallErrors.timeout(label + ": timed out", lastError.get());
   }
 
-  private static <T> T get(CompletableFuture<T> f, Duration timeout)
+  /** Waits for a future. Only a wait that can be cancelled may fail because its ForkJoinPool is at its limit. */
+  private static <T> T get(CompletableFuture<T> f, Duration timeout, boolean cancellable)
       throws InterruptedException, TimeoutException {
     if (!f.isDone()) {
-      ForkJoinPool.managedBlock(new FutureBlocker(f, timeout));
+      FutureBlocker blocker = new FutureBlocker(f, timeout);
+      try {
+        ForkJoinPool.managedBlock(blocker);
+      } catch (RejectedExecutionException e) {
+        if (cancellable) {
+          throw e;
+        }
+        blocker.block();
+      }
     }
     if (!f.isDone()) {
       throw new TimeoutException();
@@ -129,7 +155,7 @@ public final class Await {
     try {
       while (true) {
         try {
-          return get(f, null);
+          return get(f, null, false);
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
@@ -158,7 +184,7 @@ public final class Await {
           limit = Math.min(limit, Config.RELEASE_GRACE);
         }
         try {
-          get(f, Duration.ofNanos(limit - (System.nanoTime() - startedAt)));
+          get(f, Duration.ofNanos(limit - (System.nanoTime() - startedAt)), false);
           return;
         } catch (InterruptedException e) {
           interrupted = true;

@@ -27,13 +27,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 
 /**
  * State shared by a client's API objects: the current session, the router, threads and pending calls.
@@ -43,6 +44,9 @@ import java.util.function.Consumer;
  */
 public final class ClientCore {
   private static final SecureRandom RANDOM = new SecureRandom();
+  /** How long shutdown waits for releases and cancellations when it cannot close the session. */
+  private static final long FLUSH_TIMEOUT = TimeUnit.SECONDS.toNanos(2);
+  private static final int MAX_NAMES_IN_WARNING = 16;
 
   final Config config;
   final ThreadTimers timers = new ThreadTimers();
@@ -52,12 +56,15 @@ public final class ClientCore {
   private final Executor executor;
   private final ExecutorService defaultExecutor; // null if the user supplied an executor
   final ReentrantLock lock = new ReentrantLock();
-  private final PerThread<ThreadScope> threads = new PerThread<>();
+  private final PerThread<ThreadState> threads = new PerThread<>();
   /** Calls to abort when the client closes. */
   private final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet();
   private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
   public volatile SessionFuture current;
-  private volatile boolean closed; // set under the lock
+  final OpenHandles openHandles = new OpenHandles();
+  private ExitHook exitHook; // null until the first session is opened; guarded by the lock
+  private final AtomicBoolean closing = new AtomicBoolean();
+  private volatile boolean closed; // set under the lock, once closing has stopped waiting for handles
   private final CompletableFuture<Void> closeDone = new CompletableFuture<>(); // completed by the first close
 
   public ClientCore(Config config) {
@@ -114,7 +121,7 @@ public final class ClientCore {
   void execute(Runnable task) {
     try {
       executor.execute(task);
-    } catch (RejectedExecutionException e) {
+    } catch (RuntimeException e) {
       if (defaultExecutor == null) {
         Log.async(System.Logger.Level.WARNING, "executor rejected a callback; running it on a new thread", e);
       }
@@ -140,7 +147,11 @@ public final class ClientCore {
     lock.lock();
     try {
       if (closed) {
-        throw Reason.CLOSED.exception("the client is closed");
+        throw closedError();
+      }
+      if (exitHook == null) {
+        exitHook = new ExitHook(this);
+        exitHook.register();
       }
       if (current == null || current.hasEnded()) {
         current = new SessionFuture();
@@ -167,7 +178,7 @@ public final class ClientCore {
         lock.unlock();
       }
       if (closed) { // close may have run before the call was published
-        call.abort(Reason.CLOSED.exception("the client is closed"));
+        call.abort(closedError());
       } else if (!wanted) {
         call.abort(Reason.CANCELLED.exception("open session"));
       }
@@ -190,7 +201,7 @@ public final class ClientCore {
       }
       Session session = new Session(new Session.Setup(response.source(), timers, config.clock,
           config.namespace, config.ttl.toNanos(), config.safetyMargin.toNanos(), this::execute,
-          telemetry::lost), response);
+          reason -> Telemetry.report(() -> telemetry.lost(reason))), response);
       boolean wanted;
       lock.lock();
       try {
@@ -205,7 +216,7 @@ public final class ClientCore {
         future.complete(session);
       } else {
         session.close(callTimeout());
-        future.fail(Reason.CLOSED.exception("the client is closed"));
+        future.fail(closedError());
       }
     });
     return call;
@@ -272,13 +283,8 @@ public final class ClientCore {
 
   // Owners.
 
-  /** Returns the calling thread's owner. */
-  OwnerImpl threadOwner() {
-    return threadScope().owner(List.of());
-  }
-
-  ThreadScope threadScope() {
-    return threads.get(() -> new ThreadScope(this));
+  ThreadState threadState() {
+    return threads.get(() -> new ThreadState(this));
   }
 
   OwnerImpl owner(dev.holdfast.Owner supplied) {
@@ -310,7 +316,7 @@ public final class ClientCore {
     lock.lock();
     try {
       if (closed) {
-        throw Reason.CLOSED.exception("the client is closed");
+        throw closedError();
       }
     } finally {
       lock.unlock();
@@ -322,8 +328,27 @@ public final class ClientCore {
   <T, W extends PendingCall<T>> W track(W call) {
     pendingCalls.add(call);
     call.outcome().whenComplete((v, e) -> pendingCalls.remove(call));
-    if (closed) { // close may have run before the call was registered
-      call.abort(Reason.CLOSED.exception("the client is closed"));
+    if (refuses(call)) { // close may have run before the call was registered
+      call.abort(closedError());
+    }
+    return call;
+  }
+
+  /** Reports whether a call must fail because the client is closing or closed. */
+  boolean refuses(PendingCall<?> call) {
+    return closed || closing.get() && !call.continuesWhileClosing();
+  }
+
+  static HoldfastException closedError() {
+    return Reason.CLOSED.exception("the client is closed");
+  }
+
+  /** Aborts an asynchronous call after a timeout (null for none). */
+  <W extends PendingCall<?>> W withTimeout(W call, String label, Duration timeout) {
+    if (timeout != null && !call.outcome().isDone()) {
+      Cancellable timeoutTimer = timers.schedule(Await.saturatedNanos(timeout), () -> call.abort(
+          CallErrors.timeout(label + ": timed out", router.lastError())));
+      call.outcome().whenComplete((v, e) -> timeoutTimer.cancel());
     }
     return call;
   }
@@ -345,7 +370,7 @@ public final class ClientCore {
     return toFuture(new CompletableFuture<>(), call, label, discard);
   }
 
-  /** Like {@link #expose(Waiting, String, Consumer)}, with a future supplied by the caller. */
+  /** Like {@link #toFuture(PendingCall, String, Consumer)}, with a future supplied by the caller. */
   <T> CompletableFuture<T> toFuture(CompletableFuture<T> out, PendingCall<T> call, String label, Consumer<T> discard) {
     call.outcome().whenComplete((value, e) -> execute(() -> {
       if (e != null) {
@@ -364,32 +389,74 @@ public final class ClientCore {
 
   // Shutdown.
 
-  /** Closes the session, aborts pending calls, and stops threads and connections. Later callers wait for the first. */
-  void close() {
-    boolean alreadyClosed;
+  /**
+   * Waits up to {@code nanos} for the handles of other threads, and then shuts down (HF-11.9). Locks that remain are
+   * left to expire, unless {@code release} is set. Later callers wait for the first.
+   */
+  void close(long nanos, boolean release) {
+    if (closing.getAndSet(true)) {
+      Await.uninterruptibly(closeDone, Long.MAX_VALUE, this::closeTimeoutError); // the first close is bounded
+      return;
+    }
+    try {
+      if (!release) {
+        List.copyOf(pendingCalls).stream().filter(this::refuses).forEach(call -> call.abort(closedError()));
+        openHandles.awaitNone(handle -> handle.thread != Thread.currentThread(), nanos);
+      }
+      List<HandleImpl> held = openHandles.seal();
+      if (!release && !held.isEmpty()) {
+        letExpire(held);
+      }
+      shutDown();
+    } finally {
+      closeDone.complete(null);
+    }
+  }
+
+  /** Stops renewing the session without closing it, because work may still be running under these handles. */
+  private void letExpire(List<HandleImpl> held) {
+    List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
+    flush();
+    held.forEach(handle -> handle.hold.session.letExpire());
+    String names = held.stream().map(handle -> handle.hold.name).distinct().limit(MAX_NAMES_IN_WARNING)
+        .collect(Collectors.joining(", "));
+    String message = "the client was closed with " + held.size() + " open handles, whose locks will expire with the "
+        + "session: " + names + " (hint: close the handles first, or use closeNow to release the locks at once)";
+    Telemetry.report(() -> Log.LOGGER.log(System.Logger.Level.WARNING, message)); // the JVM may be about to exit
+  }
+
+  /** Waits briefly for the releases and cancellations in flight. If they fail, their locks expire with the session. */
+  void flush() {
+    Session session = liveSession();
+    if (session != null) {
+      Await.uninterruptibly(session.batcher.flushed().completeOnTimeout(null, FLUSH_TIMEOUT, TimeUnit.NANOSECONDS),
+          Long.MAX_VALUE, this::closeTimeoutError);
+    }
+  }
+
+  /** Closes the sessions that have not ended, aborts pending calls, and stops threads and connections. */
+  private void shutDown() {
     SessionFuture last;
     List<Session> all;
     lock.lock();
     try {
-      alreadyClosed = closed;
       closed = true;
       last = current;
       all = List.copyOf(sessions);
+      if (exitHook != null) {
+        exitHook.unregister();
+      }
     } finally {
       lock.unlock();
     }
     long timeout = Math.max(callTimeout(), Config.RELEASE_GRACE);
-    if (alreadyClosed) {
-      Await.uninterruptibly(closeDone, timeout, this::closeTimeoutError);
-      return;
-    }
     router.stop(); // the cancellations below must not trigger probes
     CompletableFuture<?>[] closes =
         all.stream().map(s -> s.close(timeout)).toArray(CompletableFuture<?>[]::new);
-    List.copyOf(pendingCalls).forEach(env -> env.abort(Reason.CLOSED.exception("the client is closed")));
+    List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
     clusterCheck.close();
     if (last != null && last.call != null) {
-      last.call.abort(Reason.CLOSED.exception("the client is closed"));
+      last.call.abort(closedError());
     }
     try {
       Await.uninterruptibly(CompletableFuture.allOf(closes), timeout, this::closeTimeoutError);
@@ -399,7 +466,6 @@ public final class ClientCore {
       if (defaultExecutor != null) {
         defaultExecutor.shutdown();
       }
-      closeDone.complete(null);
     }
   }
 

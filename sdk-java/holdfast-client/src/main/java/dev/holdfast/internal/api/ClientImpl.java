@@ -21,6 +21,7 @@ import dev.holdfast.info.SessionInfo;
 import dev.holdfast.info.Stats;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.session.Session;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
@@ -56,7 +57,12 @@ public final class ClientImpl implements HoldfastClient {
 
   @Override
   public HoldfastLock lock(String name) {
-    return new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), AcquireOptions.defaults());
+    return new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), false, AcquireOptions.defaults());
+  }
+
+  @Override
+  public HoldfastLock reentrantLock(String name) {
+    return new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), true, AcquireOptions.defaults());
   }
 
   @Override
@@ -67,7 +73,7 @@ public final class ClientImpl implements HoldfastClient {
           new Details().message(field + ": must be at least 1").field(field, "at least 1"));
     }
     Claim claim = new Claim(name, Mode.INTENTION_EXCLUSIVE, permits, take);
-    return new LockImpl(core, List.of(claim), AcquireOptions.defaults());
+    return new LockImpl(core, List.of(claim), false, AcquireOptions.defaults());
   }
 
   @Override
@@ -81,7 +87,8 @@ public final class ClientImpl implements HoldfastClient {
   public HoldfastLock lockAll(HoldfastLock... locks) {
     AcquireOptions options = locks.length == 0 ? AcquireOptions.defaults() : locks[0].options();
     List<Claim> claims = Arrays.stream(locks).flatMap(l -> l.claims().stream()).toList();
-    return new LockImpl(core, claims, options);
+    boolean reentrant = Arrays.stream(locks).allMatch(l -> l instanceof LockImpl impl && impl.reentrant());
+    return new LockImpl(core, claims, reentrant, options);
   }
 
   @Override
@@ -222,6 +229,16 @@ public final class ClientImpl implements HoldfastClient {
 
   @Override
   public void close() {
-    core.close();
+    close(core.config.closeTimeout);
+  }
+
+  @Override
+  public void close(Duration timeout) {
+    core.close(Await.saturatedNanos(timeout), false);
+  }
+
+  @Override
+  public void closeNow() {
+    core.close(0, true);
   }
 }

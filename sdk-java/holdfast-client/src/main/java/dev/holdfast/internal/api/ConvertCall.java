@@ -47,7 +47,7 @@ final class ConvertCall implements PendingCall<Void> {
     ConvertCall conversion = new ConvertCall(core, handle, name, mode, options);
     try {
       options.parent().map(core::parent).ifPresent(parent ->
-          conversion.parents = OwnerImpl.childOf(parent).parents(handle.hold.session, handle.claims()));
+          conversion.parents = Nesting.under(parent).grants(handle.hold.session, handle.claims()).parents());
       conversion.queue();
     } catch (InvalidArgumentException e) {
       conversion.outcome.completeExceptionally(e);

@@ -5,7 +5,7 @@ import dev.holdfast.Declaration;
 import java.util.List;
 import java.util.concurrent.Callable;
 
-/** Implements {@link Declaration} by setting {@link ThreadScope#declaration} for the duration of a task. */
+/** Implements {@link Declaration} by setting {@link ThreadState#declaration} for the duration of a task. */
 record DeclarationImpl(ClientCore core, String id, List<Claim> claims) implements Declaration {
   @Override
   public void run(Runnable work) {
@@ -13,7 +13,7 @@ record DeclarationImpl(ClientCore core, String id, List<Claim> claims) implement
     try {
       work.run();
     } finally {
-      core.threadScope().declaration = outer;
+      core.threadState().declaration = outer;
     }
   }
 
@@ -23,13 +23,13 @@ record DeclarationImpl(ClientCore core, String id, List<Claim> claims) implement
     try {
       return work.call();
     } finally {
-      core.threadScope().declaration = outer;
+      core.threadState().declaration = outer;
     }
   }
 
   /** Makes this the thread's declaration unless it has one. Returns the previous one, or null. */
   private Declaration enter() {
-    ThreadScope thread = core.threadScope();
+    ThreadState thread = core.threadState();
     Declaration outer = thread.declaration;
     thread.declaration = outer == null ? this : outer;
     return outer;

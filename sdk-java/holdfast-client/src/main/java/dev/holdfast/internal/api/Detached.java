@@ -63,7 +63,7 @@ final class Detached {
     validate(claims, o);
     DetachedAcquire acquiring = core.track(new DetachedAcquire(claims, o));
     core.clusterCheck.guard(acquiring.outcome, acquiring::submit);
-    return core.await(acquiring, acquiring.label, AcquireCall.clientTimeout(core, o));
+    return core.await(acquiring, acquiring.label, AcquireCall.clientTimeout(core, o.waitLimit()));
   }
 
   CompletableFuture<DetachedGrant> acquireAsync(List<Claim> claims, AcquireOptions o) {
@@ -74,7 +74,7 @@ final class Detached {
     }
     DetachedAcquire acquiring = core.track(new DetachedAcquire(claims, o));
     core.clusterCheck.guard(acquiring.outcome, acquiring::submit);
-    Duration timeout = AcquireCall.clientTimeout(core, o);
+    Duration timeout = AcquireCall.clientTimeout(core, o.waitLimit());
     if (timeout != null) {
       Cancellable timeoutTimer = core.timers.schedule(Await.saturatedNanos(timeout), () -> acquiring.abort(
           Reason.UNAVAILABLE.exception(acquiring.label + ": timed out")));
@@ -107,6 +107,9 @@ final class Detached {
 
     /** Submits one logical request. Its retries share a nonce. */
     void submit() {
+      if (outcome.isDone()) {
+        return;
+      }
       Duration wait = AcquireCall.serverWait(options);
       if (attempts > 0 && options.waitLimit().isPresent()) {
         wait = wait.minusNanos(core.config.clock.now() - startedAt);
@@ -179,6 +182,11 @@ final class Detached {
       if (outcome.completeExceptionally(call == null ? error : call.stop(error))) {
         currentStep.cancel();
       }
+    }
+
+    @Override
+    public boolean continuesWhileClosing() {
+      return false;
     }
   }
 

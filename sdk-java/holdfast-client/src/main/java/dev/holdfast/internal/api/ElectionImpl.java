@@ -30,13 +30,12 @@ final class ElectionImpl implements Election {
   ElectionImpl(ClientImpl client, ClientCore core, String name, AcquireOptions options) {
     this.client = client;
     this.name = name;
-    lock = new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), options);
+    lock = new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), false, options);
   }
 
-  /** A campaign never re-enters. It belongs to a run only if the options name that run's owner. */
+  /** Each campaign is a separate candidate, and any thread may resign. */
   private AcquireOptions campaignOptions(String value) {
-    AcquireOptions o = lock.options().metadata(value).reentrant(false);
-    return o.owner().isPresent() ? o : o.owner(client.newOwner());
+    return lock.options().metadata(value).transferable();
   }
 
   @Override

@@ -31,27 +31,40 @@ final class HandleImpl implements Handle {
   final Hold hold;
   /** Orders an owner's handles: earlier ones enclose later ones. */
   final long sequence = NEXT_SEQUENCE.getAndIncrement();
+  final Nesting nesting;
+  /** The thread that owns the handle, or null if any thread may release it. */
+  final Thread thread;
   private final ClientCore core;
   private final OwnerImpl owner;
   private final long acquiredAt = System.nanoTime();
-  final Telemetry.HoldSpan span;
+  volatile Telemetry.HoldSpan span = Telemetry.HoldSpan.NONE;
   private final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
   private volatile boolean released; // written under the session's lock
 
-  HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Telemetry.AcquireSpan acquire) {
+  HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Nesting nesting, Thread thread) {
     this.core = core;
     this.hold = hold;
     this.owner = owner;
+    this.nesting = nesting;
+    this.thread = thread;
     listeners = hold.addListeners();
-    span = acquire.startHold(hold, listeners.loss);
     owner.handles.put(sequence, this);
     listeners.loss.thenRun(() -> owner.handles.remove(sequence));
   }
 
-  /** Reports whether this handle or one of its parents has not been released. It takes no lock. */
-  boolean isScopeOpen() {
-    return !released || owner.parent != null && owner.parent.isScopeOpen();
+  void startSpan(Telemetry.AcquireSpan acquire) {
+    span = acquire.startHold(hold, listeners.loss);
+  }
+
+  /** Reports whether the handle was released. It takes no lock. */
+  boolean isReleased() {
+    return released;
+  }
+
+  @Override
+  public String toString() {
+    return "Handle[" + hold.name + ", token " + hold.token + ", grant " + ref() + "]";
   }
 
   @Override
@@ -197,11 +210,26 @@ final class HandleImpl implements Handle {
 
   @Override
   public void release() {
+    checkThread();
+    releaseOnAnyThread();
+  }
+
+  /** The owning thread may have re-entered the lock, so no other thread can know that its work is done (HF-11.5). */
+  private void checkThread() {
+    if (thread != null && thread != Thread.currentThread() && isHeld()) {
+      throw new IllegalMonitorStateException(hold.name + " belongs to the thread \"" + thread.getName()
+          + "\" and is still held; to release a lock on another thread, acquire it with "
+          + "AcquireOptions.transferable() or acquireAsync");
+    }
+  }
+
+  void releaseOnAnyThread() {
     Await.uninterruptibly(startRelease(false), releaseTimeout(), this::releaseTimeoutError);
   }
 
   @Override
   public CompletableFuture<Void> releaseAsync() {
+    checkThread();
     CompletableFuture<Void> out = new CompletableFuture<>();
     CompletableFuture<Void> done = startRelease(false);
     Cancellable timeoutTimer = done.isDone() ? Cancellable.NOOP
@@ -228,7 +256,7 @@ final class HandleImpl implements Handle {
   }
 
   /** Drops this handle's reference to the hold, and sends a release if one is due. */
-  private CompletableFuture<Void> startRelease(boolean discarded) {
+  CompletableFuture<Void> startRelease(boolean discarded) {
     CompletableFuture<Void> done = new CompletableFuture<>();
     Session session = hold.session;
     Op op = null;
@@ -250,11 +278,12 @@ final class HandleImpl implements Handle {
         } else {
           op = null; // no release is due, or the grant ended with the session
         }
-        session.afterUnlock(() -> span.onRelease().accept(System.nanoTime() - acquiredAt));
+        session.afterUnlock(() -> Telemetry.report(() -> span.onRelease().accept(System.nanoTime() - acquiredAt)));
       }
     } finally {
       session.unlock();
     }
+    core.openHandles.remove(this);
     if (run != null) {
       run.remove(this);
     }
@@ -304,21 +333,11 @@ final class HandleImpl implements Handle {
   public CompletableFuture<Void> renewAsync(AcquireOptions options) {
     PendingCall<Void> renewal;
     try {
-      renewal = withTimeout(RenewCall.start(this, options), "renew " + hold.name, core.config.callTimeout);
+      renewal = core.withTimeout(RenewCall.start(this, options), "renew " + hold.name, core.config.callTimeout);
     } catch (HoldfastException lost) {
       return CompletableFuture.failedFuture(lost);
     }
     return core.toFuture(renewal, "renew " + hold.name, v -> { });
-  }
-
-  /** Aborts an asynchronous call after a timeout (null for none). */
-  private <W extends PendingCall<?>> W withTimeout(W call, String label, Duration timeout) {
-    if (timeout != null && !call.outcome().isDone()) {
-      Cancellable timeoutTimer = core.timers.schedule(Await.saturatedNanos(timeout), () -> call.abort(
-          CallErrors.timeout(label + ": timed out", core.router.lastError())));
-      call.outcome().whenComplete((v, e) -> timeoutTimer.cancel());
-    }
-    return call;
   }
 
   @Override
@@ -407,7 +426,7 @@ final class HandleImpl implements Handle {
   private void change(String name, Mode mode, AcquireOptions options) {
     check();
     core.await(ConvertCall.start(core, this, name, mode, options), "convert " + name,
-        AcquireCall.clientTimeout(core, options));
+        AcquireCall.clientTimeout(core, options.waitLimit()));
   }
 
   @Override
@@ -427,8 +446,8 @@ final class HandleImpl implements Handle {
     } catch (HoldfastException lost) {
       return CompletableFuture.failedFuture(lost);
     }
-    ConvertCall conversion = withTimeout(ConvertCall.start(core, this, name, mode, options),
-        "convert " + name, AcquireCall.clientTimeout(core, options));
+    ConvertCall conversion = core.withTimeout(ConvertCall.start(core, this, name, mode, options),
+        "convert " + name, AcquireCall.clientTimeout(core, options.waitLimit()));
     CompletableFuture<Void> out = core.toFuture(conversion.newFuture(), conversion, "convert " + name,
         done -> conversion.undo());
     out.whenComplete((done, e) -> {

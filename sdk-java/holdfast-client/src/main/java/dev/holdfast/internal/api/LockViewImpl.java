@@ -18,7 +18,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReadWriteLock;
 
-/** Implements {@link LockView} with a stack of handles per thread, stored in {@link ThreadScope}. */
+/** Implements {@link LockView} with a stack of handles per thread, stored in {@link ThreadState}. */
 final class LockViewImpl implements LockView {
   private final ClientCore core;
   private final LockImpl lock;
@@ -40,15 +40,15 @@ final class LockViewImpl implements LockView {
 
   /** Returns the thread's latest entry from this view or, failing that, from another view of the same lock. */
   private Optional<Locked> last() {
-    return Optional.ofNullable(core.threadScope().locked.get(lock.claims()))
+    return Optional.ofNullable(core.threadState().locked.get(lock.claims()))
         .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
   }
 
-  /** Returns the thread's owner, or the child scope that its views have already opened under the same parent. */
+  /** Returns the thread's owner, or the child that its views have already opened under the same parent. */
   private OwnerImpl owner() {
-    return lock.options().parent().flatMap(parent -> core.threadScope().locked.values().stream().flatMap(Deque::stream)
+    return lock.options().parent().flatMap(parent -> core.threadState().locked.values().stream().flatMap(Deque::stream)
         .map(locked -> locked.handle.owner()).filter(owner -> owner.parent == parent).findAny())
-        .orElseGet(core::threadOwner);
+        .orElseGet(() -> core.threadState().owner);
   }
 
   private void acquire(AcquireOptions options, boolean interruptible) {
@@ -56,8 +56,8 @@ final class LockViewImpl implements LockView {
         .orElse(null) instanceof LostException lost) {
       throw Await.withCallerStack(lost); // the caller expects re-entry, and a new grant would hide the loss (HF-11.3)
     }
-    Locked locked = new Locked(this, lock.acquire(options, owner(), interruptible));
-    core.threadScope().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
+    Locked locked = new Locked(this, new Acquisition(lock, options, owner()).await(interruptible));
+    core.threadState().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
   }
 
   @Override
@@ -116,7 +116,7 @@ final class LockViewImpl implements LockView {
   public void unlock() {
     Locked last = last().orElseThrow(
         () -> new IllegalMonitorStateException(Labels.of(lock.claims()) + " is not held by this thread"));
-    core.threadScope().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
+    core.threadState().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
       stack.remove(last);
       return stack.isEmpty() ? null : stack;
     });

@@ -62,7 +62,7 @@ final class Runner {
   }
 
   <T> T run(Callable<T> work) throws Exception {
-    OwnerImpl owner = core.threadOwner();
+    OwnerImpl owner = core.threadState().owner;
     for (int failures = 1;; failures++) {
       RunScope run = new RunScope();
       boolean outermost = start(owner, run);
@@ -98,7 +98,7 @@ final class Runner {
       HoldfastException releaseError = null;
       for (int i = handles.size() - 1; i >= 0; i--) {
         try {
-          handles.get(i).release();
+          handles.get(i).releaseOnAnyThread();
         } catch (HoldfastException e) {
           releaseError = e;
         }
@@ -124,6 +124,11 @@ final class Runner {
     @Override
     public void abort(HoldfastException error) {
       outcome.completeExceptionally(error);
+    }
+
+    @Override
+    public boolean continuesWhileClosing() {
+      return false;
     }
   }
 

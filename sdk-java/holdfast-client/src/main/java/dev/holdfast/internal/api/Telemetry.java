@@ -4,6 +4,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import java.util.List;
@@ -49,6 +50,15 @@ interface Telemetry {
   AcquireSpan startAcquire(List<Claim> claims);
 
   void lost(LostReason reason);
+
+  /** Runs a hook on a path that must continue if it throws, such as a release or a loss. */
+  static void report(Runnable hook) {
+    try {
+      hook.run();
+    } catch (RuntimeException e) {
+      Log.async(System.Logger.Level.WARNING, "telemetry failed", e);
+    }
+  }
 
   /** Returns the OpenTelemetry hooks, or {@link #NONE} if that library is absent. */
   static Telemetry of(Config config) {

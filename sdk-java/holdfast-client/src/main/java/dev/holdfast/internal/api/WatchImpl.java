@@ -208,4 +208,9 @@ final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
   public void abort(HoldfastException error) {
     finish(error);
   }
+
+  @Override
+  public boolean continuesWhileClosing() {
+    return false;
+  }
 }

@@ -33,6 +33,7 @@ public final class Config {
   public Duration ttl = Duration.ofSeconds(30);
   public String metadata = ProcessMetadata.describe();
   public Duration callTimeout = DEFAULT_CALL_TIMEOUT;
+  public Duration closeTimeout = Duration.ofSeconds(10);
   public Duration safetyMargin = Duration.ZERO;
   public boolean followLeader = true;
   public List<TrustManager> trust = List.of();
@@ -69,6 +70,7 @@ public final class Config {
     c.metadata = metadata;
     c.callTimeout =
         callTimeout.isZero() ? DEFAULT_CALL_TIMEOUT : Collections.min(List.of(callTimeout, MAX_CALL_TIMEOUT));
+    c.closeTimeout = closeTimeout;
     c.safetyMargin = safetyMargin;
     c.followLeader = followLeader;
     c.trust = trust;

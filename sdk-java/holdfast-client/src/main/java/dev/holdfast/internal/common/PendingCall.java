@@ -17,4 +17,9 @@ public interface PendingCall<T> {
    * released.
    */
   void abort(HoldfastException error);
+
+  /** Reports whether the call may go on while a closing client waits for its handles (HF-11.9). */
+  default boolean continuesWhileClosing() {
+    return true;
+  }
 }

@@ -17,6 +17,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
 /**
@@ -336,6 +337,17 @@ public final class Batcher {
   /** Returns the operations without a final outcome, including unsent ones. */
   Stream<Op> pendingOps() {
     return Stream.concat(unfinished.values().stream(), newQueue.stream());
+  }
+
+  /** Returns a future that completes when the current releases and abandoned requests have an outcome. */
+  public CompletableFuture<Void> flushed() {
+    session.lock();
+    try {
+      return CompletableFuture.allOf(pendingOps().filter(op -> op.kind == Op.Kind.RELEASE || op.abandoned)
+          .map(op -> op.done).toArray(CompletableFuture<?>[]::new));
+    } finally {
+      session.unlock();
+    }
   }
 
   /** Completes an operation. The error is null on success. */

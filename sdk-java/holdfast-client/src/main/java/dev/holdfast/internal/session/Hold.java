@@ -56,8 +56,7 @@ public final class Hold {
   /** Held parents whose token it inherited. It is lost when one of them is (HF-11.5). Inverse of {@link #heirs}. */
   public final List<Hold> tokenSources = new ArrayList<>(0);
   private final List<Hold> heirs = new ArrayList<>(0);
-  /** See {@link ThreadScope#forkJoinDepth}. Used only by the thread that owns the hold. */
-  public int forkJoinDepth = Integer.MAX_VALUE;
+  boolean reportedAsBlocker; // a warning has named it (HF-11.5)
 
   /** One handle's listeners. */
   public static final class Listeners {
@@ -143,8 +142,10 @@ public final class Hold {
     return wanted.stream().anyMatch(want -> claims.stream().anyMatch(have -> Claims.overlap(have, want)));
   }
 
-  public boolean conflicts(List<Claim> wanted) {
-    return wanted.stream().anyMatch(want -> claims.stream().anyMatch(have -> Claims.conflict(have, want)));
+  /** Reports whether it can make another owner wait for the claims, by its mode or by the permits that it takes. */
+  boolean blocks(List<Claim> wanted) {
+    return wanted.stream().anyMatch(want -> claims.stream().anyMatch(have ->
+        Claims.conflict(have, want) || have.take() > 0 && want.take() > 0 && have.name().equals(want.name())));
   }
 
   /** Ties a new hold to a parent if it inherited that parent's token, now or when the request was made. */
@@ -255,6 +256,7 @@ public final class Hold {
   /** Removes the hold from all indexes and wakes queued conversions, which then fail. */
   private void unlink() {
     session.holds.remove(id);
+    session.holdsByName.remove(this);
     session.timedHolds.remove(this);
     ownerState.holds.remove(this);
     tokenSources.forEach(source -> source.heirs.remove(this));

@@ -11,7 +11,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * Indexes one owner's holds (the client's records of its grants) by lock name, so that re-entry stays fast with 100,000
+ * Indexes the holds of an owner or a session by lock name, so that lookups stay fast with 100,000
  * of them. Guarded by the session lock.
  */
 final class HoldIndex {

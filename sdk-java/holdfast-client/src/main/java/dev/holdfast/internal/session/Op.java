@@ -33,6 +33,11 @@ public final class Op {
   /** A parent of an acquire, with the token that it had when the request was made. */
   record Parent(Hold hold, long token) {}
 
+  /** The grants that an acquire enters (HF-5.4), and those that only enclose it (HF-5.5). */
+  public record Outer(List<Hold> parents, List<Hold> enclosing) {
+    public static final Outer NONE = new Outer(List.of(), List.of());
+  }
+
   final Kind kind;
   public final OwnerState ownerState;
   final String label; // for error messages
@@ -82,17 +87,17 @@ public final class Op {
   }
 
   public static Op acquire(OwnerState ownerState, List<Claim> claims, AcquireOptions o, Duration wait) {
-    return acquire(ownerState, claims, o, wait, List.of());
+    return acquire(ownerState, claims, o, wait, Outer.NONE);
   }
 
-  public static Op acquire(OwnerState ownerState, List<Claim> claims, AcquireOptions o, Duration wait,
-      List<Hold> parents) {
+  public static Op acquire(OwnerState ownerState, List<Claim> claims, AcquireOptions o, Duration wait, Outer outer) {
     Op op = new Op(Kind.ACQUIRE, ownerState, Labels.of(claims));
     op.claims = claims;
     op.options = o;
-    op.parents = parents.stream().map(parent -> new Parent(parent, parent.token)).toList();
+    op.parents = outer.parents.stream().map(parent -> new Parent(parent, parent.token)).toList();
     AcquireRequest.Builder request = request(claims, o, wait).setOwner(ownerState.key);
-    parents.forEach(parent -> request.addParentsBuilder().setGrantId(parent.id));
+    outer.parents.forEach(parent -> request.addParentsBuilder().setGrantId(parent.id));
+    outer.enclosing.forEach(hold -> request.addEnclosingBuilder().setGrantId(hold.id));
     op.acquireRequest = request.buildPartial();
     return op;
   }
@@ -213,7 +218,7 @@ public final class Op {
   /** Returns an upper bound on the encoded size in bytes. */
   int maxSize() {
     return trace.maxSize() + switch (kind) {
-      case ACQUIRE -> maxSize(claims, options) + PARENT_BYTES * parents.size();
+      case ACQUIRE -> maxSize(claims, options) + PARENT_BYTES * (parents.size() + acquireRequest.getEnclosingCount());
       case CONVERT -> BASE_BYTES + 3 * convertRequest.getName().length()
           + PARENT_BYTES * convertRequest.getParentsCount();
       default -> 96;

@@ -8,6 +8,8 @@ import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.Blocker;
 import dev.holdfast.info.CycleStep;
+import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.LockProto.AcquireResponse;
 import dev.holdfast.internal.gen.LockProto.CancelResponse;
@@ -31,6 +33,7 @@ import java.util.stream.Collectors;
 /** Applies batch results and session events to operations and holds. Guarded by the session lock. */
 public final class Outcomes {
   private static final EndReason NOT_ENDED = EndReason.END_REASON_UNSPECIFIED;
+  private static final long WARN_AFTER = 3_000_000_000L;
 
   private final Session session;
   /** The last loss or release request by grant ID, kept while a response in flight might still report the grant. */
@@ -166,6 +169,10 @@ public final class Outcomes {
   private void apply(Op op, Outcome outcome) {
     switch (outcome.kind) {
       case OUTCOME_QUEUED -> {
+        if (!op.waiting && op.kind == Op.Kind.ACQUIRE && !op.options.isTransferable()) {
+          Cancellable warning = session.timers.schedule(WARN_AFTER, () -> warnIfBlockedByOwnClient(op));
+          op.done.thenRun(warning::cancel);
+        }
         op.waiting = true;
         op.queuedAt = outcome.stamp.getIndex();
         recordBlockers(op, outcome);
@@ -182,6 +189,28 @@ public final class Outcomes {
         }
         session.batcher.finish(op, toError(op, outcome));
       }
+    }
+  }
+
+  /** Warns about a wait that may be a deadlock that the server cannot see, once for each blocker (HF-11.5). */
+  private void warnIfBlockedByOwnClient(Op op) {
+    session.lock();
+    try {
+      if (op.settled || op.abandoned) {
+        return;
+      }
+      for (Hold hold : session.holdsByName.overlapping(op.claims)) {
+        if (!hold.reportedAsBlocker && hold.ownerState != op.ownerState && hold.blocks(op.claims)
+            && op.parents.stream().noneMatch(parent -> parent.hold() == hold)) {
+          hold.reportedAsBlocker = true;
+          Log.async(System.Logger.Level.WARNING, op.label + " has waited for 3 s while this client holds " + hold.name
+              + " (grant " + hold.id + "-" + session.id + "); if the holder is waiting for this acquire, pass its "
+              + "handle to AcquireOptions.parent", null);
+          return;
+        }
+      }
+    } finally {
+      session.unlock();
     }
   }
 
@@ -258,6 +287,7 @@ public final class Outcomes {
     Hold hold = new Hold(op, outcome.grant, outcome.stamp.getIndex());
     hold.update(outcome.grant, outcome.stamp);
     session.holds.put(id, hold);
+    session.holdsByName.add(hold);
     op.ownerState.holds.add(hold);
     EventsResponse early = earlyEvents.getOrDefault(id, EventsResponse.getDefaultInstance());
     if (isLoss(early)) {

@@ -40,15 +40,6 @@ public final class OwnerState {
     }
   }
 
-  public List<Hold> overlapping(List<Claim> claims) {
-    session.lock();
-    try {
-      return holds.overlapping(claims);
-    } finally {
-      session.unlock();
-    }
-  }
-
   /**
    * Adds a reference to the oldest valid hold that covers the claims, or returns null. Holds that are being
    * converted are skipped, because only the server knows their mode.

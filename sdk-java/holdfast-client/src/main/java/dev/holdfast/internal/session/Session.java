@@ -71,6 +71,7 @@ public final class Session {
 
   public volatile HoldfastException ended; // null until the session ends
   final Map<Long, Hold> holds = new HashMap<>();
+  final HoldIndex holdsByName = new HoldIndex();
   /** Holds with a lease or maximum hold time, earliest deadline first. Remove a hold before changing its deadlines. */
   final SortedSet<Hold> timedHolds =
       new TreeSet<>(Comparator.comparingLong(Hold::deadlineMs).thenComparingLong(h -> h.id));
@@ -406,6 +407,18 @@ public final class Session {
     deadlineTimer.cancel();
     renewalTimer.cancel();
     afterUnlock(events::stop);
+  }
+
+  /** Stops renewing the session without telling the server, so that its locks are held until it expires. */
+  public void letExpire() {
+    lock();
+    try {
+      if (ended == null) {
+        end(Reason.CLOSED.exception("the client is closed"), LostReason.CLOSED, "the client was closed");
+      }
+    } finally {
+      unlock();
+    }
   }
 
   /** Closes the session, which releases all of its locks. */

@@ -71,7 +71,7 @@ class ClientCoreTest {
     }));
     core.timers.execute(resume::countDown);
     assertTrue(called.get(10, TimeUnit.SECONDS).isDaemon());
-    core.close();
+    core.close(0, true);
   }
 
   /** HF-11.9: any caller of close may exit the process as soon as it returns. */
@@ -81,9 +81,9 @@ class ClientCoreTest {
     config.endpoints.add("127.0.0.1:1");
     ClientCore core = new ClientCore(config);
     BlockingAbort blocker = core.track(new BlockingAbort());
-    new Thread(core::close).start();
+    new Thread(() -> core.close(0, true)).start();
     await(blocker.started);
-    Thread second = new Thread(core::close);
+    Thread second = new Thread(() -> core.close(0, true));
     second.start();
     second.join(200);
     boolean waits = second.isAlive();
@@ -102,7 +102,7 @@ class ClientCoreTest {
     core.timers.execute(() -> await(blocker.started));
     PendingCall<Session> session = core.session();
     core.timers.execute(blocker.done::countDown); // runs after the open task has observed the close
-    core.close();
+    core.close(0, true);
     assertEquals(ClosedException.class,
         assertThrows(ExecutionException.class, session.outcome()::get).getCause().getClass());
   }

@@ -54,7 +54,7 @@ class ConvertCallTest {
   private final Deque<Runnable> callbacks = new ArrayDeque<>(); // submitted to the executor but not yet run
   private final ClientCore core = env.core(callbacks::add);
   private final Hold hold = env.hold(grant(Mode.SHARED));
-  private final HandleImpl handle = new HandleImpl(core, hold, new OwnerImpl(core), AcquireSpan.NONE);
+  private final HandleImpl handle = new HandleImpl(core, hold, new OwnerImpl(core), Nesting.NONE, null);
   private final OwnerImpl another = new OwnerImpl(core); // skips local re-entry; the fake server ignores owners
   private final List<Mode> converted = new ArrayList<>();
   private final Map<Long, Integer> held = new HashMap<>(Map.of(1L, 1)); // server-side depth by grant ID
@@ -62,7 +62,7 @@ class ConvertCallTest {
 
   @AfterEach
   void close() {
-    core.close();
+    core.close(0, true);
   }
 
   private static Grant.Builder grant(Mode mode) {
@@ -222,7 +222,7 @@ class ConvertCallTest {
 
   /** Starts another acquire that the fake server attributes to the same owner. */
   private AcquireCall acquire() {
-    AcquireCall acquire = AcquireCall.start(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
+    AcquireCall acquire = AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
         AcquireSpan.NONE.trace());
     env.time.advance(10 * MS); // makes the first batch overdue, so that a second is sent
     return acquire;
@@ -274,7 +274,7 @@ class ConvertCallTest {
   @Test
   void acquireDuringUndoAndReleaseIsResubmitted() {
     startUndo();
-    AcquireCall.start(core, another, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
+    AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
         AcquireSpan.NONE.trace());
     handle.releaseAsync();
     env.time.advance(10 * MS);

@@ -49,7 +49,7 @@ class DetachedRetryTest {
 
   @AfterEach
   void stop() {
-    client.close();
+    client.closeNow();
     node.close();
   }
 

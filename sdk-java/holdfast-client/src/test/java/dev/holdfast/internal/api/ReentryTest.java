@@ -37,12 +37,12 @@ class ReentryTest {
 
   @AfterEach
   void close() {
-    core.close();
+    core.close(0, true);
   }
 
   private CompletableFuture<Handle> acquire(AcquireOptions opts, Mode mode, String... names) {
     List<Claim> claims = List.of(names).stream().map(name -> new Claim(name, mode)).toList();
-    CompletableFuture<Handle> acquiring = new LockImpl(core, claims, opts).acquireAsync(opts);
+    CompletableFuture<Handle> acquiring = new LockImpl(core, claims, false, opts).acquireAsync(opts);
     env.time.runDue();
     return acquiring;
   }

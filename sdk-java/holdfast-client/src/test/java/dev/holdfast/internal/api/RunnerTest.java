@@ -12,7 +12,6 @@ import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.internal.api.Telemetry.AcquireSpan;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.session.Fakes;
@@ -42,14 +41,14 @@ class RunnerTest {
 
   @AfterEach
   void close() {
-    core.close();
+    core.close(0, true);
   }
 
   @Test
   void handleAddedAfterEndIsReleased() {
     RunScope run = new RunScope();
     run.end();
-    HandleImpl handle = new HandleImpl(core, new SessionFixture().hold(), new OwnerImpl(core), AcquireSpan.NONE);
+    HandleImpl handle = new HandleImpl(core, new SessionFixture().hold(), new OwnerImpl(core), Nesting.NONE, null);
     run.add(handle);
     assertFalse(handle.isHeld());
   }
@@ -58,7 +57,7 @@ class RunnerTest {
   @Test
   void runIsNotRetriedWhileOuterLockIsHeld() throws Exception {
     SessionFixture env = new SessionFixture();
-    OwnerState ownerState = core.threadOwner().state(env.session);
+    OwnerState ownerState = core.threadState().owner.state(env.session);
     Op outside =
         Op.acquire(ownerState, List.of(new Claim("a", Mode.EXCLUSIVE)), AcquireOptions.defaults(), Duration.ZERO);
     env.session.batcher.submit(outside);
@@ -73,7 +72,7 @@ class RunnerTest {
     };
     assertThrows(DeadlockVictimException.class, () -> new Runner(core).run(victimTwice));
     assertEquals(1, attempts.get());
-    new HandleImpl(core, outside.hold, core.threadOwner(), AcquireSpan.NONE).releaseAsync();
+    new HandleImpl(core, outside.hold, core.threadState().owner, Nesting.NONE, null).releaseAsync();
     assertEquals(3, new Runner(core).run(victimTwice));
   }
 
@@ -84,7 +83,8 @@ class RunnerTest {
     Hold hold = new SessionFixture().hold();
     assertThrows(LostException.class, () -> new Runner(core).run(() -> {
       if (attempts.incrementAndGet() == 1) {
-        core.threadOwner().runs.getLast().add(new HandleImpl(core, hold, core.threadOwner(), AcquireSpan.NONE));
+        OwnerImpl owner = core.threadState().owner;
+        owner.runs.getLast().add(new HandleImpl(core, hold, owner, Nesting.NONE, null));
         hold.session.lock();
         hold.lose(LostReason.VICTIM, "injected");
         hold.session.unlock();
@@ -99,7 +99,7 @@ class RunnerTest {
   void closeFailsRunInBackoff() {
     CompletableFuture<Object> run = new Runner(core).runAsync(
         owner -> CompletableFuture.failedFuture(Reason.DEADLOCK_VICTIM.exception("injected")));
-    core.close();
+    core.close(0, true);
     assertEquals(ClosedException.class, assertThrows(ExecutionException.class,
         () -> run.get(20, TimeUnit.SECONDS)).getCause().getClass());
   }

@@ -49,9 +49,9 @@ class OptionsTest {
     AcquireOptions one = AcquireOptions.defaults().priority(3).waitLimit(Duration.ofSeconds(-1));
     AcquireOptions two = one.lease(Duration.ofSeconds(1)).maxHold(Duration.ofSeconds(2))
         .lockDelay(Duration.ofSeconds(3)).onDeadlock(DeadlockAction.RELEASE_OWNER)
-        .reentrant(false).metadata("m");
+        .transferable().metadata("m");
     assertEquals(Duration.ZERO, two.waitLimit().orElseThrow());
-    assertTrue(one.lease().isEmpty() && one.reentrant());
+    assertTrue(one.lease().isEmpty() && !one.isTransferable());
     assertEquals(3, two.priority());
     assertEquals(0, AcquireOptions.defaults().priority());
   }

@@ -38,7 +38,7 @@ final class JobLock extends AbstractSimpleLock {
 
   static AcquireOptions options(LockConfiguration configuration) {
     Duration atMost = max(configuration.getLockAtMostFor(), MIN_LEASE);
-    return AcquireOptions.defaults().reentrant(false).lease(atMost).minHold(atMost);
+    return AcquireOptions.defaults().transferable().lease(atMost).minHold(atMost);
   }
 
   @Override

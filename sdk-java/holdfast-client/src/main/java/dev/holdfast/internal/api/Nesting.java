@@ -1,0 +1,72 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.Claim;
+import dev.holdfast.internal.session.Hold;
+import dev.holdfast.internal.session.Op;
+import dev.holdfast.internal.session.Session;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * The handles under which an acquire is made, innermost first (HF-11.5). Immutable.
+ *
+ * @param parents the handles that it enters (HF-5.4)
+ * @param enclosing the handles that its caller keeps while it waits, but that it does not enter (HF-5.5)
+ */
+record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
+  static final Nesting NONE = new Nesting(List.of(), List.of());
+  private static final int MAX_GRANTS = 256; // in both lists together
+
+  /** Returns the nesting of a child. It enters the parent, and what the parent's owner had acquired before it. */
+  static Nesting under(HandleImpl parent) {
+    List<HandleImpl> entered = new ArrayList<>(List.of(parent));
+    entered.addAll(parent.owner().handles.headMap(parent.sequence, false).descendingMap().values());
+    entered.addAll(parent.nesting.parents);
+    return new Nesting(unreleased(entered.stream()), unreleased(parent.nesting.enclosing.stream()));
+  }
+
+  /** Adds the handles of an owner as enclosing. */
+  Nesting inside(OwnerImpl holder) {
+    return holder.handles.isEmpty() ? this : new Nesting(parents,
+        unreleased(Stream.concat(holder.handles.descendingMap().values().stream(), enclosing.stream())));
+  }
+
+  /** Enters the enclosing handles that overlap the request, and their parents. */
+  Nesting reenter(List<Claim> request) {
+    Stream<HandleImpl> entered = enclosing.stream().filter(handle -> handle.hold.overlaps(request))
+        .flatMap(handle -> Stream.concat(Stream.of(handle), handle.nesting.parents.stream()));
+    return new Nesting(unreleased(Stream.concat(parents.stream(), entered)), enclosing);
+  }
+
+  private static List<HandleImpl> unreleased(Stream<HandleImpl> handles) {
+    return handles.filter(handle -> !handle.isReleased()).distinct().toList();
+  }
+
+  Stream<HandleImpl> handles() {
+    return Stream.concat(parents.stream(), enclosing.stream());
+  }
+
+  /** Returns the held grants to list in a request. A grant that is both entered and enclosing is a parent. */
+  Op.Outer grants(Session session, List<Claim> request) {
+    if (parents.isEmpty() && enclosing.isEmpty()) {
+      return Op.Outer.NONE;
+    }
+    List<Hold> held = handles().filter(handle -> handle.hold.session == session && handle.isHeld())
+        .map(handle -> handle.hold).distinct().collect(Collectors.toCollection(ArrayList::new));
+    if (held.size() > MAX_GRANTS) {
+      held.sort(Comparator.comparing(hold -> !hold.overlaps(request))); // stable
+      // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
+      int overlapping = (int) held.stream().filter(hold -> hold.overlaps(request)).count();
+      held = held.subList(0, Math.max(MAX_GRANTS, overlapping));
+    }
+    Set<Hold> entered = parents.stream().filter(handle -> !handle.isReleased()).map(handle -> handle.hold)
+        .collect(Collectors.toSet());
+    Map<Boolean, List<Hold>> split = held.stream().collect(Collectors.partitioningBy(entered::contains));
+    return new Op.Outer(split.get(true), split.get(false));
+  }
+}

@@ -1,0 +1,76 @@
+package dev.holdfast.internal.api;
+
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Predicate;
+
+/** The handles of a client that are neither released nor known to be lost, for which shutdown waits. Thread-safe. */
+final class OpenHandles {
+  private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
+  private final Condition removed = lock.newCondition();
+  private final Set<HandleImpl> handles = new LinkedHashSet<>();
+  private boolean sealed;
+
+  /** Adds a new handle. Returns false if it is too late, in which case the application must not receive it. */
+  boolean add(HandleImpl handle) {
+    lock.lock();
+    try {
+      if (sealed) {
+        return false;
+      }
+      handles.add(handle);
+    } finally {
+      lock.unlock();
+    }
+    handle.lost().thenRun(() -> remove(handle));
+    return true;
+  }
+
+  void remove(HandleImpl handle) {
+    lock.lock();
+    try {
+      handles.remove(handle);
+      removed.signalAll();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  List<HandleImpl> list() {
+    lock.lock();
+    try {
+      return List.copyOf(handles);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Waits up to {@code nanos} until no handle matches. An interrupt ends the wait, and its status is preserved. */
+  void awaitNone(Predicate<HandleImpl> inUse, long nanos) {
+    lock.lock();
+    try {
+      long remaining = nanos;
+      while (remaining > 0 && handles.stream().anyMatch(inUse)) {
+        remaining = removed.awaitNanos(remaining);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Refuses further handles, and returns those that are still held. */
+  List<HandleImpl> seal() {
+    lock.lock();
+    try {
+      sealed = true;
+    } finally {
+      lock.unlock();
+    }
+    return list().stream().filter(HandleImpl::isHeld).toList();
+  }
+}
