@@ -25,7 +25,8 @@ java-e2e: build
 	$(MVN) test -Dgroups=e2e
 	sdk-java/check-package.sh
 
-# Test the ShedLock and Spring modules and their example. The patterns leave out the client's own tests.
+# Test the ShedLock and Spring modules on the oldest and latest framework versions, and their example.
+# The patterns leave out the client's own tests.
 .PHONY: integrations-java
 integrations-java: build
 	HOLDFAST_BIN=$(ROOT)/bin/holdfast $(MVN) -Pintegrations --fail-at-end test \

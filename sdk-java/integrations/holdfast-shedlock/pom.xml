@@ -19,6 +19,8 @@
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-core</artifactId>
       <version>${shedlock.version}</version>
+      <!-- It must have the version of the application's other ShedLock modules. -->
+      <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>

@@ -18,7 +18,7 @@
     <dependency>
       <groupId>org.springframework.integration</groupId>
       <artifactId>spring-integration-core</artifactId>
-      <version>${spring-integration.version}</version>
+      <version>${spring-integration.oldest}</version>
     </dependency>
   </dependencies>
 </project>

@@ -11,7 +11,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
 
 /**
- * A ShedLock provider that keeps its locks in Holdfast. Thread-safe.
+ * A provider for ShedLock 5.10 and later that keeps its locks in Holdfast. Thread-safe.
  *
  * <p>A lock stays taken until it is unlocked or {@code lockAtMostFor} has passed, even if its holder crashes or is
  * disconnected. {@code lockAtMostFor} is rounded up to 100 ms, and must not exceed 30 days.

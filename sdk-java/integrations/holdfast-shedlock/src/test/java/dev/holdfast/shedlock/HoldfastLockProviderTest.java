@@ -9,6 +9,8 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.testing.Server;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
@@ -84,6 +86,17 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
     Thread.currentThread().interrupt();
     lock.unlock();
     assertThat(Thread.interrupted()).isTrue();
+    assertThat(provider.lock(lockConfig("job"))).isPresent();
+  }
+
+  /** KeepAliveLockProvider extends a lock on its own thread, and asynchronous jobs unlock on another (HF-11.5). */
+  @Test
+  void lockDoesNotBelongToItsThread() {
+    SimpleLock lock = provider.lock(lockConfig("job")).orElseThrow();
+    assertThat(provider.lock(lockConfig("job"))).isEmpty();
+    Executor newThread = task -> new Thread(task).start();
+    CompletableFuture.supplyAsync(() -> lock.extend(HOUR, Duration.ZERO).orElseThrow(), newThread)
+        .thenAcceptAsync(SimpleLock::unlock, newThread).join();
     assertThat(provider.lock(lockConfig("job"))).isPresent();
   }
 

@@ -7,6 +7,7 @@ import dev.holdfast.spring.integration.HoldfastLockRegistry;
 import io.opentelemetry.api.OpenTelemetry;
 import net.javacrumbs.shedlock.core.LockProvider;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -19,7 +20,8 @@ import org.springframework.integration.support.locks.LockRegistry;
 
 /**
  * Configures a client and, if their modules are on the class path, a ShedLock provider and a lock registry. A bean that
- * the application defines takes precedence. The client connects on first use, and is closed with the context.
+ * the application defines takes precedence. The client connects on first use. It is closed with the context, after
+ * the executors and schedulers. Requires Spring Boot 3.2 or later.
  */
 @AutoConfiguration
 @ConditionalOnProperty(name = "holdfast.enabled", matchIfMissing = true)
@@ -34,6 +36,11 @@ public final class HoldfastAutoConfiguration {
     properties.applyTo(builder);
     customizers.orderedStream().forEach(customizer -> customizer.customize(builder));
     return builder.build();
+  }
+
+  @Bean
+  ShutdownOrder holdfastShutdownOrder(ConfigurableListableBeanFactory beans) {
+    return new ShutdownOrder(beans);
   }
 
   @Configuration(proxyBeanMethods = false)

@@ -7,16 +7,18 @@ import dev.holdfast.HoldfastClient;
 import dev.holdfast.errors.LostException;
 import java.time.Duration;
 import java.util.Objects;
-import org.springframework.integration.support.locks.DistributedLock;
+import java.util.concurrent.TimeoutException;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
+import org.springframework.integration.util.CheckedCallable;
+import org.springframework.integration.util.CheckedRunnable;
 
 /**
- * A Spring Integration lock registry that keeps its locks in Holdfast. Thread-safe.
+ * A lock registry for Spring Integration 6.2 and later that keeps its locks in Holdfast. Thread-safe.
  *
  * <p>The client renews a lock automatically unless it was acquired with a TTL. The registry caches nothing, so unused
  * keys need no cleanup.
  */
-public final class HoldfastLockRegistry implements RenewableLockRegistry<DistributedLock> {
+public final class HoldfastLockRegistry implements RenewableLockRegistry {
   /** The default prefix of the lock names. */
   public static final String DEFAULT_PREFIX = "lock-registry";
 
@@ -55,7 +57,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry<Distrib
     if (!(Objects.requireNonNull(lockKey, "lockKey") instanceof String key)) {
       throw new IllegalArgumentException("lockKey: expected a String, got " + lockKey.getClass().getName());
     }
-    return new RegistryLock(client.lock(prefix + "/" + Holdfast.escapeSegment(key)));
+    return DistributedLocks.adapt(new ThreadLock(client.lock(prefix + "/" + Holdfast.escapeSegment(key))));
   }
 
   /**
@@ -76,9 +78,35 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry<Distrib
    * @param lockKey the key
    * @param ttl 100 ms to 30 d
    */
-  @Override
   public void renewLock(Object lockKey, Duration ttl) {
     renew(lockKey, AcquireOptions.defaults().lease(ttl));
+  }
+
+  // In Spring Integration 7, the interface has a type parameter, so this class implements its raw type. Without these
+  // declarations, callers would see executeLocked return Object and throw Throwable.
+
+  @Override
+  public <E extends Throwable> void executeLocked(Object lockKey, CheckedRunnable<E> runnable)
+      throws E, InterruptedException {
+    RenewableLockRegistry.super.executeLocked(lockKey, runnable);
+  }
+
+  @Override
+  public <T, E extends Throwable> T executeLocked(Object lockKey, CheckedCallable<T, E> callable)
+      throws E, InterruptedException {
+    return RenewableLockRegistry.super.executeLocked(lockKey, callable);
+  }
+
+  @Override
+  public <E extends Throwable> void executeLocked(Object lockKey, Duration wait, CheckedRunnable<E> runnable)
+      throws E, InterruptedException, TimeoutException {
+    RenewableLockRegistry.super.executeLocked(lockKey, wait, runnable);
+  }
+
+  @Override
+  public <T, E extends Throwable> T executeLocked(Object lockKey, Duration wait, CheckedCallable<T, E> callable)
+      throws E, InterruptedException, TimeoutException {
+    return RenewableLockRegistry.super.executeLocked(lockKey, wait, callable);
   }
 
   private void renew(Object lockKey, AcquireOptions options) {

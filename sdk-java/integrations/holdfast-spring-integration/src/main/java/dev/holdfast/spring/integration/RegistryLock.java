@@ -1,82 +1,36 @@
 package dev.holdfast.spring.integration;
 
-import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
-import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
-import dev.holdfast.errors.LostException;
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.Condition;
-import org.springframework.integration.support.locks.DistributedLock;
+import java.util.concurrent.locks.Lock;
 
 /**
- * A fair, reentrant lock from a {@link HoldfastLockRegistry}. Thread-safe.
+ * A fair, reentrant lock from a {@link HoldfastLockRegistry}, which belongs to the thread that takes it. Thread-safe.
  *
  * <p>It behaves like a {@link LockView}, except that {@link #unlock} reports a loss with a
- * {@link ConcurrentModificationException}. A TTL is a lease of 100 ms to 30 d (HF-2.5).
+ * {@link ConcurrentModificationException}. On Spring Integration 7 and later, it is also a {@code DistributedLock}.
  */
-public final class RegistryLock implements DistributedLock {
-  private final HoldfastLock lock;
-
-  RegistryLock(HoldfastLock lock) {
-    this.lock = lock;
-  }
-
+public interface RegistryLock extends Lock {
   /** {@return the calling thread's handle, which has the fencing token, or empty if it has not taken the lock} */
-  public Optional<Handle> handle() {
-    return lock.asLock().handle();
-  }
+  Optional<Handle> handle();
 
-  /** Throws if the calling thread has lost the lock: it expects re-entry, and a new grant would hide the loss. */
-  private LockView checkedView(AcquireOptions options) {
-    handle().ifPresent(Handle::check);
-    return lock.with(options).asLock();
-  }
+  /**
+   * Like {@link #lock()}, but the lock expires unless it is renewed (HF-2.5).
+   *
+   * @param ttl 100 ms to 30 d
+   */
+  void lock(Duration ttl);
 
-  @Override
-  public void lock() {
-    checkedView(lock.options()).lock();
-  }
-
-  @Override
-  public void lock(Duration ttl) {
-    checkedView(lock.options().lease(ttl)).lock();
-  }
-
-  @Override
-  public void lockInterruptibly() throws InterruptedException {
-    checkedView(lock.options()).lockInterruptibly();
-  }
-
-  @Override
-  public boolean tryLock() {
-    return checkedView(lock.options()).tryLock();
-  }
-
-  @Override
-  public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
-    return checkedView(lock.options()).tryLock(time, unit);
-  }
-
-  @Override
-  public boolean tryLock(Duration waitTime, Duration ttl) throws InterruptedException {
-    return checkedView(lock.options().lease(ttl)).tryLock(TimeUnit.NANOSECONDS.convert(waitTime), TimeUnit.NANOSECONDS);
-  }
-
-  @Override
-  public void unlock() {
-    try {
-      lock.asLock().unlock();
-    } catch (LostException e) {
-      throw new ConcurrentModificationException(e.getMessage(), e);
-    }
-  }
-
-  @Override
-  public Condition newCondition() {
-    return lock.asLock().newCondition();
-  }
+  /**
+   * Like {@link #lock(Duration)}, with a wait limit.
+   *
+   * @param waitTime how long to wait for the lock
+   * @param ttl 100 ms to 30 d
+   * @return whether the lock was acquired
+   * @throws InterruptedException if the thread is interrupted
+   */
+  boolean tryLock(Duration waitTime, Duration ttl) throws InterruptedException;
 }
