@@ -12,6 +12,7 @@ export const SERVER_REASONS = [
   "PERMITS_MISMATCH",
   "LOCK_ORDER_VIOLATED",
   "DECLARATION_VIOLATED",
+  "SELF_DEADLOCK",
   "COMPACTED",
   "SESSION_NOT_FOUND",
   "NOT_LEADER",
@@ -129,11 +130,26 @@ export class HoldfastError extends Error {
     this.hint = details.hint ?? "";
     this.field = details.field ?? "";
     this.limit = details.limit ?? "";
+    for (const internal of ["leader", "home", "permanent", "networkFailure"]) {
+      Object.defineProperty(this, internal, { enumerable: false });
+    }
   }
 
   /** Whether the cluster was unable to serve the call. A later retry may succeed. */
   get unavailable(): boolean {
     return UNAVAILABLE_REASONS.has(this.reason);
+  }
+
+  /**
+   * Returns the fields that are set, with IDs and tokens as decimal strings. Send this to a worker thread instead of
+   * the error, because `structuredClone` keeps only an error's message, stack and cause.
+   */
+  toJSON(): Record<string, unknown> {
+    const { name, message, cause } = this;
+    const fields = Object.entries(this).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : Boolean(value)));
+    const all = { name, message, ...Object.fromEntries(fields), cause: cause instanceof Error ? String(cause) : undefined };
+    const text = JSON.stringify(all, (_, value: unknown) => (typeof value === "bigint" ? String(value) : value));
+    return JSON.parse(text) as Record<string, unknown>;
   }
 
   /** Reports whether `e` is a `HoldfastError` with one of `reasons`. An empty list matches any reason. */

@@ -6,7 +6,7 @@
  *
  * @module
  */
-import { Client } from "./api/client.js";
+import { NodeClient } from "./api/client.js";
 import { Core } from "./api/core.js";
 import { type ClientOptions, resolveConfig } from "./api/options.js";
 import * as schemas from "./api/schemas.js";
@@ -16,6 +16,7 @@ import { loadTls, loadToken } from "./transport/node_credentials.js";
 import { BOOLEAN, checkOptions, OBJECT, oneOf, type Rule, type Schema, STRING } from "./validate.js";
 
 export * from "./public.js";
+export type { NodeClient as Client } from "./api/client.js";
 export type { TlsOptions } from "./platform/node.js";
 
 /** Client options, including those that only Node supports. */
@@ -51,11 +52,11 @@ const TLS: Schema<TlsOptions> = {
 };
 
 /** Creates a client, which connects on first use. Throws `INVALID_ARGUMENT` for an unknown or invalid option. */
-export function createClient(options: NodeClientOptions): Client {
+export function createClient(options: NodeClientOptions): NodeClient {
   checkOptions(options, { ...schemas.CLIENT, tls: OBJECT, authTokenFile: STRING });
   const fromEnv = process.env["HOLDFAST_TRUSTED_HOSTS"]?.match(/[^\s,]+/g) ?? [];
   const config = { ...resolveConfig(options), ...(!options.trustedHosts?.length && { trustedHosts: fromEnv }) };
   const tls = loadTls(options.tls && checkOptions(options.tls, TLS, "tls."), config.endpoints);
   const credentials = new Credentials(loadToken(options.authToken, options.authTokenFile), options.insecureAuth, tls);
-  return new Client(new Core(config, nodePlatform(tls), credentials));
+  return new NodeClient(new Core(config, nodePlatform(tls), credentials));
 }

@@ -45,39 +45,22 @@ function utf8(text: string): Uint8Array {
   return Uint8Array.from(bytes);
 }
 
-/** A multiset of names. The cost of an operation depends on the depth of its names, not on the size of the set. */
+/** A set of names. The cost of a lookup depends on the depth of its names, not on the size of the set. */
 export class NameSet {
-  readonly #names = new Map<string, number>();
-  /** For each ancestor, the number of names below it. */
-  readonly #below = new Map<string, number>();
+  readonly #names: ReadonlySet<string>;
+  readonly #ancestors: ReadonlySet<string>;
 
-  add(claims: readonly Claim[]): void {
-    this.#count(claims, 1);
-  }
-
-  delete(claims: readonly Claim[]): void {
-    this.#count(claims, -1);
+  constructor(claims: readonly Claim[]) {
+    this.#names = new Set(claims.map(({ name }) => name));
+    this.#ancestors = new Set([...this.#names].flatMap(ancestors));
   }
 
   /** Reports whether a claim is equal to, above or below a name in the set. */
   overlaps(claims: readonly Claim[]): boolean {
     return claims.some(
-      ({ name }) => this.#names.has(name) || this.#below.has(name) || ancestors(name).some((a) => this.#names.has(a)),
+      ({ name }) => this.#names.has(name) || this.#ancestors.has(name) || ancestors(name).some((a) => this.#names.has(a)),
     );
   }
-
-  #count(claims: readonly Claim[], delta: number): void {
-    for (const { name } of claims) {
-      adjust(this.#names, name, delta);
-      for (const ancestor of ancestors(name)) adjust(this.#below, ancestor, delta);
-    }
-  }
-}
-
-function adjust(counts: Map<string, number>, name: string, delta: number): void {
-  const count = (counts.get(name) ?? 0) + delta;
-  if (count === 0) counts.delete(name);
-  else counts.set(name, count);
 }
 
 function ancestors(name: string): string[] {

@@ -4,7 +4,7 @@ import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 
 import { HoldfastError, type LostReason, type Reason, SERVER_REASONS } from "./errors.js";
 import type * as admin from "./gen/holdfast/v1/admin_pb.js";
-import * as cluster from "./gen/holdfast/v1/cluster_pb.js";
+import type * as cluster from "./gen/holdfast/v1/cluster_pb.js";
 import * as errors from "./gen/holdfast/v1/errors_pb.js";
 import * as lock from "./gen/holdfast/v1/lock_pb.js";
 import type * as session from "./gen/holdfast/v1/session_pb.js";
@@ -21,7 +21,6 @@ import type {
   HolderInfo,
   LockEvent,
   LockInfo,
-  Member,
   Mode,
   SessionInfo,
   Stamp,
@@ -283,13 +282,6 @@ export function explanationFromProto(r: lock.ExplainWaitResponse): Explanation {
   };
 }
 
-const ROLES: Record<cluster.MemberRole, Member["role"]> = {
-  [cluster.MemberRole.UNSPECIFIED]: "follower",
-  [cluster.MemberRole.LEADER]: "leader",
-  [cluster.MemberRole.FOLLOWER]: "follower",
-  [cluster.MemberRole.LEARNER]: "learner",
-};
-
 export function statusFromProto(s: cluster.GetStatusResponse): Status {
   return {
     clusterId: s.cluster?.clusterId ?? "",
@@ -297,14 +289,6 @@ export function statusFromProto(s: cluster.GetStatusResponse): Status {
     nodeId: s.nodeId,
     leaderId: s.leaderId,
     term: s.term,
-    members: s.members.map((m) => ({
-      nodeId: m.nodeId,
-      peerAddress: m.peerAddress,
-      clientUrl: m.clientUrl,
-      role: ROLES[m.role],
-      reachable: m.reachable,
-      appliedIndex: m.appliedIndex,
-    })),
     stamp: stampFromProto(s.stamp),
     stateHash: s.stateHash,
     semanticsVersion: s.semanticsVersion,

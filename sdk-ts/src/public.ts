@@ -1,34 +1,24 @@
 /** The exports shared by the Node and browser entry points. */
 export type { Admin } from "./api/admin.js";
-export type { Client } from "./api/client.js";
 export type { Declaration } from "./api/declaration.js";
 export type { Election } from "./api/election.js";
 export { HoldfastError, LostError } from "./errors.js";
 export type { LostReason, Reason } from "./errors.js";
 export { LostEvent } from "./api/handle_events.js";
 export type { HandleEvents } from "./api/handle_events.js";
-export type { AcquireOptions, ConvertOptions, Handle, Lock, Owner, RenewOptions } from "./api/interfaces.js";
+export type { AcquireOptions, ConvertOptions, Handle, Lock, Owner, RenewOptions, Semaphore } from "./api/interfaces.js";
 export type { Logger } from "./logger.js";
 export { escapeSegment } from "./names.js";
 export type {
   CampaignOptions,
   ClientOptions,
+  CloseOptions,
   DetachedOptions,
   ListOptions,
   ReadOptions,
   SemaphoreOptions,
-  StatsOptions,
   WatchOptions,
 } from "./api/options.js";
-export type {
-  DurationStats,
-  HolderStats,
-  LockActivity,
-  LockStats,
-  Stats,
-  StatsAccuracy,
-  StatsInterval,
-} from "./api/stats.js";
 export type { AcquireSpan, HoldSpan, Telemetry, TraceContext } from "./telemetry.js";
 export type {
   AuthToken,
@@ -48,7 +38,6 @@ export type {
   LockEvent,
   LockEventKind,
   LockInfo,
-  Member,
   Mode,
   ReleaseRequest,
   SessionInfo,

@@ -2,7 +2,7 @@
 import type { HoldfastError, LostReason } from "./errors.js";
 import type { Claim } from "./types.js";
 
-/** Hooks for tracing and metrics. They are called synchronously and must not throw. */
+/** Hooks for tracing and metrics. They are called synchronously, and their exceptions are ignored. */
 export interface Telemetry {
   /** Called when an acquire starts. The client ends the returned span when the acquire finishes. */
   acquire(claims: readonly Claim[]): AcquireSpan;
@@ -38,4 +38,33 @@ export interface TraceContext {
   readonly traceparent: string;
   /** The value of a `tracestate` header. It may be empty, and has at most 512 characters. */
   readonly tracestate: string;
+}
+
+/** Wraps the hooks to swallow their exceptions, which could otherwise leak a grant or interrupt a loss notification. */
+export function safeTelemetry(telemetry: Telemetry): Telemetry {
+  return {
+    acquire: (claims) => {
+      const span = guarded(() => telemetry.acquire(claims));
+      return {
+        trace: guarded(() => span?.trace),
+        hold: (grantId) => guarded(() => safeHoldSpan(span?.hold?.(grantId))),
+        end: (result) => guarded(() => span?.end(result)),
+      };
+    },
+    lost: (reason) => guarded(() => telemetry.lost(reason)),
+    released: (heldSeconds) => guarded(() => telemetry.released(heldSeconds)),
+  };
+}
+
+/** An exception from `run` counts as one from the block's function, so it is passed on. */
+function safeHoldSpan(span: HoldSpan | undefined): HoldSpan | undefined {
+  return span && { trace: span.trace, run: (fn) => span.run(fn), end: (lost) => guarded(() => span.end(lost)) };
+}
+
+function guarded<T>(hook: () => T): T | undefined {
+  try {
+    return hook();
+  } catch {
+    return undefined;
+  }
 }

@@ -270,17 +270,6 @@ export interface Leader {
   readonly sessionId: bigint;
 }
 
-/** One node of the cluster. */
-export interface Member {
-  readonly nodeId: string;
-  readonly peerAddress: string;
-  /** The node's client address, or empty if the node was unreachable. */
-  readonly clientUrl: string;
-  readonly role: "leader" | "follower" | "learner";
-  readonly reachable: boolean;
-  readonly appliedIndex: bigint;
-}
-
 /** The cluster status as reported by one node. */
 export interface Status {
   readonly clusterId: string;
@@ -289,7 +278,6 @@ export interface Status {
   /** The leader's node ID, or empty if no leader is known. */
   readonly leaderId: string;
   readonly term: bigint;
-  readonly members: readonly Member[];
   readonly stamp: Stamp;
   readonly stateHash: string;
   readonly semanticsVersion: number;

@@ -146,7 +146,7 @@ export class LockManager {
     const path = `${this.#prefix}/${escapeSegment(name)}`;
     const metadata = request.steal ? `steal ${crypto.getRandomValues(new BigUint64Array(1)).join()}` : undefined;
     const lock = this.#client.lock(path, {
-      reentrant: false,
+      background: true,
       signal,
       metadata,
       waitMs: request.ifAvailable ? 0 : undefined,

@@ -22,14 +22,9 @@ test("HF-1.5: unpaired surrogates stay distinct, also in the hash", () => {
   assert.equal(escapeSegment(`${"a".repeat(200)}\ud800`), `${"a".repeat(134)}%%${hash}`);
 });
 
-test("HF-11.5: names overlap by whole segments, until their last use is deleted", () => {
+test("HF-11.5: names overlap by whole segments", () => {
   const claim = (name: string): Claim[] => [{ name, mode: "shared" }];
-  const names = new NameSet();
-  const overlapping = (): string[] => ["a", "a/b", "a/b/c/d", "a/bc", "ab"].filter((n) => names.overlaps(claim(n)));
-  names.add(claim("a/b"));
-  names.add(claim("a/b"));
-  names.delete(claim("a/b"));
-  assert.deepEqual(overlapping(), ["a", "a/b", "a/b/c/d"]);
-  names.delete(claim("a/b"));
-  assert.deepEqual(overlapping(), []);
+  const names = new NameSet(claim("a/b"));
+  const overlapping = ["a", "a/b", "a/b/c/d", "a/bc", "ab"].filter((n) => names.overlaps(claim(n)));
+  assert.deepEqual(overlapping, ["a", "a/b", "a/b/c/d"]);
 });

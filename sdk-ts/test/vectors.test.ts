@@ -12,6 +12,7 @@ import { createClient } from "../src/index.js";
 import { Hold } from "../src/session/state.js";
 import { classify } from "../src/transport/breaker.js";
 import { callError } from "../src/transport/call_error.js";
+import { parseEndpoint } from "../src/transport/endpoint.js";
 import { retryDelay } from "../src/transport/retry.js";
 import { Server } from "./support/server.js";
 import { closeFixtures, granted, SessionFixture } from "./support/session_fixture.js";
@@ -169,7 +170,7 @@ describe("HF-1.1, HF-1.2: name validation by the server", () => {
       if (e instanceof HoldfastError) return e.reason;
       throw e;
     } finally {
-      await client.close();
+      await client.close({ release: true });
     }
   }
 
@@ -187,4 +188,20 @@ describe("HF-1.1, HF-1.2: name validation by the server", () => {
       else assert.match(result, /^INVALID_/, JSON.stringify(c));
     }
   });
+});
+
+test("HF-11.34: endpoints", () => {
+  const { endpoints } = readVectors("endpoints.json") as {
+    endpoints: { text: string; valid: boolean; scheme: string; host: string; port: number; prefix: string }[];
+  };
+  assert.ok(endpoints.length > 0);
+  for (const { text, valid, scheme, host, port, prefix } of endpoints) {
+    if (valid) {
+      const { origin } = new URL(`${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`);
+      assert.equal(parseEndpoint(text), origin + prefix);
+    } else {
+      const expected = { reason: "INVALID_ARGUMENT", field: "endpoints", message: /^(?!.*secret)/ };
+      assert.throws(() => createClient({ endpoints: text }), expected, text);
+    }
+  }
 });

@@ -1,4 +1,5 @@
 /** Translates the conformance runner's commands into SDK calls. */
+import { AsyncResource } from "node:async_hooks";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,14 +29,21 @@ type CallResult = Result | undefined | Promise<Result | undefined>;
 type Action = Exclude<Command["action"], { case: undefined }>;
 type Call<Value> = (value: Value, job: Job) => CallResult;
 
+interface Held {
+  handle: node.Handle;
+  election: node.Election | undefined;
+  /** The async context of a block of the handle, which never ends. The SDK ignores it once the handle is released. */
+  block: AsyncResource;
+}
+
 const UNSUPPORTED = "UNSUPPORTED";
 const EXTRAS = ["context", "context-cause", "worker", "unhandled"];
 const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "auth", ...EXTRAS];
 
 /** The objects created by earlier commands, keyed by the names that the runner assigned. */
-const clients = new Map<string, { client: node.Client; open: Open; owners: Map<string, node.Owner> }>();
-const handles = new Map<string, { handle: node.Handle; election: node.Election | undefined }>();
-const handlesByTask = new Map<string, node.Handle[]>();
+const clients = new Map<string, { client: web.Client; open: Open; owners: Map<string, node.Owner> }>();
+const handles = new Map<string, Held>();
+const handlesByTask = new Map<string, Held[]>();
 const declarations = new Map<string, node.Declaration>();
 const jobs = new Map<bigint, Job>();
 const guard = new Guard();
@@ -101,7 +109,11 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     return undefined;
   },
   close: async (c) => {
-    await clients.get(c.client)!.client.close();
+    await clients.get(c.client)!.client.close(definedFields(c, "timeoutMs", "release"));
+    return undefined;
+  },
+  revoke: async (r) => {
+    await clients.get(r.client)!.client.admin.revokeGrant(`${r.grantId}-${r.sessionId}`);
     return undefined;
   },
   acquire,
@@ -182,10 +194,11 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
 
 async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
   const { client, open, owners } = clients.get(a.client)!;
+  if (open.flavor === "web" && (a.reentrant || a.inside !== "")) return { reason: UNSUPPORTED };
   const options: node.AcquireOptions = {
     ...definedFields(a, "waitMs", "priority", "leaseMs", "maxHoldMs", "lockDelayMs", "minHoldMs", "notifyContention"),
     ...(a.releaseOwner ? { onDeadlock: "release-owner" } : {}),
-    ...(a.noReentry ? { reentrant: false } : {}),
+    ...(a.background && !a.campaign ? { background: true } : {}),
     ...(a.metadata === "" || a.campaign ? {} : { metadata: a.metadata }),
     signal: job.controller.signal,
   };
@@ -193,31 +206,41 @@ async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
   const election = a.campaign ? client.election(a.claims[0]!.name) : undefined;
   const acquireHandle = async (): Promise<node.Handle | undefined> => {
     if (election !== undefined) return await election.campaign(a.metadata, options);
-    const lock = lockOf(client, a.claims);
+    const lock = lockOf(client, a.claims, a.reentrant);
     return await (a.try ? lock.tryAcquire(options) : lock.acquire(options));
   };
   const taskHandles = handlesByTask.get(job.line) ?? [];
-  const enclosing = taskHandles.findLast((h) => !h.released && h.lost === undefined);
+  const enclosing = handles.get(a.inside) ?? taskHandles.findLast(({ handle }) => !handle.released && !handle.lost);
   if (a.owner !== "") {
     if (!owners.has(a.owner)) owners.set(a.owner, client.owner());
     options.owner = owners.get(a.owner);
   } else if (a.parent !== "") {
     options.parent = handles.get(a.parent)!.handle;
-  } else if (open.flavor === "web" && election === undefined) {
-    options.owner = enclosing?.owner; // browsers have no async context
+  } else if (open.flavor === "web" && election === undefined && !a.background) {
+    options.owner = enclosing?.handle.owner; // browsers have no async context
   }
   const declaration = declarationOf(client, a);
   if (open.flavor === "web") options.declaration = declaration;
-  const nested = enclosing === undefined ? acquireHandle : () => enclosing.within(acquireHandle);
-  const handle = await (declaration === undefined ? nested() : declaration.run(nested));
+  const declared = declaration === undefined ? acquireHandle : () => declaration.run(acquireHandle);
+  const handle = await (enclosing === undefined ? declared() : enclosing.block.runInAsyncScope(declared));
   if (handle === undefined) return { reason: "HELD" };
-  if (job.line !== "") handlesByTask.set(job.line, [...taskHandles, handle]);
-  handles.set(a.handle, { handle, election });
+  const held = { handle, election, block: openBlock(handle) };
+  if (job.line !== "") handlesByTask.set(job.line, [...taskHandles, held]);
+  handles.set(a.handle, held);
   forwardEvents(a.handle, handle, job);
   return undefined;
 }
 
-function declarationOf(client: node.Client, a: Acquire): node.Declaration | undefined {
+function openBlock(handle: node.Handle): AsyncResource {
+  let block: AsyncResource | undefined;
+  void handle.within(() => {
+    block = new AsyncResource("block");
+    return new Promise(() => undefined);
+  });
+  return block!;
+}
+
+function declarationOf(client: web.Client, a: Acquire): node.Declaration | undefined {
   const key = `${a.client} ${a.job}`;
   if (a.job !== "" && !declarations.has(key)) declarations.set(key, client.declare([lockOf(client, a.declared)]));
   return declarations.get(key);
@@ -236,11 +259,12 @@ function forwardEvents(name: string, handle: node.Handle, { push }: Job): void {
   });
 }
 
-function lockOf(client: node.Client, claims: readonly Claim[]): node.Lock {
+function lockOf(client: web.Client, claims: readonly Claim[], reentrant = false): node.Lock {
   return client.lockAll(
-    claims.map(({ name, mode, permits, take }) =>
-      take > 0 ? client.semaphore(name, { permits: permits || undefined, take }) : { name, mode: parseMode(mode) },
-    ),
+    claims.map(({ name, mode, permits, take }) => {
+      if (take > 0) return client.semaphore(name, { permits: permits || undefined, take });
+      return (reentrant ? (client as node.Client).reentrantLock(name) : client.lock(name)).mode(parseMode(mode));
+    }),
   );
 }
 
@@ -299,6 +323,6 @@ function errorResult(e: unknown): Result {
 /** Cancels all commands and closes all clients. Sessions not closed within 4 s are left to expire. */
 export async function closeAll(): Promise<void> {
   for (const job of jobs.values()) job.controller.abort();
-  const closed = Promise.allSettled([...clients.values()].map(({ client }) => client.close()));
+  const closed = Promise.allSettled([...clients.values()].map(({ client }) => client.close({ release: true })));
   await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, 4000))]);
 }

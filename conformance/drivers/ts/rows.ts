@@ -1,5 +1,5 @@
 /** Formats SDK results as the rows of strings that the conformance runner compares. */
-import type { Claim, Client, Explanation, Leader, LockEvent, LockInfo, Mode, SessionInfo, Stats } from "@holdfast/client";
+import type { Claim, Client, Explanation, Leader, LockEvent, LockInfo, Mode, SessionInfo } from "@holdfast/client/web";
 
 import { type Look, LookKind } from "./gen/holdfast/conformance/v1/driver_pb.js";
 
@@ -42,8 +42,6 @@ export async function read(client: Client, l: Look, signal: AbortSignal): Promis
       return await collectRows(client.listSessions({ stale, signal, ...paging }), sessionRows);
     case LookKind.EXPLAIN:
       return explanationRows(await client.explainLock(name, { stale, signal }));
-    case LookKind.STATS:
-      return statsRows(await client.stats(name, { windowMs: 3_600_000, limit: pageSize, series: true, stale, signal }));
     case LookKind.LEADER: {
       const leader = await client.election(name).leader({ stale, signal });
       return leader === undefined ? [] : [leaderRow(leader)];
@@ -109,18 +107,4 @@ export function eventRow(e: LockEvent): Row {
   const { kind, sessionId: session, grantId: grant, token, outcome, ended, cursor } = e;
   const claims = e.claims.map((c: Claim) => `${c.name}:${formatMode(c.mode)}`).join(",");
   return row({ what: "event", kind, claims, session, grant, token, outcome, ended, cursor });
-}
-
-function statsRows(stats: Stats): Row[] {
-  const { holders, waiters, activity } = stats.total;
-  const { accuracy, requests, acquisitions, contended, timeouts } = activity;
-  const series = stats.series.reduce((sum, i) => sum + i.activity.requests, 0);
-  return [
-    row({ what: "stats", accuracy, holders, waiters, requests, acquisitions, contended, timeouts, series }),
-    ...stats.mostContended.map(({ name }) => row({ what: "contended", name })),
-    ...stats.longestHolders.map((h) => row({ what: "holder", name: h.name, session: h.sessionId, holding: h.holding })),
-    ...stats.worstBlockers.map(({ name, sessionId, grantId, metadata, blockedRequests }) =>
-      row({ what: "blocker", name, session: sessionId, grant: grantId, metadata, requests: blockedRequests }),
-    ),
-  ];
 }

@@ -6,20 +6,19 @@ import { createClient } from "@holdfast/client";
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
 
 await using client = createClient({ endpoints });
+await using other = createClient({ endpoints });
 const catalog = client.lock("catalog");
+const otherCatalog = other.lock("catalog");
 
-const first = await catalog.shared().acquire();
-const second = await catalog.shared().acquire();
-console.log("two readers share the lock");
+await catalog.shared().using(async (handle) => {
+  await otherCatalog.shared().using(async () => {
+    console.log("two readers share the lock");
+    if ((await otherCatalog.tryAcquire()) === undefined) console.log("the readers block a writer");
+  });
 
-if ((await catalog.tryAcquire()) === undefined) console.log("the readers block a writer");
+  await handle.upgrade();
+  console.log("the remaining reader upgraded to an exclusive lock");
 
-await second.release();
-await first.upgrade();
-console.log("the remaining reader upgraded to an exclusive lock");
-
-await first.downgrade();
-await catalog.shared().using(() => {
-  console.log("after a downgrade, another reader acquired the lock");
+  await handle.downgrade();
+  await otherCatalog.shared().using(() => console.log("after a downgrade, another reader acquired the lock"));
 });
-await first.release();

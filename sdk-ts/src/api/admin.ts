@@ -1,23 +1,16 @@
-/** Administrative calls: revocation, deadlock history and cluster membership. */
+/** Administrative calls: revocation, freezes, deadlock history and status. */
 import { create } from "@bufbuild/protobuf";
 
-import { HoldfastError } from "../errors.js";
 import {
   ListDeadlocksRequestSchema,
   RevokeGrantRequestSchema,
   RevokeSessionRequestSchema,
 } from "../gen/holdfast/v1/admin_pb.js";
-import {
-  AddMemberRequestSchema,
-  GetStatusRequestSchema,
-  PromoteMemberRequestSchema,
-  RemoveMemberRequestSchema,
-  TransferLeadershipRequestSchema,
-} from "../gen/holdfast/v1/cluster_pb.js";
+import { GetStatusRequestSchema } from "../gen/holdfast/v1/cluster_pb.js";
 import { deadlockFromProto, durationToProto, freezeFromProto, statusFromProto } from "../protoconv.js";
-import { missedHome } from "../transport/call_error.js";
+import { Effect } from "../transport/effect.js";
 import type { Call } from "../transport/endpoint.js";
-import { ADMIN, ADMIN_TIMEOUT_MS, CLUSTER, READ } from "../transport/policy.js";
+import { ADMIN, CLUSTER, READ } from "../transport/policy.js";
 import type { Deadlock, Freeze, Status } from "../types.js";
 import { BOOLEAN, checkOptions, checkValue, INTEGER, STRING } from "../validate.js";
 import type { Core } from "./core.js";
@@ -28,44 +21,38 @@ import * as schemas from "./schemas.js";
 /**
  * Administrative operations, available as `client.admin`.
  *
- * Calls are retried for up to 30 s, or `callTimeoutMs` if that is longer, and then reject with
- * `UNAVAILABLE`.
+ * Calls are retried for `callTimeoutMs`, and then reject with `UNAVAILABLE`, or with `OUTCOME_UNKNOWN` if an attempt
+ * may have taken effect (HF-11.7).
  */
 export class Admin {
+  readonly #core: Core;
+
   /** @internal */
-  constructor(private readonly core: Core) {}
-
-  async #call<T extends object>(description: string, call: Call<T>, policy = ADMIN): Promise<T> {
-    const timeoutMs = Math.max(ADMIN_TIMEOUT_MS, this.core.config.callTimeoutMs);
-    return await this.core.call(description, policy, call, undefined, timeoutMs);
+  constructor(core: Core) {
+    this.#core = core;
   }
 
-  #callCluster<T extends object>(description: string, call: Call<T>): Promise<T> {
-    return this.#call(description, call, CLUSTER);
+  #call<T extends object>(description: string, call: Call<T>, policy = ADMIN): Promise<T> {
+    return this.#core.call(description, policy, call);
   }
 
-  /**
-   * Sends a revocation. If a retry finds that the target has already ended, an earlier attempt may
-   * have revoked it, so the call succeeds.
-   */
-  async #revoke<T extends object>(description: string, call: Call<T>): Promise<void> {
-    let attempts = 0;
+  /** Makes a call that changes state. A `removal` also succeeds if an earlier attempt may have removed its target. */
+  async #change(description: string, call: Call<object>, { removal = false } = {}): Promise<void> {
+    const effect = new Effect();
     try {
-      await this.#call(description, (s, signal) => {
-        attempts++;
-        return call(s, signal).catch((e: unknown) => {
-          if (missedHome(e)) attempts--;
-          throw e;
-        });
-      });
+      await this.#call(description, effect.track(call));
     } catch (e) {
-      if (attempts === 1 || !HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED")) throw e;
+      if (!(removal && effect.removed(e))) throw effect.toError(e);
     }
   }
 
+  #revoke(description: string, call: Call<object>): Promise<void> {
+    return this.#change(description, call, { removal: true });
+  }
+
   /**
-   * Revokes any client's grant in this client's namespace. The call also succeeds if a retry finds
-   * that the grant has already ended.
+   * Revokes any client's grant in this client's namespace. The call also succeeds if the grant has
+   * ended after an attempt whose outcome is unknown.
    *
    * @param ref A `GRANT-SESSION` reference, such as `handle.ref` (HF-5.3).
    * @param reason Delivered to the holder as `LostError.detail`.
@@ -73,17 +60,17 @@ export class Admin {
    * @throws `NOT_HOLDER` if the session does not hold the grant.
    */
   async revokeGrant(ref: string, reason = ""): Promise<void> {
-    const { namespace } = this.core.config;
+    const { namespace } = this.#core.config;
     const request = create(RevokeGrantRequestSchema, { ...parseRef(ref), namespace, reason });
     await this.#revoke(`revoke grant ${ref}`, (s, signal) => s.admin.revokeGrant(request, { signal }));
   }
 
   /**
-   * Revokes a session, ending all of its grants and waits. The call also succeeds if a retry finds
-   * that the session has already ended.
+   * Revokes a session, ending all of its grants and waits. The call also succeeds if the session has
+   * ended after an attempt whose outcome is unknown.
    */
   async revokeSession(sessionId: bigint, reason = ""): Promise<void> {
-    const { namespace } = this.core.config;
+    const { namespace } = this.#core.config;
     const request = create(RevokeSessionRequestSchema, { sessionId, namespace, reason });
     await this.#revoke(`revoke session ${sessionId}`, (s, signal) => s.admin.revokeSession(request, { signal }));
   }
@@ -94,7 +81,7 @@ export class Admin {
    */
   async requestRelease(ref: string, reason = "", options: { revokeAfterMs?: number | undefined } = {}): Promise<void> {
     const ms = checkDuration("revokeAfterMs", checkOptions(options, schemas.REQUEST_RELEASE).revokeAfterMs);
-    const { namespace } = this.core.config;
+    const { namespace } = this.#core.config;
     const request = { ...parseRef(ref), namespace, reason, ...(ms !== undefined && { revokeAfter: durationToProto(ms) }) };
     await this.#revoke(`request release of grant ${ref}`, (s, signal) => s.admin.requestRelease(request, { signal }));
   }
@@ -105,37 +92,37 @@ export class Admin {
    * @throws `INVALID_ARGUMENT` if there is none, as a retry after a lost response may.
    */
   async clearTombstone(name: string, grantId: bigint): Promise<void> {
-    const request = { name, grantId, namespace: this.core.config.namespace };
-    await this.#call(`clear tombstone ${grantId}`, (s, signal) => s.admin.clearTombstone(request, { signal }));
+    const request = { name, grantId, namespace: this.#core.config.namespace };
+    await this.#change(`clear tombstone ${grantId}`, (s, signal) => s.admin.clearTombstone(request, { signal }));
   }
 
   /** Stops new grants at and below `prefix`, where "" is the whole namespace. Holders keep their locks; waiters see `reason`. */
   async freeze(prefix: string, reason: string): Promise<void> {
     checkValue("prefix", prefix, STRING);
-    const request = { prefix, reason, namespace: this.core.config.namespace };
-    await this.#call(`freeze ${prefix}`, (s, signal) => s.admin.freeze(request, { signal }));
+    const request = { prefix, reason, namespace: this.#core.config.namespace };
+    await this.#change(`freeze ${prefix}`, (s, signal) => s.admin.freeze(request, { signal }));
   }
 
   /** Ends the freeze of exactly this prefix. Fails like `clearTombstone` if there is none. */
   async thaw(prefix: string): Promise<void> {
     checkValue("prefix", prefix, STRING);
-    const request = { prefix, namespace: this.core.config.namespace };
-    await this.#call(`thaw ${prefix}`, (s, signal) => s.admin.thaw(request, { signal }));
+    const request = { prefix, namespace: this.#core.config.namespace };
+    await this.#change(`thaw ${prefix}`, (s, signal) => s.admin.thaw(request, { signal }));
   }
 
   /** Returns the freezes of the namespace, ordered by prefix. */
   async freezes(): Promise<Freeze[]> {
-    const { namespace } = this.core.config;
+    const { namespace } = this.#core.config;
     const response = await this.#call("list freezes", (s, signal) => s.admin.listFreezes({ namespace }, { signal }));
     return response.freezes.map(freezeFromProto);
   }
 
   /** Returns up to `limit` resolved deadlocks, newest first. The server retains the last 1,000. */
   async deadlocks(limit = 100, options: Omit<ReadOptions, "signal"> = {}): Promise<Deadlock[]> {
-    checkValue("most", limit, INTEGER);
+    checkValue("limit", limit, INTEGER);
     checkOptions(options, { stale: BOOLEAN });
     const request = create(ListDeadlocksRequestSchema, {
-      namespace: this.core.config.namespace,
+      namespace: this.#core.config.namespace,
       pageSize: limit,
       stale: options.stale ?? false,
     });
@@ -149,13 +136,13 @@ export class Admin {
    */
   async status(endpoint?: string): Promise<Status> {
     const request = create(GetStatusRequestSchema);
-    const { core } = this;
+    const core = this.#core;
     if (endpoint === undefined) {
-      return statusFromProto(await this.#callCluster("status", (s, signal) => s.cluster.getStatus(request, { signal })));
+      return statusFromProto(await this.#call("status", (s, signal) => s.cluster.getStatus(request, { signal }), CLUSTER));
     }
     checkValue("endpoint", endpoint, STRING);
     const target = core.router.seed.endpoint(core.baseUrl(endpoint));
-    return await core.withTimeout("status", core.config.callTimeoutMs, undefined, async (callSignal) => {
+    return await core.withTimeout("status", core.config.callTimeoutMs, [], async (callSignal) => {
       const [response] = await core.router.seed.attempt(
         target,
         READ,
@@ -164,40 +151,5 @@ export class Admin {
       );
       return statusFromProto(response);
     });
-  }
-
-  /** Adds a running node to the cluster. It joins as a learner and becomes a voter once it has caught up. */
-  async addMember(nodeId: string, peerAddress: string): Promise<void> {
-    const request = create(AddMemberRequestSchema, { nodeId, peerAddress });
-    await this.#callCluster(`add member ${nodeId}`, (s, signal) => s.cluster.addMember(request, { signal }));
-  }
-
-  /** Promotes a learner to a voter. */
-  async promoteMember(nodeId: string): Promise<void> {
-    const request = create(PromoteMemberRequestSchema, { nodeId });
-    await this.#callCluster(`promote member ${nodeId}`, (s, signal) => s.cluster.promoteMember(request, { signal }));
-  }
-
-  /**
-   * Removes a node from the cluster. If a response is lost, the retry may fail because the node has
-   * already been removed.
-   */
-  async removeMember(nodeId: string): Promise<void> {
-    const request = create(RemoveMemberRequestSchema, { nodeId });
-    await this.#callCluster(`remove member ${nodeId}`, (s, signal) => s.cluster.removeMember(request, { signal }));
-  }
-
-  /**
-   * Transfers leadership to the voter `nodeId`, or to one that the leader chooses. Without a
-   * `nodeId`, a retry after a lost response may transfer leadership a second time.
-   *
-   * @returns The ID of the new leader, or an empty string if it is not known yet.
-   */
-  async transferLeadership(nodeId = ""): Promise<string> {
-    const request = create(TransferLeadershipRequestSchema, { nodeId });
-    const response = await this.#callCluster("transfer leadership", (s, signal) =>
-      s.cluster.transferLeadership(request, { signal }),
-    );
-    return response.leaderId;
   }
 }

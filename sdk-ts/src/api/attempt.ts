@@ -1,22 +1,26 @@
 /** The state of one attempt of `client.run` (HF-11.7). */
 import type { LostError } from "../errors.js";
 import { linkAbort } from "../platform/abort.js";
-import type { Claim } from "../types.js";
-import { type AcquireForm, type Identity, Reservations } from "./identity.js";
+import type { OwnerState } from "../session/state.js";
+
+/** Shared by all `Owner` objects that the server sees as one owner. It outlives a session. */
+export interface Identity {
+  state?: OwnerState;
+}
 
 /** One call of the function passed to `run`. `H` is the type of the handles that it collects. */
 export class RunAttempt<H> {
-  /** The run's owner. A nested `run` shares that of the outer one. */
-  readonly identity: Identity & { readonly reserved: Reservations };
-  /** The handles to release at the end. */
-  readonly handles = new Set<H>();
+  /** The explicit owner that the function receives. A nested `run` shares that of the outer one. */
+  readonly identity: Identity;
   /** Whether the server released one of its locks to break a deadlock. */
   victim = false;
+  /** The handles to release at the end, oldest first. */
+  readonly #handles: H[] = [];
   readonly #controller = new AbortController();
   readonly #unlink: () => void;
 
   constructor(private readonly outer: RunAttempt<H> | undefined) {
-    this.identity = outer?.identity ?? { reserved: new Reservations() };
+    this.identity = outer?.identity ?? {};
     this.#unlink = linkAbort(outer?.signal, this.#controller);
   }
 
@@ -25,9 +29,18 @@ export class RunAttempt<H> {
     return this.#controller.signal;
   }
 
-  /** Returns the run's owner if the acquire may share it, and otherwise a new one. */
-  identityFor(claims: readonly Claim[], form: AcquireForm): Identity {
-    return this.identity.reserved.admits(claims, form) ? this.identity : {};
+  add(handle: H): void {
+    this.#handles.push(handle);
+  }
+
+  delete(handle: H): void {
+    const i = this.#handles.lastIndexOf(handle);
+    if (i >= 0) this.#handles.splice(i, 1);
+  }
+
+  /** Returns the newest `limit` handles of this run and of each run around it, newest first. */
+  newest(limit: number): H[] {
+    return [...this.#handles.slice(-limit).reverse(), ...(this.outer?.newest(limit) ?? [])];
   }
 
   onLost(error: LostError): void {
@@ -44,6 +57,6 @@ export class RunAttempt<H> {
   end(): H[] {
     this.#unlink();
     this.#controller.abort(new Error("the function given to run has ended"));
-    return [...this.handles].reverse();
+    return this.#handles.splice(0).reverse();
   }
 }

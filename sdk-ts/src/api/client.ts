@@ -10,24 +10,23 @@ import type { Core } from "./core.js";
 import { Declaration } from "./declaration.js";
 import * as detached from "./detached.js";
 import { Election } from "./election.js";
-import type { AcquireOptions, Lock, Owner } from "./interfaces.js";
+import type { AcquireOptions, Lock, Owner, Semaphore } from "./interfaces.js";
 import { isLock, LockImpl } from "./lock.js";
 import {
   type CampaignOptions,
   checkMode,
+  type CloseOptions,
   type DetachedOptions,
   type ListOptions,
   mergeOptions,
   type ReadOptions,
   type SemaphoreOptions,
-  type StatsOptions,
   type WatchOptions,
 } from "./options.js";
 import { OwnerImpl } from "./owner.js";
 import * as reads from "./reads.js";
 import { run } from "./run.js";
 import * as schemas from "./schemas.js";
-import { getStats, type Stats } from "./stats.js";
 
 /**
  * A client for one namespace of one cluster. Create it with `createClient` and share it between
@@ -40,27 +39,29 @@ import { getStats, type Stats } from "./stats.js";
 export class Client implements AsyncDisposable {
   /** Administrative operations. */
   readonly admin: Admin;
+  readonly #core: Core;
 
   /** @internal */
-  constructor(private readonly core: Core) {
+  constructor(core: Core) {
+    this.#core = core;
     this.admin = new Admin(core);
   }
 
   /** Returns an exclusive `Lock` for `name` without contacting the server. `defaults` apply to each of its acquires. */
   lock(name: string, defaults: AcquireOptions = {}): Lock {
-    return new LockImpl(this.core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
+    return new LockImpl(this.#core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE));
   }
 
   /**
-   * Returns a `Lock` that takes permits of the semaphore `name`, without contacting the server.
+   * Returns permits of the semaphore `name` to acquire, without contacting the server.
    *
    * Permits are not reentrant: every acquire takes more, and has its own fencing token (HF-11.25). An acquire
    * throws `PERMITS_MISMATCH` if the name's current users or the policy specify another total.
    */
-  semaphore(name: string, options: SemaphoreOptions = {}): Lock {
+  semaphore(name: string, options: SemaphoreOptions = {}): Semaphore {
     const { permits, take = 1, ...defaults } = checkOptions(options, schemas.SEMAPHORE);
     const claim: Claim = { name, mode: "intention-exclusive", take, ...(permits !== undefined && { permits }) };
-    return new LockImpl(this.core, [claim], defaults);
+    return new LockImpl(this.#core, [claim], defaults);
   }
 
   /**
@@ -70,51 +71,51 @@ export class Client implements AsyncDisposable {
    * lead to a deadlock with other declared jobs. List each name once, in the strongest mode or with the most
    * permits that the job may need. An acquire of anything else throws `DECLARATION_VIOLATED`.
    */
-  declare(locks: readonly (string | Claim | Lock)[]): Declaration {
-    return new Declaration(this.core.declared, this.lockAll(locks).claims);
+  declare(locks: readonly (string | Claim | Lock | Semaphore)[]): Declaration {
+    return new Declaration(this.#core.declared, this.lockAll(locks).claims);
   }
 
   /**
    * Combines several locks into one that is granted atomically, which avoids lock-ordering
    * deadlocks. Strings are exclusive claims. The locks' defaults are merged in order, and
-   * `defaults` overrides them.
+   * `defaults` overrides them. The result is reentrant if all of the locks are.
    */
-  lockAll(locks: readonly (string | Claim | Lock)[], defaults: AcquireOptions = {}): Lock {
+  lockAll(locks: readonly (string | Claim | Lock | Semaphore)[], defaults: AcquireOptions = {}): Lock {
     checkValue("locks", locks, ARRAY);
     const claims = locks.flatMap((lock): readonly Claim[] => {
       if (typeof lock === "string") return [{ name: lock, mode: "exclusive" }];
       if (isLock(lock)) return lock.claims;
       checkValue("locks", lock, { ...OBJECT, expected: "a name, a claim or a Lock" });
-      checkOptions(lock, schemas.CLAIM);
-      return [{ ...lock, mode: checkMode(lock.mode) }];
+      const claim = checkOptions(lock as Claim, schemas.CLAIM);
+      return [{ ...claim, mode: checkMode(claim.mode) }];
     });
     const lockDefaults = locks.map((lock) => (isLock(lock) ? lock.defaults : {}));
-    return new LockImpl(this.core, claims, mergeOptions(...lockDefaults, checkOptions(defaults, schemas.ACQUIRE)));
+    const merged = mergeOptions(...lockDefaults, checkOptions(defaults, schemas.ACQUIRE));
+    return new LockImpl(this.#core, claims, merged, locks.every((lock) => isLock(lock) && lock.reentrant));
   }
 
   /** Returns a new explicit owner without parents. Acquires that name it share its locks (HF-11.5). */
   owner(): Owner {
-    return new OwnerImpl(this.core);
+    return new OwnerImpl(this.#core);
   }
 
   /**
    * Runs a function and then releases the locks that it still holds. In Node this covers the
    * acquires inside the function; in browsers, those that name the owner passed to it.
    *
-   * Acquires of overlapping names exclude each other, even consecutive ones, unless they are nested
-   * or name that owner explicitly (HF-11.5). Concurrent tasks must use `using`: plain handles are
-   * released when the function ends, even if a task still uses them.
+   * Each acquire is a new owner unless it names the owner passed to the function. The server detects deadlocks
+   * through the locks that the run held when the acquire started (HF-11.5).
    *
-   * Pending acquires are cancelled when the function ends or loses a lock. A `using` that outlasts
-   * the run keeps its lock until its own function ends.
+   * Pending acquires are cancelled when the function ends or loses a lock. A task that may outlive the function must
+   * use `using`, which keeps its lock, and those acquired inside it, until its own function ends.
    *
    * If the function fails as a deadlock victim, it is retried with backoff, so it must be safe to
-   * repeat. Inside another scope or `run` the error is thrown instead, because the outer scope may
+   * repeat. Inside a block or another `run` the error is thrown instead, because the outer one may
    * hold a lock of the cycle.
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
     checkValue("fn", fn, FUNCTION);
-    return await this.core.processRef.until(run(this.core, fn));
+    return await this.#core.processRef.until(run(this.#core, fn));
   }
 
   /**
@@ -122,10 +123,10 @@ export class Client implements AsyncDisposable {
    * renewed automatically, and expires `ttlMs` (default: 30 s) after it was granted or last
    * renewed. If the grant races with a cancellation, it remains held until it expires.
    */
-  async acquireDetached(lock: Lock | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
-    const { claims, defaults } = isLock(lock) ? lock : this.lock(lock);
+  async acquireDetached(lock: Lock | Semaphore | string, options: DetachedOptions = {}): Promise<DetachedGrant> {
+    const { claims, defaults } = isLock(lock) ? lock : this.lock(lock as string);
     for (const source of [defaults, options]) checkOptions<DetachedOptions>(source, schemas.DETACHED);
-    return await detached.acquire(this.core, claims, mergeOptions<DetachedOptions>(defaults, options));
+    return await detached.acquire(this.#core, claims, mergeOptions<DetachedOptions>(defaults, options));
   }
 
   /**
@@ -136,7 +137,7 @@ export class Client implements AsyncDisposable {
    * the client's configured namespace (HF-5.3).
    */
   async renewDetached(ref: string): Promise<DetachedGrant> {
-    return await detached.renew(this.core, ref);
+    return await detached.renew(this.#core, ref);
   }
 
   /**
@@ -144,33 +145,33 @@ export class Client implements AsyncDisposable {
    * errors as `renewDetached`.
    */
   async releaseDetached(ref: string): Promise<number> {
-    return await detached.release(this.core, ref);
+    return await detached.release(this.#core, ref);
   }
 
   /** Returns the election that uses the lock `name`, without contacting the server. */
   election(name: string, defaults: CampaignOptions = {}): Election {
     checkValue("name", name, STRING);
-    return new Election(this.core, name, checkOptions(defaults, schemas.CAMPAIGN));
+    return new Election(this.#core, name, checkOptions(defaults, schemas.CAMPAIGN));
   }
 
   /** Returns the ID of the client's session, opening one if necessary. */
   async sessionId(): Promise<bigint> {
-    return (await this.core.session()).id;
+    return (await this.#core.session()).id;
   }
 
   /** Returns the holders, waiters and lock-delay tombstones of a lock. */
   async getLock(name: string, options: ReadOptions = {}): Promise<LockInfo> {
-    return await reads.getLock(this.core, name, options);
+    return await reads.getLock(this.#core, name, options);
   }
 
   /** Lists the locks at and below `prefix` in name order, fetching pages on demand. */
   listLocks(prefix = "", options: ListOptions = {}): AsyncGenerator<LockInfo, void, undefined> {
-    return reads.listLocks(this.core, prefix, options);
+    return reads.listLocks(this.#core, prefix, options);
   }
 
   /** Lists the sessions of the namespace in ID order, fetching pages on demand. */
   listSessions(options: ListOptions = {}): AsyncGenerator<SessionInfo, void, undefined> {
-    return reads.listSessions(this.core, options);
+    return reads.listSessions(this.#core, options);
   }
 
   /**
@@ -183,48 +184,62 @@ export class Client implements AsyncDisposable {
    * and reread the state.
    */
   watch(prefix = "", options: WatchOptions = {}): AsyncGenerator<LockEvent, void, undefined> {
-    return this.core.processRef.whileReading(reads.watch(this.core, prefix, options));
-  }
-
-  /**
-   * Returns recent statistics of the locks at and below `prefix`, or of the whole namespace (HF-19).
-   *
-   * @throws `PERMISSION_DENIED` if the caller may read no name under `prefix`, and `INVALID_ARGUMENT` if an
-   * option is out of range or the node keeps no statistics.
-   */
-  async stats(prefix = "", options: StatsOptions = {}): Promise<Stats> {
-    return await getStats(this.core, prefix, options);
+    return this.#core.processRef.whileReading(reads.watch(this.#core, prefix, options));
   }
 
   /** Explains what blocks the last waiter in a lock's queue. */
   async explainLock(name: string, options: ReadOptions = {}): Promise<Explanation> {
     checkValue("name", name, STRING);
-    const { namespace } = this.core.config;
-    return await reads.explain(this.core, create(ExplainWaitRequestSchema, { name, namespace }), options);
+    const { namespace } = this.#core.config;
+    return await reads.explain(this.#core, create(ExplainWaitRequestSchema, { name, namespace }), options);
   }
 
   /** Explains what blocks a waiting request. */
   async explainRequest(sessionId: bigint, requestId: bigint, options: ReadOptions = {}): Promise<Explanation> {
-    const request = create(ExplainWaitRequestSchema, { sessionId, requestId, namespace: this.core.config.namespace });
-    return await reads.explain(this.core, request, options);
+    const request = create(ExplainWaitRequestSchema, { sessionId, requestId, namespace: this.#core.config.namespace });
+    return await reads.explain(this.#core, request, options);
   }
 
   /**
-   * Closes the session, which releases its locks, and stops all connections and timers. Handles
-   * that are still held become lost with the reason `closed`. Idempotent.
+   * Waits up to `timeoutMs` (default: 10 s) for held locks to be released, and then closes the session (HF-11.9).
    *
-   * @throws `UNAVAILABLE` if the cluster is unreachable. The locks then expire with the session.
+   * Watches and acquires fail with `CLOSED` at once, except for acquires by work that already holds a lock. Handles
+   * that remain after the wait, including those of the blocks around this call, are lost as `closed`, and their locks
+   * expire with the session. In Node, the wait also ends if the process runs out of work, and then releases them.
+   * A second call waits for the first.
+   *
+   * @throws `UNAVAILABLE` if the cluster is unreachable. The session then expires.
    */
-  async close(): Promise<void> {
-    await this.core.close();
+  async close(options: CloseOptions = {}): Promise<void> {
+    await this.#core.close(checkOptions(options, schemas.CLOSE));
   }
 
   /** Closes the client at the end of an `await using` block. Errors are logged instead of thrown. */
   async [asyncDispose](): Promise<void> {
     try {
-      await this.core.close();
+      await this.close();
     } catch (e) {
-      this.core.log.warn?.(`failed to close client: ${String(e)}`);
+      this.#core.log.warn?.(`failed to close client: ${String(e)}`);
     }
+  }
+}
+
+/** The client for Node, whose async context lets it find the blocks that enclose an acquire. */
+export class NodeClient extends Client {
+  readonly #core: Core;
+
+  /** @internal */
+  constructor(core: Core) {
+    super(core);
+    this.#core = core;
+  }
+
+  /**
+   * Like `lock`, but an acquire inside a `using` or `within` block enters that block's lock if their names are equal
+   * or one is below the other. Tasks that enter the same block exclude each other, but not the block's own code
+   * (HF-11.5).
+   */
+  reentrantLock(name: string, defaults: AcquireOptions = {}): Lock {
+    return new LockImpl(this.#core, [{ name, mode: "exclusive" }], checkOptions(defaults, schemas.ACQUIRE), true);
   }
 }

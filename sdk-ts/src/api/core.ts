@@ -27,13 +27,22 @@ import { Router } from "../transport/router.js";
 import { Transport } from "../transport/transport.js";
 import { RedirectPolicy } from "../transport/trust.js";
 import { type Claim, formatClaims, type Mode } from "../types.js";
+import { BlockedWaits } from "./blocked.js";
 import type { DeclarationScope } from "./declaration.js";
 import { HandleImpl } from "./handle.js";
-import type { AcquireForm } from "./identity.js";
-import type { AcquireOptions, ConvertOptions, Handle, Owner, RenewOptions } from "./interfaces.js";
-import { type Config, requestTimeout, resolveWait, shortTtlWarning, type WaitParams } from "./options.js";
-import { conversionParents, implicitDeclaration, parentGrants, resolveOwner } from "./ownership.js";
-import type { Scope } from "./scope.js";
+import type { AcquireOptions, ConvertOptions, Handle, RenewOptions, Scope } from "./interfaces.js";
+import {
+  type CloseOptions,
+  closeTimeout,
+  type Config,
+  requestTimeout,
+  resolveWait,
+  shortTtlWarning,
+  type WaitParams,
+} from "./options.js";
+import { continuesWork, conversionParents, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
+import type { AcquireSpec } from "./scope.js";
+import { HeldHandles } from "./shutdown.js";
 import { acrossMoves, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
@@ -43,7 +52,9 @@ const EXIT_TIMEOUT_MS = 2000;
 
 export class Core {
   readonly log: Logger;
-  /** Aborted when the client is closed. */
+  /** Aborted when a close starts. */
+  readonly closing = new AbortController();
+  /** Aborted when a close stops waiting for held locks. */
   readonly lifetime = new AbortController();
   readonly scope: AsyncContext<Scope>;
   readonly declared: AsyncContext<DeclarationScope>;
@@ -52,9 +63,11 @@ export class Core {
   readonly #baseUrls: readonly string[];
   readonly #redirectPolicy: RedirectPolicy;
   readonly #sessions = new Set<Session>();
+  readonly #held: HeldHandles;
+  readonly #blocked: BlockedWaits;
   #router: Router | undefined;
   #opening: SessionOpener | undefined;
-  #closing: Promise<void> | undefined;
+  #closed: Promise<void> | undefined;
   #removeExitHook: (() => void) | undefined;
 
   constructor(
@@ -66,6 +79,10 @@ export class Core {
     this.scope = platform.createContext<Scope>();
     this.declared = platform.createContext<DeclarationScope>();
     this.log = safeLogger(config.logger);
+    // These warnings explain hangs, so they must be visible without configuration.
+    const warn = (message: string): void => safeLogger(config.logger ?? console).warn?.(message);
+    this.#held = new HeldHandles(this, warn);
+    this.#blocked = new BlockedWaits(warn);
     this.clusterCheck = new ClusterCheck(new Set(this.#baseUrls), platform, credentials, this.log, this.lifetime.signal);
     this.#redirectPolicy = new RedirectPolicy(this.#baseUrls, config.trustedHosts, credentials);
     const warning = shortTtlWarning(config.ttlMs);
@@ -106,7 +123,7 @@ export class Core {
     signal?: AbortSignal,
     timeoutMs = this.config.callTimeoutMs,
   ): Promise<T> {
-    return await this.withTimeout(description, timeoutMs, signal, async (callSignal) => {
+    return await this.withTimeout(description, timeoutMs, [signal], async (callSignal) => {
       const [response] = await this.router.callWithRetry(policy, call, callSignal);
       return response;
     });
@@ -116,11 +133,11 @@ export class Core {
   async withTimeout<T>(
     description: string,
     timeoutMs: number,
-    signal: AbortSignal | undefined,
+    signals: readonly (AbortSignal | undefined)[],
     fn: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { router } = this;
-    const deadline = new Deadline(timeoutMs, [signal, this.lifetime.signal]);
+    const deadline = new Deadline(timeoutMs, [...signals, this.lifetime.signal]);
     try {
       return await this.processRef.until(fn(deadline.signal));
     } catch (e) {
@@ -134,11 +151,11 @@ export class Core {
    * Returns the live session, opening one if necessary. If opening took so long that the session
    * has already expired locally, another one is opened.
    */
-  async session(signal?: AbortSignal): Promise<Session> {
+  async session(signals: readonly (AbortSignal | undefined)[] = []): Promise<Session> {
     const { router } = this;
     const { passed } = this.clusterCheck;
     if (passed && this.#opening?.usable && this.#opening.session !== undefined) return this.#opening.session;
-    return await this.withTimeout("open session", this.config.callTimeoutMs, signal, async (callSignal) => {
+    return await this.withTimeout("open session", this.config.callTimeoutMs, signals, async (callSignal) => {
       if (!passed) await this.clusterCheck.verify(callSignal);
       for (;;) {
         const session = await this.#joinOpen(router, callSignal);
@@ -225,21 +242,31 @@ export class Core {
   }
 
   /** Closes the session and all connections. Repeated calls return the same promise. */
-  close(): Promise<void> {
-    this.#closing ??= this.processRef.until(this.#close()).finally(() => this.processRef.stop());
-    return this.#closing;
+  close(options: CloseOptions = {}): Promise<void> {
+    this.#closed ??= this.#drainAndClose(closeTimeout(options), options.release).finally(() => this.processRef.stop());
+    return this.#closed;
   }
 
-  async #close(): Promise<void> {
+  async #drainAndClose(timeoutMs: number, release = false): Promise<void> {
+    const closed = new HoldfastError("CLOSED", "the client is closed");
+    this.closing.abort(closed);
+    this.#removeExitHook?.();
+    if (!release && this.#held.size > 0) await this.#held.drain(timeoutMs);
+    this.lifetime.abort(closed);
+    this.#blocked.stop();
+    await this.processRef.until(this.#close(release));
+  }
+
+  async #close(release: boolean): Promise<void> {
     const opening = this.#opening;
     const router = this.#router;
-    this.lifetime.abort(new HoldfastError("CLOSED", "the client is closed"));
     opening?.controller.abort();
     if (router === undefined) return;
     router.stop();
     const deadline = new Deadline(this.releaseTimeoutMs, []);
     try {
       await opening?.promise.catch(() => undefined); // the open may have succeeded just before the abort
+      if (!release) await this.#held.leaveToExpire(opening?.session);
       await opening?.session?.close(deadline.signal);
       for (const session of this.#sessions) await session.abandoning;
     } catch (e) {
@@ -252,64 +279,76 @@ export class Core {
     }
   }
 
-  async acquire(claims: readonly Claim[], options: AcquireOptions, form: AcquireForm = "plain"): Promise<Handle> {
+  /** Records that a handle was released or lost. */
+  forget(handle: Handle): void {
+    this.#held.delete(handle);
+    this.#blocked.delete(handle);
+  }
+
+  async acquire(spec: AcquireSpec, options: AcquireOptions): Promise<Handle> {
+    const { claims } = spec;
     if (claims.length === 0) throw invalidArgument("claims", "a lock needs at least one name");
-    const { owner, enclosing } = resolveOwner(this, claims, options, form);
-    const declaration = options.declaration ?? implicitDeclaration(this.declared, owner);
+    const placement = place(this, spec, options);
+    const { owner, outer } = placement;
+    const { attempt } = owner;
+    const inherited = outer.find((handle) => handle.declaration !== undefined)?.declaration;
+    const declaration = options.declaration ?? inherited ?? this.declared.get()?.declaration;
     const wait = resolveWait({ ...options, declaration });
-    for (const outer of enclosing) outer.check();
-    const { attempt, identity } = owner;
+    for (const handle of outer) handle.check();
+    const closed = (continuesWork(placement) ? this.lifetime : this.closing).signal;
     const span = this.config.telemetry?.acquire(claims);
-    identity.reserved?.add(claims, form);
+    const stopWaiting = options.background ? undefined : this.#blocked.waiting(claims, owner);
     let hold: Hold;
     try {
-      const signals = [wait.signal, ...enclosing.map((outer) => outer.hold.lossSignal), attempt?.signal];
-      const send = (rest: WaitParams): Promise<Hold> => this.#acquire(owner, claims, rest, signals, span?.trace);
+      const signals = [wait.signal, ...outer.map((handle) => handle.hold.lossSignal), attempt?.signal, closed];
+      const send = (rest: WaitParams): Promise<Hold> => this.#acquire(placement, claims, rest, signals, span?.trace);
       const reopen = (): Promise<Session> => {
         throwIfCancelled(signals, formatClaims(claims));
-        return this.session(wait.signal);
+        return this.session([wait.signal, closed]);
       };
       hold = await this.processRef.until(acrossMoves(this.platform.clock, wait, reopen, send));
     } catch (e) {
-      identity.reserved?.delete(claims, form);
       span?.end({ error: e instanceof HoldfastError ? e : undefined });
       throw e;
+    } finally {
+      stopWaiting?.();
     }
     span?.end({ token: hold.token });
-    const handle: Handle = new HandleImpl(this, hold, owner, { claims, form }, enclosing);
-    handle.span = span?.hold?.(hold.id);
-    handle.declaration = declaration;
-    hold.used ||= attempt?.signal.aborted !== true;
-    if (attempt === undefined) return handle;
-    if (attempt.signal.aborted) {
-      await this.releaseQuietly(handle); // the `run` ended after the lock was granted
-      throwIfCancelled([attempt.signal], formatClaims(claims));
+    const handle: Handle = new HandleImpl(this, { hold, owner, outer, declaration, span: span?.hold?.(hold.id) });
+    if (attempt?.signal.aborted || closed.aborted) {
+      await this.releaseQuietly(handle); // the `run` ended or the client closed after the lock was granted
+      throwIfCancelled([attempt?.signal, closed], formatClaims(claims));
     }
+    hold.used = true;
+    this.#held.add(handle);
+    this.#blocked.add(handle);
+    if (attempt === undefined) return handle;
     handle.addEventListener("lost", (e) => attempt.onLost(e.error));
     if (hold.lost !== undefined) attempt.onLost(hold.lost);
-    if (form === "plain") attempt.handles.add(handle);
+    if (!spec.block) attempt.add(handle);
     return handle;
   }
 
   async #acquire(
-    owner: Owner,
+    placement: Placement,
     claims: readonly Claim[],
     wait: WaitParams,
     signals: readonly (AbortSignal | undefined)[],
     trace: TraceContext | undefined,
   ): Promise<Hold> {
+    const { owner } = placement;
     throwIfCancelled(signals, formatClaims(claims));
     if (wait.leaseMs === undefined) {
       const reentered = owner.state?.reenter(claims);
       if (reentered !== undefined) return reentered;
     }
-    const session = await this.session(wait.signal);
+    const session = await this.session(signals);
     throwIfCancelled(signals, formatClaims(claims));
     const ownerState = owner.stateIn(session);
     for (let retries = 0; ; ) {
-      const parents = parentGrants(owner, claims);
+      const { parents, enclosing } = listGrants(placement, claims);
       const tokens = parents.map((parent) => parent.token); // an upgrade may change them during the wait
-      const op = acquireOp(ownerState, claims, wait, parents);
+      const op = acquireOp(ownerState, claims, wait, parents, enclosing);
       op.trace = trace;
       session.batcher.submit(op);
       await this.#awaitOutcome(session, op, wait, signals);
@@ -323,6 +362,7 @@ export class Core {
         continue;
       }
       if (op.error?.reason === "WAIT_LIMIT_REACHED" && !wait.hasWaitLimit) continue;
+      if (op.error?.reason === "SELF_DEADLOCK") throw selfDeadlock(claims, enclosing);
       if (op.error !== undefined) throw op.error;
       const { hold } = op;
       if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`);
@@ -332,7 +372,7 @@ export class Core {
   }
 
   /**
-   * Waits for the outcome of an operation. On cancellation or timeout it abandons the operation,
+   * Waits for the outcome of an operation. If the wait fails for any reason, it abandons the operation,
    * which cancels the wait and releases a grant that raced with the cancel (HF-7.5).
    */
   async #awaitOutcome(
@@ -341,14 +381,18 @@ export class Core {
     wait: Pick<WaitParams, "hasWaitLimit" | "waitMs">,
     signals: readonly (AbortSignal | undefined)[],
   ): Promise<void> {
-    const deadline = new Deadline(requestTimeout(wait, this.config), signals);
-    await this.processRef.until(waitForCompletion(op, deadline));
-    deadline.dispose();
-    if (op.done || op.error !== undefined) return;
-    const e = deadline.toError(undefined, op.label, op.lastFailure) as HoldfastError;
-    if (op.waiting && e.reason === "CANCELLED") attachBlockers(op, e);
-    session.batcher.abandon(op);
-    throw e;
+    try {
+      const deadline = new Deadline(requestTimeout(wait, this.config), signals);
+      await this.processRef.until(waitForCompletion(op, deadline));
+      deadline.dispose();
+      if (op.done || op.error !== undefined) return;
+      const e = deadline.toError(undefined, op.label, op.lastFailure) as HoldfastError;
+      if (op.waiting && e.reason === "CANCELLED") attachBlockers(op, e);
+      throw e;
+    } catch (e) {
+      if (!op.done) session.batcher.abandon(op);
+      throw e;
+    }
   }
 
   /** Releases a handle. The grant is released with the last handle that shares it. */
@@ -356,10 +400,8 @@ export class Core {
     if (!handle.markReleased()) return;
     const { hold, owner } = handle;
     this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
-    owner.attempt?.handles.delete(handle);
+    owner.attempt?.delete(handle);
     await this.#release(hold, handle.span?.trace);
-    // This must follow the release, or another task of the `run` could re-enter the grant first.
-    owner.identity.reserved?.delete(handle.requested.claims, handle.requested.form);
   }
 
   async #release(hold: Hold, trace: TraceContext | undefined): Promise<void> {
@@ -426,7 +468,8 @@ export class Core {
           hold.unlockConversion();
           return;
         }
-        op = convertOp(hold, name, target, wait, conversionParents(this, handle, options.parent));
+        const parents = target === "drop" ? [] : conversionParents(this, handle, { name, mode: target }, options.parent);
+        op = convertOp(hold, name, target, wait, parents);
         op.trace = handle.span?.trace;
         op.previousMode = hold.mode(name) ?? op.previousMode;
         if (mode !== "drop" && mode !== target) op.downgradeTo = mode;
@@ -450,6 +493,7 @@ export class Core {
         handle.check();
         return;
       }
+      if (op.error.reason === "SELF_DEADLOCK") throw selfDeadlock(handle.claims, []);
       if (op.error.reason !== "WAIT_LIMIT_REACHED" || wait.hasWaitLimit) throw op.error;
     }
   }

@@ -12,7 +12,7 @@ export interface DeclarationScope {
  * The most that one run of a job holds at a time. Create one for each run with `client.declare`, because
  * concurrent runs that share it count as one job. It needs no cleanup.
  *
- * It applies to the acquires inside `run`, to those that pass it as `declaration`, and to their child scopes.
+ * It applies to the acquires inside `run`, to those that pass it as `declaration`, and to those in their blocks.
  * Declarations do not nest: inside another one, the outer one applies. Detached acquires ignore `run`.
  */
 export class Declaration {

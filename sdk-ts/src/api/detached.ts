@@ -10,7 +10,7 @@ import { durationToProto, endReasonName, grantFromProto } from "../protoconv.js"
 import { outcomeError } from "../session/outcome.js";
 import { acquireOp } from "../session/requests.js";
 import type { Op } from "../session/state.js";
-import { missedHome } from "../transport/call_error.js";
+import { Effect } from "../transport/effect.js";
 import { DETACHED, WAIT } from "../transport/policy.js";
 import { backoff } from "../transport/retry.js";
 import type { Claim, DetachedGrant, GrantInfo } from "../types.js";
@@ -29,10 +29,13 @@ export async function acquire(core: Core, claims: readonly Claim[], options: Det
   const { clock } = core.platform;
   const waitDeadline = clock() + wait.waitMs;
   let op = acquireOp(undefined, claims, wait);
-  return await core.withTimeout(op.label, requestTimeout(wait, core.config), options.signal, async (callSignal) => {
+  let effect = new Effect();
+  const signals = [options.signal, core.closing.signal];
+  const granted = core.withTimeout(op.label, requestTimeout(wait, core.config), signals, async (callSignal) => {
     if (!core.clusterCheck.passed) await core.clusterCheck.verify(callSignal);
     for (let failures = 1; ; failures++) {
-      const response = await sendAcquire(core, op, options, callSignal);
+      const response = await sendAcquire(core, op, options, effect, callSignal);
+      effect = new Effect(); // the response has settled the earlier attempts
       if (response.outcome === Outcome.GRANTED) return grantFromResponse(op, response);
       const interrupted =
         response.outcome === Outcome.CANCELLED ||
@@ -46,6 +49,11 @@ export async function acquire(core: Core, claims: readonly Claim[], options: Det
       op = acquireOp(undefined, claims, { ...wait, waitMs });
     }
   });
+  try {
+    return await granted;
+  } catch (e) {
+    throw effect.toError(e);
+  }
 }
 
 /** Sends one logical acquire. Transport retries reuse its nonce. */
@@ -53,6 +61,7 @@ async function sendAcquire(
   core: Core,
   op: Op,
   options: DetachedOptions,
+  effect: Effect,
   callSignal: AbortSignal,
 ): Promise<AcquireResponse> {
   if (op.request.case !== "acquire") throw new TypeError(op.label);
@@ -64,7 +73,8 @@ async function sendAcquire(
   const ttlMs = checkDuration("ttlMs", options.ttlMs);
   if (ttlMs !== undefined) request.ttl = durationToProto(ttlMs);
   try {
-    const [response] = await core.router.callWithRetry(WAIT, (s, signal) => s.lock.acquire(request, { signal }), callSignal);
+    const call = effect.track((s, signal) => s.lock.acquire(request, { signal }));
+    const [response] = await core.router.callWithRetry(WAIT, call, callSignal);
     return response;
   } catch (e) {
     if (!endedByMove(e) || options.nonce) throw e;
@@ -101,14 +111,17 @@ export function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
 export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
   const { namespace } = core.config;
   const request = create(RenewRequestSchema, { ...parseRef(ref), namespace });
-  const response = await core.call(`renew grant ${ref}`, DETACHED, (s, signal) => s.lock.renew(request, { signal }));
-  return withSession(grantFromProto(response.grant), request.sessionId);
+  const effect = new Effect();
+  const call = effect.track((s, signal) => s.lock.renew(request, { signal }));
+  try {
+    const response = await core.call(`renew grant ${ref}`, DETACHED, call);
+    return withSession(grantFromProto(response.grant), request.sessionId);
+  } catch (e) {
+    throw effect.toError(e);
+  }
 }
 
-/**
- * Releases a detached grant and returns its remaining depth. Retries are deduplicated, and a retry
- * that finds the grant already ended succeeds.
- */
+/** Releases a detached grant and returns its remaining depth. Retries are deduplicated (HF-11.7). */
 export async function release(core: Core, ref: string): Promise<number> {
   // No client numbers the requests of an implicit session, so a large random ID avoids collisions.
   const request = create(ReleaseRequestSchema, {
@@ -116,25 +129,13 @@ export async function release(core: Core, ref: string): Promise<number> {
     namespace: core.config.namespace,
     requestId: randomRequestId(),
   });
-  let attempts = 0;
+  const effect = new Effect();
+  const call = effect.track((s, signal) => s.lock.release(request, { signal }));
   try {
-    const response = await core.call(
-      `release grant ${ref}`,
-      DETACHED,
-      (s, signal) => {
-        attempts++;
-        return s.lock.release(request, { signal }).catch((e: unknown) => {
-          if (missedHome(e)) attempts--;
-          throw e;
-        });
-      },
-      undefined,
-      core.releaseTimeoutMs,
-    );
-    return response.depth;
+    return (await core.call(`release grant ${ref}`, DETACHED, call, undefined, core.releaseTimeoutMs)).depth;
   } catch (e) {
-    if (attempts > 1 && HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED")) return 0;
-    throw e;
+    if (effect.removed(e)) return 0;
+    throw effect.toError(e);
   }
 }
 

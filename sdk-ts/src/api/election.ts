@@ -13,24 +13,27 @@ import * as schemas from "./schemas.js";
  */
 export class Election {
   #handle: Handle | undefined;
+  readonly #core: Core;
 
   /** @internal */
   constructor(
-    private readonly core: Core,
+    core: Core,
     readonly name: string,
     private readonly defaults: CampaignOptions,
-  ) {}
+  ) {
+    this.#core = core;
+  }
 
   /**
    * Waits until this candidate leads, and announces a value. It leads while the handle is held. A campaign
-   * is never reentrant: it also waits for a leader in the same client or scope (HF-11.5).
+   * is a background acquire: it also waits for a leader in the same client or block (HF-11.5).
    */
   async campaign(value = "", options: CampaignOptions = {}): Promise<Handle> {
     checkValue("value", value, STRING);
-    this.#handle = await this.core.acquire([{ name: this.name, mode: "exclusive" }], {
+    this.#handle = await this.#core.acquire({ claims: [{ name: this.name, mode: "exclusive" }] }, {
       ...mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN)),
       metadata: value,
-      reentrant: false,
+      background: true,
     });
     return this.#handle;
   }
@@ -44,11 +47,11 @@ export class Election {
 
   /** Returns the current leader, or undefined if there is none. */
   async leader(options: ReadOptions = {}): Promise<Leader | undefined> {
-    return await reads.leader(this.core, this.name, options);
+    return await reads.leader(this.#core, this.name, options);
   }
 
   /** Yields the current leader and then each new one. Short-lived leaders may be skipped. */
   observe(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader, void, undefined> {
-    return this.core.processRef.whileReading(reads.observe(this.core, this.name, options));
+    return this.#core.processRef.whileReading(reads.observe(this.#core, this.name, options));
   }
 }

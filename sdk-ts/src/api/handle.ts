@@ -23,18 +23,21 @@ interface HandleCore extends LockCore {
   convert(handle: Handle, name: string, mode: Mode | "drop", options: ConvertOptions): Promise<void>;
   convertAll(handle: Handle, mode: Mode, options: ConvertOptions): Promise<void>;
   runOutsideScope(fn: () => void): void;
+  forget(handle: Handle): void;
 }
 
-/** Implements `Handle`, which documents the members. */
+/** What an acquire has produced. */
+interface Acquired extends Pick<Handle, "hold" | "owner" | "span" | "declaration"> {
+  /** The handles of its blocks and parents. */
+  readonly outer: readonly Handle[];
+}
+
+/** Implements `Handle`, which documents the members. Its fields are private so that loggers do not print the client. */
 export class HandleImpl extends EventTarget implements Handle {
-  readonly hold: Hold;
-  readonly owner: Owner;
-  readonly requested: Handle["requested"];
-  readonly acquiredAt: number;
-  span: HoldSpan | undefined;
-  declaration: Declaration | undefined;
   readonly #core: HandleCore;
-  /** This handle's hold and the holds of its enclosing scopes. */
+  readonly #acquired: Omit<Acquired, "outer">;
+  readonly #acquiredAt: number;
+  /** This handle's hold and those of its blocks and parents. */
   readonly #holds: ReadonlySet<Hold>;
   readonly #watcher: HoldWatcher;
   /** Aborts `signal` when any of `#holds` is lost. */
@@ -43,23 +46,17 @@ export class HandleImpl extends EventTarget implements Handle {
   #released = false;
   #releaseRequested = false;
 
-  constructor(
-    core: HandleCore,
-    hold: Hold,
-    owner: Owner,
-    requested: Handle["requested"],
-    enclosing: readonly Handle[],
-  ) {
+  constructor(core: HandleCore, { outer, ...acquired }: Acquired) {
     super();
+    const { hold } = acquired;
     this.#core = core;
-    this.hold = hold;
-    this.owner = owner;
-    this.requested = requested;
-    this.#holds = new Set([hold, ...enclosing.map((outer) => outer.hold)]);
-    this.acquiredAt = core.config.telemetry === undefined ? 0 : core.platform.clock();
+    this.#acquired = acquired;
+    this.#holds = new Set([hold, ...outer.map((handle) => handle.hold)]);
+    this.#acquiredAt = core.config.telemetry === undefined ? 0 : core.platform.clock();
     this.#watcher = {
       lost: () => {
         if (hold.lost === undefined) return;
+        core.forget(this);
         this.span?.end(hold.lost.lostReason);
         this.#abort(hold.lost);
         this.#dispatch(new LostEvent(hold.lost));
@@ -73,6 +70,26 @@ export class HandleImpl extends EventTarget implements Handle {
     // Defer the event so that the caller can add a listener first.
     if (hold.lost !== undefined) core.platform.defer(() => hold.notify("lost"));
     if (hold.notice !== undefined) this.#watcher.releaseRequested?.();
+  }
+
+  get hold(): Hold {
+    return this.#acquired.hold;
+  }
+
+  get owner(): Owner {
+    return this.#acquired.owner;
+  }
+
+  get span(): HoldSpan | undefined {
+    return this.#acquired.span;
+  }
+
+  get declaration(): Declaration | undefined {
+    return this.#acquired.declaration;
+  }
+
+  get acquiredAt(): number {
+    return this.#acquiredAt;
   }
 
   #dispatchReleaseRequest(): void {
@@ -124,7 +141,7 @@ export class HandleImpl extends EventTarget implements Handle {
 
   abortWith(other: AbortSignal | undefined): () => void {
     if (other === undefined || this.signal.aborted) return () => undefined;
-    return onAbort(other, () => this.#abort(cancellationError(other, `the scope of ${this.name}`)));
+    return onAbort(other, () => this.#abort(cancellationError(other, `the block of ${this.name}`)));
   }
 
   /** Checks the deadlines of all holds against the clock, since timers may fire late. */
@@ -185,9 +202,10 @@ export class HandleImpl extends EventTarget implements Handle {
   markReleased(): boolean {
     if (this.#released) return false;
     this.#released = true;
+    this.#core.forget(this);
     this.span?.end(this.lostReason);
     // Hand-over-hand locking would otherwise retain every handle of the chain.
-    this.owner.parents = this.owner.parents.filter((parent) => !parent.released);
+    this.owner.prune();
     this.hold.watchers.delete(this.#watcher);
     for (const hold of this.#holds) hold.watchers.delete(this.#signalWatcher);
     // Capturing a stack trace is expensive, so create the error only if the signal is in use.
@@ -225,9 +243,17 @@ export class HandleImpl extends EventTarget implements Handle {
     await this.#core.releaseQuietly(this);
   }
 
-  override toString(): string {
+  toJSON(): ReturnType<Handle["toJSON"]> {
     const state = this.hold.lost !== undefined ? "lost" : this.#released ? "released" : "held";
-    return `Handle ${formatClaims(this.claims)} #${this.token} ${state}`;
+    return { claims: this.claims, token: String(this.token), ref: this.ref, state };
+  }
+
+  override toString(): string {
+    return `Handle ${formatClaims(this.claims)} #${this.token} ${this.toJSON().state}`;
+  }
+
+  [Symbol.for("nodejs.util.inspect.custom")](): string {
+    return this.toString();
   }
 }
 

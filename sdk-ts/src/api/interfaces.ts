@@ -8,10 +8,9 @@ import type { Session } from "../session/session.js";
 import type { Hold, OwnerState } from "../session/state.js";
 import type { HoldSpan } from "../telemetry.js";
 import type { Claim, DeadlockAction, Mode, ReleaseRequest } from "../types.js";
-import type { RunAttempt } from "./attempt.js";
+import type { Identity, RunAttempt } from "./attempt.js";
 import type { Declaration } from "./declaration.js";
 import type { HandleEvents } from "./handle_events.js";
-import type { AcquireForm, Identity } from "./identity.js";
 
 type Listener<E> = ((event: E) => unknown) | { handleEvent(event: E): unknown };
 
@@ -39,6 +38,7 @@ export interface Lock {
    * @throws `WAIT_LIMIT_REACHED` if `waitMs` elapses, or `HELD` if `waitMs` is 0 and the lock is
    * taken.
    * @throws `CANCELLED` if `signal` is aborted.
+   * @throws `SELF_DEADLOCK` if it would wait for the lock of an enclosing block (HF-11.5).
    * @throws `DEADLOCK_VICTIM` if the wait is aborted to break a deadlock (HF-8.4).
    * @throws `UNAVAILABLE` if no session can be opened within `callTimeoutMs`, or no outcome arrives
    * within `waitMs` plus `callTimeoutMs`.
@@ -49,8 +49,8 @@ export interface Lock {
   tryAcquire(options?: Omit<AcquireOptions, "waitMs">): Promise<Handle | undefined>;
 
   /**
-   * Acquires the lock, runs a function in its scope, and releases the lock. A nested `using` does
-   * not wait for the locks of the scopes around it, but concurrent ones exclude each other
+   * Acquires the lock, runs a function, and releases the lock. The function, and the tasks that it starts, are the
+   * lock's block until the function ends. They enter the lock only through a reentrant lock, `parent` or `owner`
    * (HF-11.5).
    *
    * @throws `LostError` if the lock was lost and the function did not throw. If the lock is already
@@ -63,14 +63,20 @@ export interface Lock {
 
   /** @internal */
   readonly defaults: AcquireOptions;
+
+  /** @internal */
+  readonly reentrant: boolean;
 }
+
+/** A number of permits to acquire. It is a `Lock` without modes. */
+export type Semaphore = Omit<Lock, "shared" | "exclusive" | "mode">;
 
 /**
  * An acquired lock. Use it to read the fencing token, change modes and release the lock.
  *
  * A lock can be lost at any time. Call `check` before each write, pass `signal` to long-running
  * work, or listen for the `atrisk` and `lost` events (HF-11.3). Concurrent tasks may share a
- * handle, but it cannot be sent to a worker thread.
+ * handle, but it cannot be sent to a worker thread: send its `token` or `toJSON()` instead.
  */
 export interface Handle extends EventTarget, AsyncDisposable {
   /** The owner of the lock. Acquires that name it share its locks and do not exclude each other (HF-11.5). */
@@ -106,7 +112,7 @@ export interface Handle extends EventTarget, AsyncDisposable {
 
   /**
    * A signal that is aborted when the handle is released, or when this lock or the lock of an
-   * enclosing scope is lost. After a loss, its reason is a `LostError`. Inside `using`, it is also
+   * enclosing block or parent is lost. After a loss, its reason is a `LostError`. Inside `using`, it is also
    * aborted when the enclosing `run` ends or loses a lock.
    */
   readonly signal: AbortSignal;
@@ -179,9 +185,8 @@ export interface Handle extends EventTarget, AsyncDisposable {
   drop(name: string): Promise<void>;
 
   /**
-   * Runs a function in the scope of this lock, until the function returns or its promise settles. In Node,
-   * acquires inside it do not wait for this lock, and fail if it is lost (HF-11.5). Browsers have no async
-   * context and pass `{ parent: handle }` instead.
+   * Runs a function as a block of this lock, like `using`, but does not release the lock. Acquires inside it fail if
+   * the lock is lost (HF-11.5). Browsers have no async context and pass `{ parent: handle }` instead.
    */
   within<T>(fn: () => PromiseLike<T>): Promise<T>;
   within<T>(fn: () => T): T;
@@ -206,20 +211,20 @@ export interface Handle extends EventTarget, AsyncDisposable {
 
   toString(): string;
 
+  /** Describes the handle for logs. The fencing token is a decimal string. */
+  toJSON(): { claims: readonly Claim[]; token: string; ref: string; state: "held" | "released" | "lost" };
+
   /** @internal */
   readonly hold: Hold;
-
-  /** @internal The claims and form of the original acquire. */
-  readonly requested: { readonly claims: readonly Claim[]; readonly form: AcquireForm };
 
   /** @internal Local time of the acquire, or 0 if telemetry is disabled. */
   readonly acquiredAt: number;
 
   /** @internal */
-  span: HoldSpan | undefined;
+  readonly span: HoldSpan | undefined;
 
   /** @internal */
-  declaration: Declaration | undefined;
+  readonly declaration: Declaration | undefined;
 
   /** @internal Aborts `signal` when `other` is aborted. Returns a function that unlinks them. */
   abortWith(other: AbortSignal | undefined): () => void;
@@ -239,13 +244,19 @@ export interface Handle extends EventTarget, AsyncDisposable {
  */
 export interface Owner {
   /** Returns an exclusive `Lock` whose acquires use this owner. */
-  lock(name: string, defaults?: Omit<AcquireOptions, "owner" | "parent">): Lock;
+  lock(name: string, defaults?: Omit<AcquireOptions, "owner" | "parent" | "background">): Lock;
 
   /** @internal */
   readonly identity: Identity;
 
-  /** @internal The handles of all enclosing scopes, innermost first. */
-  parents: readonly Handle[];
+  /** @internal The handles that its acquires enter, with their parents. */
+  readonly parents: readonly Handle[];
+
+  /** @internal The blocks in which its handle was acquired, innermost first. */
+  readonly blocks: readonly Scope[];
+
+  /** @internal Forgets the parents and blocks that have ended. */
+  prune(): void;
 
   /** @internal The `run` that cancels its waits and releases its locks. */
   readonly attempt: RunAttempt<Handle> | undefined;
@@ -258,6 +269,19 @@ export interface Owner {
 
   /** @internal */
   belongsTo(core: object): boolean;
+}
+
+/** @internal One call of a function passed to `using`, `within` or `run`. In Node it follows the async context. */
+export interface Scope {
+  /** Undefined for `run`. A scope with a handle is a block. */
+  readonly handle: Handle | undefined;
+  /** The innermost enclosing `run`. */
+  readonly attempt: RunAttempt<Handle> | undefined;
+  readonly outer: Scope | undefined;
+  /** Whether the function has finished. Timers and promises that it left behind still carry the scope. */
+  ended: boolean;
+  /** The handles to release when it ends, because it has outlasted their `run`. */
+  leftovers?: Handle[];
 }
 
 /** Options for acquiring a lock. Durations are in milliseconds. */
@@ -278,18 +302,17 @@ export interface AcquireOptions extends ConvertOptions {
   /** How long the names stay unavailable if the grant ends without a clean release, up to 60 s. Default: 0. */
   lockDelayMs?: number | undefined;
   /**
-   * If false, the acquire waits like an unrelated caller, even for the locks of its own scope. It overrides
-   * `owner` and `parent` (HF-11.5). Default: true.
+   * Ignores the enclosing blocks and `run`, and waits like an unrelated caller. Use it in a task that the block does
+   * not await. It cannot be combined with `owner` or `parent` (HF-11.5). Default: false.
    */
-  reentrant?: boolean | undefined;
+  background?: boolean | undefined;
   /** Text attached to the grant and returned by `getLock`, up to 4 KiB. Default: empty. */
   metadata?: string | undefined;
   /** Acquires with the same owner share its locks and do not exclude each other (HF-11.5). Default: none. */
   owner?: Owner | undefined;
   /**
-   * Acquires in a new child scope of this handle: the request does not wait for the handle or its parents, but
-   * does wait for its other children (HF-11.5). It cannot be combined with `owner`. Default: the enclosing
-   * `using` or `within` in Node, none in browsers.
+   * Enters this handle: the request does not wait for it or its parents, but does wait for its other children
+   * (HF-11.5). It cannot be combined with `owner`. Default: none.
    */
   parent?: Handle | undefined;
 }
@@ -303,8 +326,8 @@ export interface ConvertOptions {
   /** The action to take if this request is chosen as a deadlock victim. Default: `abort-wait`. */
   onDeadlock?: DeadlockAction | undefined;
   /**
-   * The handle of the inner scope that converts an outer lock. The conversion does not wait for it (HF-5.4).
-   * Default: the enclosing `using` or `within` in Node, none in browsers.
+   * A handle that is nested in the converted lock, and that the conversion does not wait for (HF-5.4). Default: in
+   * Node, the enclosing blocks that have entered the lock.
    */
   parent?: Handle | undefined;
   /** Cancels the wait. The call rejects with `CANCELLED`, whose `cause` is the signal's reason. */

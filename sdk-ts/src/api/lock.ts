@@ -9,11 +9,15 @@ import { type LockCore, withLock } from "./scope.js";
 
 /** Implements `Lock`, which documents the members. */
 export class LockImpl implements Lock {
+  readonly #core: LockCore;
+
   constructor(
-    private readonly core: LockCore,
+    core: LockCore,
     readonly claims: readonly Claim[],
     readonly defaults: AcquireOptions,
+    readonly reentrant = false,
   ) {
+    this.#core = core;
     for (const { name } of claims) checkValue("name", name, STRING);
   }
 
@@ -27,7 +31,7 @@ export class LockImpl implements Lock {
 
   mode(mode: Mode): Lock {
     const claims = this.claims.map((claim) => ({ ...claim, mode: checkMode(mode) }));
-    return new LockImpl(this.core, claims, this.defaults);
+    return new LockImpl(this.#core, claims, this.defaults, this.reentrant);
   }
 
   acquire(options: AcquireOptions = {}): Promise<Handle> {
@@ -38,7 +42,7 @@ export class LockImpl implements Lock {
   }
 
   async #acquire(options: AcquireOptions): Promise<Handle> {
-    return await this.core.acquire(this.claims, this.#withDefaults(options));
+    return await this.#core.acquire(this, this.#withDefaults(options));
   }
 
   #withDefaults(options: AcquireOptions): AcquireOptions {
@@ -65,7 +69,7 @@ export class LockImpl implements Lock {
     }
     const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
     checkValue("fn", fn, FUNCTION);
-    return await withLock(this.core, this.claims, this.#withDefaults(options), fn);
+    return await withLock(this.#core, this, this.#withDefaults(options), fn);
   }
 
   toString(): string {

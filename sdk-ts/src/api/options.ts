@@ -2,7 +2,7 @@
 import { HoldfastError, invalidArgument } from "../errors.js";
 import type { Logger } from "../logger.js";
 import type { AcquireParams } from "../session/requests.js";
-import type { Telemetry } from "../telemetry.js";
+import { safeTelemetry, type Telemetry } from "../telemetry.js";
 import { type AuthTokenProvider, type Mode, MODES } from "../types.js";
 import type { AcquireOptions } from "./interfaces.js";
 
@@ -10,14 +10,15 @@ const DEFAULT_TTL_MS = 30_000;
 /** A session with a shorter TTL may expire during a leader failover. */
 const MIN_RECOMMENDED_TTL_MS = 5000;
 const DEFAULT_CALL_TIMEOUT_MS = 10_000;
+const DEFAULT_CLOSE_TIMEOUT_MS = 10_000;
 /** The server's maximum wait limit. An unlimited wait is resubmitted each time this elapses. */
 const MAX_WAIT_MS = 24 * 3_600_000;
 
 /** Options for `createClient`. Durations are in milliseconds. */
 export interface ClientOptions {
   /**
-   * Base URLs of the nodes, such as `http://127.0.0.1:7480`. Host names are resolved again after a
-   * connection failure.
+   * Addresses of the nodes, of the form `[http[s]://]HOST[:PORT][/PREFIX]` (HF-11.34). Host names are resolved again
+   * after a connection failure.
    */
   endpoints: string | readonly string[];
   /** The namespace of all lock names. Locks in different namespaces never conflict. Default: `default`. */
@@ -31,7 +32,7 @@ export interface ClientOptions {
   metadata?: string | undefined;
   /**
    * The timeout, including retries, for opening a session and for calls that do not wait for a
-   * lock. Admin calls use at least 30 s. Default: 10 s.
+   * lock. Default: 10 s.
    */
   callTimeoutMs?: number | undefined;
   /** Treats locks as lost this much earlier than HF-11.2 requires. It must be less than half of `ttlMs`. Default: 0. */
@@ -56,7 +57,10 @@ export interface ClientOptions {
    * host. A redirect elsewhere, or from HTTPS to HTTP, fails with `REDIRECT_REFUSED`.
    */
   trustedHosts?: readonly string[] | undefined;
-  /** The destination of log messages, such as `console`. Default: no logging. */
+  /**
+   * The destination of log messages, such as `console`. By default, only two warnings go to the console: for an
+   * acquire that waits for its own client, and for locks that are still held when `close` stops waiting.
+   */
   logger?: Logger | undefined;
   /** Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default: none. */
   telemetry?: Telemetry | undefined;
@@ -70,11 +74,11 @@ export interface SemaphoreOptions extends AcquireOptions {
   take?: number | undefined;
 }
 
-/** The options of a campaign, which is never reentrant. */
-export type CampaignOptions = Omit<AcquireOptions, "owner" | "parent" | "reentrant" | "metadata">;
+/** The options of a campaign, which is always a background acquire. */
+export type CampaignOptions = Omit<AcquireOptions, "owner" | "parent" | "background" | "metadata">;
 
 /** Options for `acquireDetached`. */
-export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "parent" | "reentrant"> {
+export interface DetachedOptions extends Omit<AcquireOptions, "owner" | "parent" | "background"> {
   /** How long the grant lasts after it is granted or renewed. Default: 30 s. */
   ttlMs?: number | undefined;
   /**
@@ -100,14 +104,12 @@ export interface ListOptions extends ReadOptions {
   pageSize?: number | undefined;
 }
 
-/** Options for `stats`. */
-export interface StatsOptions extends ReadOptions {
-  /** How far to look back, from 10 seconds to 1 hour. Default: 300,000 (5 minutes). */
-  windowMs?: number | undefined;
-  /** The maximum length of each top list, from 1 to 100. Default: 10. */
-  limit?: number | undefined;
-  /** Whether to include a time series. Default: false. */
-  series?: boolean | undefined;
+/** Options for `close` (HF-11.9). */
+export interface CloseOptions {
+  /** How long to wait for held locks to be released. It may be Infinity. Default: 10 s. */
+  timeoutMs?: number | undefined;
+  /** Releases all locks at once instead of waiting, even if their work is still running. Default: false. */
+  release?: boolean | undefined;
 }
 
 /** Options for `watch`. */
@@ -154,7 +156,7 @@ export function resolveConfig(options: ClientOptions): Config {
     followLeader: options.followLeader ?? true,
     trustedHosts: options.trustedHosts ?? [],
     logger: options.logger,
-    telemetry: options.telemetry,
+    telemetry: options.telemetry && safeTelemetry(options.telemetry),
   };
 }
 
@@ -176,6 +178,11 @@ export function checkDuration(field: string, ms: number | undefined): number | u
 /** Like `checkDuration`, but accepts Infinity as "no limit". */
 export function checkWaitLimit(ms: number | undefined): number | undefined {
   return ms === Number.POSITIVE_INFINITY ? undefined : checkDuration("waitMs", ms);
+}
+
+export function closeTimeout({ timeoutMs = DEFAULT_CLOSE_TIMEOUT_MS }: CloseOptions): number {
+  if (timeoutMs >= 0) return timeoutMs;
+  throw invalidArgument("timeoutMs", `${timeoutMs} is out of range`, { limit: "at least 0" });
 }
 
 export function checkPriority(priority: number | undefined): number {

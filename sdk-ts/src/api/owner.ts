@@ -2,33 +2,58 @@
 import type { Session } from "../session/session.js";
 import type { OwnerState } from "../session/state.js";
 import { checkOptions } from "../validate.js";
-import type { RunAttempt } from "./attempt.js";
-import type { Identity } from "./identity.js";
-import type { AcquireOptions, Handle, Lock, Owner } from "./interfaces.js";
+import type { Identity, RunAttempt } from "./attempt.js";
+import type { AcquireOptions, Handle, Lock, Owner, Scope } from "./interfaces.js";
 import { LockImpl } from "./lock.js";
 import * as schemas from "./schemas.js";
 import type { LockCore } from "./scope.js";
 
-/** Implements `Owner`, which documents the members. */
+/** Implements `Owner`, which documents the members. Its fields are private so that loggers do not print the client. */
 export class OwnerImpl implements Owner {
-  readonly identity: Identity;
-  parents: readonly Handle[];
-  readonly attempt: RunAttempt<Handle> | undefined;
+  readonly #core: LockCore;
+  readonly #identity: Identity;
+  readonly #attempt: RunAttempt<Handle> | undefined;
+  #parents: readonly Handle[];
+  #blocks: readonly Scope[];
 
   constructor(
-    private readonly core: LockCore,
+    core: LockCore,
     identity: Identity = {},
     parents: readonly Handle[] = [],
+    blocks: readonly Scope[] = [],
     attempt?: RunAttempt<Handle>,
   ) {
-    this.identity = identity;
-    this.parents = parents;
-    this.attempt = attempt;
+    this.#core = core;
+    this.#identity = identity;
+    this.#parents = parents;
+    this.#blocks = blocks;
+    this.#attempt = attempt;
   }
 
-  lock(name: string, defaults: Omit<AcquireOptions, "owner" | "parent"> = {}): Lock {
+  lock(name: string, defaults: Omit<AcquireOptions, "owner" | "parent" | "background"> = {}): Lock {
     checkOptions(defaults, schemas.OWNER_LOCK);
-    return new LockImpl(this.core, [{ name, mode: "exclusive" }], { ...defaults, owner: this });
+    return new LockImpl(this.#core, [{ name, mode: "exclusive" }], { ...defaults, owner: this });
+  }
+
+  get identity(): Identity {
+    return this.#identity;
+  }
+
+  get parents(): readonly Handle[] {
+    return this.#parents;
+  }
+
+  get blocks(): readonly Scope[] {
+    return this.#blocks;
+  }
+
+  get attempt(): RunAttempt<Handle> | undefined {
+    return this.#attempt;
+  }
+
+  prune(): void {
+    this.#parents = this.#parents.filter((parent) => !parent.released);
+    this.#blocks = this.#blocks.filter((scope) => !scope.ended && scope.handle?.released === false);
   }
 
   get state(): OwnerState | undefined {
@@ -42,6 +67,6 @@ export class OwnerImpl implements Owner {
   }
 
   belongsTo(core: object): boolean {
-    return this.core === core;
+    return this.#core === core;
   }
 }

@@ -1,89 +1,123 @@
-/** Chooses the owner, parent grants and declaration of each request from its options and scope (HF-11.5). */
-import { invalidArgument } from "../errors.js";
+/** Chooses the owner of each request, the grants that it enters and the grants that enclose it (HF-11.5). */
+import { HoldfastError, invalidArgument } from "../errors.js";
 import { NameSet } from "../names.js";
-import type { AsyncContext } from "../platform/platform.js";
 import type { Hold } from "../session/state.js";
-import type { Claim } from "../types.js";
-import type { Declaration, DeclarationScope } from "./declaration.js";
-import type { AcquireForm, Identity } from "./identity.js";
+import { type Claim, formatClaims } from "../types.js";
 import type { AcquireOptions, Handle, Owner } from "./interfaces.js";
 import { OwnerImpl } from "./owner.js";
-import { activeScope, enclosingHandles, type LockCore, type Scope, scopeOf } from "./scope.js";
+import { type AcquireSpec, activeScope, handlesOf, type LockCore, runningBlocks, withParents } from "./scope.js";
 
-/** The server's limit on parent grants per request (HF-5.4). */
-const MAX_PARENTS = 256;
+/** The server's limit on the parents and enclosing grants of one request (HF-5.5). */
+const MAX_LISTED = 256;
 
-/** Returns the handle whose grant a plain acquire may re-enter. Code that has outlived its scope has none. */
-function innermostHandle(innermost: Scope | undefined): Handle | undefined {
-  for (let scope = innermost; scope !== undefined && !scope.ended; scope = scope.outer) {
-    if (scope.handle !== undefined) return scope.handle.released ? undefined : scope.handle;
-  }
-  return undefined;
+/** The place of an acquire among the locks that the client holds. */
+export interface Placement {
+  readonly owner: Owner;
+  /** The handles of its blocks and parents. The loss of one fails the acquire and aborts its handle's signal. */
+  readonly outer: readonly Handle[];
+  /** The handles that its `run` has acquired outside a block. */
+  readonly earlier: readonly Handle[];
 }
 
-/** Chooses the owner of an acquire. The loss of an `enclosing` handle fails the acquire and aborts its handle's signal. */
-export function resolveOwner(
-  core: LockCore,
-  claims: readonly Claim[],
-  options: AcquireOptions,
-  form: AcquireForm,
-): { owner: Owner; enclosing: readonly Handle[] } {
-  if (options.owner?.belongsTo(core) === false) throw invalidArgument("owner", "belongs to another client");
-  checkParent(core, options.parent);
-  const active = activeScope(core);
-  if (options.reentrant === false) {
-    // `run` still releases a plain handle. Otherwise its next attempt would wait for that handle forever.
-    const attempt = form === "plain" ? (options.owner?.attempt ?? active?.attempt) : undefined;
-    return { owner: new OwnerImpl(core, {}, [], attempt), enclosing: [] };
-  }
-  if (options.owner !== undefined) {
-    if (options.parent !== undefined) throw invalidArgument("parent", "cannot be combined with owner");
-    const { identity, parents, attempt } = options.owner;
-    const handles = enclosingHandles(active);
-    const own = handles.filter((handle) => handle.owner.identity === identity);
-    // The owner of a `run` is also nested in the enclosing blocks of that run, which may have owners of their own.
-    const blocks = handles.filter(({ owner }) => owner.identity !== identity && owner.attempt?.identity === identity);
-    const owner =
-      blocks.length === 0 ? options.owner : new OwnerImpl(core, identity, [...blocks, ...parents], attempt);
-    return { owner, enclosing: [...own, ...blocks, ...parents.filter((handle) => handle.held)] };
-  }
-  // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
-  const current = form === "plain" ? core.scope.get() : active;
-  const scope = options.parent === undefined ? current : { ...scopeOf(options.parent, current), outer: undefined };
-  const enclosing = enclosingHandles(scope);
-  const innermost = form === "plain" && options.parent === undefined ? innermostHandle(scope) : undefined;
-  const identity = innermost?.hold.covers(claims)
-    ? innermost.owner.identity
-    : scope?.attempt?.identityFor(claims, form);
-  return { owner: new OwnerImpl(core, identity, enclosing, scope?.attempt), enclosing };
-}
-
-/** Returns the declaration of an acquire that names none: that of its parents, or else of the enclosing `run`. */
-export function implicitDeclaration(declared: AsyncContext<DeclarationScope>, owner: Owner): Declaration | undefined {
-  const parent = owner.parents.find((handle) => handle.declaration !== undefined && !handle.released);
-  return parent?.declaration ?? declared.get()?.declaration;
-}
-
-/** Returns the grants that an acquire sends as its parents. */
-export function parentGrants(
-  owner: { identity: Identity; parents: readonly Handle[] },
-  claims: readonly Claim[],
-): Hold[] {
-  const held = owner.parents.filter((handle) => handle.owner.identity !== owner.identity && handle.held);
-  const grants = [...new Set(held.map((handle) => handle.hold))];
-  if (grants.length <= MAX_PARENTS) return grants;
-  const requested = new NameSet();
-  requested.add(claims);
-  const overlapping = grants.filter((grant) => requested.overlaps(grant.claims));
-  // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
-  return [...new Set([...overlapping, ...grants])].slice(0, Math.max(MAX_PARENTS, overlapping.length));
-}
-
-/** Returns the grants that a conversion sends as its parents: those of the scopes from which it is requested (HF-5.4). */
-export function conversionParents(core: LockCore, handle: Handle, parent: Handle | undefined): Hold[] {
+/** Places an acquire. The async context never grants entry: only `owner`, `parent` and a reentrant lock do. */
+export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec, options: AcquireOptions): Placement {
+  const { owner, parent, background } = options;
+  if (owner?.belongsTo(core) === false) throw invalidArgument("owner", "belongs to another client");
   checkParent(core, parent);
-  const scope = parent === undefined ? core.scope.get() : scopeOf(parent, undefined);
-  return parentGrants({ identity: handle.owner.identity, parents: enclosingHandles(scope) }, handle.claims);
+  if (background) {
+    if (owner ?? parent) throw invalidArgument("background", "cannot be combined with owner or parent");
+    return { owner: new OwnerImpl(core), outer: [], earlier: [] };
+  }
+  if (owner && parent) throw invalidArgument("parent", "cannot be combined with owner");
+  // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
+  const scope = block ? activeScope(core) : core.scope.get();
+  const blocks = runningBlocks(scope, (owner ?? parent?.owner)?.blocks);
+  const enclosing = handlesOf(blocks);
+  const named = parent === undefined ? (owner?.parents.filter((handle) => handle.held) ?? []) : [parent];
+  const parents = withParents(reentrant ? [...named, ...enclosing.filter(overlapping(claims))] : named);
+  const inherited = scope?.attempt ?? (parent?.released === false ? parent.owner.attempt : undefined);
+  const attempt = owner === undefined ? inherited : owner.attempt;
+  return {
+    owner: new OwnerImpl(core, owner?.identity, parents, blocks, attempt),
+    outer: [...new Set([...parents, ...enclosing])],
+    earlier: (inherited ?? attempt)?.newest(MAX_LISTED) ?? [],
+  };
+}
+
+/** Reports whether an acquire belongs to work that already holds a lock, which may finish during a close (HF-11.9). */
+export function continuesWork({ owner, outer, earlier }: Placement): boolean {
+  return (owner.state?.holds.size ?? 0) > 0 || [...outer, ...earlier].some((handle) => handle.held);
+}
+
+/** Returns the grants that an acquire lists (HF-5.4, HF-5.5). */
+export function listGrants(
+  { owner, outer, earlier }: Placement,
+  claims: readonly Claim[],
+): { parents: Hold[]; enclosing: Hold[] } {
+  if (outer.length + earlier.length === 0) return { parents: [], enclosing: [] };
+  // An earlier handle may have been handed to another task, so the request must be able to wait for it.
+  const mayWaitFor = conflicting(claims);
+  const listed = grantsOf([...outer, ...earlier.filter((handle) => !mayWaitFor(handle))], owner, claims);
+  const entered = new Set(owner.parents.map((handle) => handle.hold));
+  return { parents: listed.filter((g) => entered.has(g)), enclosing: listed.filter((g) => !entered.has(g)) };
+}
+
+/**
+ * Returns the grants that a conversion sends as its parents (HF-5.4): `parent`, and those of the caller's blocks and
+ * `run`. It passes a block that overlaps the converted lock only if that block has entered the lock.
+ */
+export function conversionParents(
+  core: LockCore,
+  handle: Handle,
+  claim: Claim,
+  parent: Handle | undefined,
+): Hold[] {
+  checkParent(core, parent);
+  const scope = core.scope.get();
+  const enclosing = handlesOf(runningBlocks(scope, parent?.owner.blocks));
+  const nested = enclosing.filter((block) => block.owner.parents.some((outer) => outer.hold === handle.hold));
+  const entered = new Set([...withParents(parent ? [parent, ...nested] : nested), ...handle.owner.parents]);
+  const overlaps = overlapping([claim]);
+  const blockers = grantsOf(enclosing.filter((h) => overlaps(h) && !entered.has(h)), handle.owner, [claim]);
+  const upgrade = claim.mode === "exclusive" && handle.hold.mode(claim.name) !== "exclusive";
+  if (upgrade && blockers.length > 0) throw selfDeadlock([claim], blockers);
+  const others = [...enclosing, ...(scope?.attempt?.newest(MAX_LISTED) ?? [])].filter((h) => !overlaps(h));
+  return grantsOf([...entered, ...others], handle.owner, handle.claims);
+}
+
+/** Returns the error for a request that would wait for one of the `enclosing` locks. */
+export function selfDeadlock(claims: readonly Claim[], enclosing: readonly (Handle | Hold)[]): HoldfastError {
+  const blocker = enclosing.find(conflicting(claims));
+  const hint =
+    "to enter it, use client.reentrantLock(name) or { parent: handle }; " +
+    "to wait for it in a task that the block does not await, use { background: true }";
+  const lock = blocker === undefined ? "an enclosing lock" : `the enclosing lock on ${formatClaims(blocker.claims)}`;
+  return new HoldfastError("SELF_DEADLOCK", `${formatClaims(claims)} would wait for ${lock}: ${hint}`, { hint });
+}
+
+/** Returns the grants that other owners hold through `handles`, within the server's limit if possible. */
+function grantsOf(handles: readonly Handle[], owner: Owner, claims: readonly Claim[]): Hold[] {
+  const held = handles.filter((handle) => handle.owner.identity !== owner.identity && handle.held);
+  const grants = [...new Set(held.map((handle) => handle.hold))];
+  if (grants.length <= MAX_LISTED) return grants;
+  // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
+  const required = grants.filter(overlapping(claims));
+  return [...new Set([...required, ...grants])].slice(0, Math.max(MAX_LISTED, required.length));
+}
+
+type ClaimTest = (holder: { readonly claims: readonly Claim[] }) => boolean;
+
+/** Returns a test for holders that have a name equal to, above or below one of `claims`. */
+export function overlapping(claims: readonly Claim[]): ClaimTest {
+  const names = new NameSet(claims);
+  return (holder) => names.overlaps(holder.claims);
+}
+
+/** Like `overlapping`, but ignores pairs of shared claims. */
+function conflicting(claims: readonly Claim[]): ClaimTest {
+  const unshared = (all: readonly Claim[]): Claim[] => all.filter((claim) => claim.mode !== "shared");
+  const [any, writes] = [new NameSet(claims), new NameSet(unshared(claims))];
+  return (holder) => writes.overlaps(holder.claims) || any.overlaps(unshared(holder.claims));
 }
 
 function checkParent(core: LockCore, parent: Handle | undefined): void {

@@ -104,7 +104,7 @@ export async function* watch(
     namespace: core.config.namespace,
     cursor: options.cursor ?? "",
   });
-  const deadline = new Deadline(Infinity, [options.signal, core.lifetime.signal]);
+  const deadline = new Deadline(Infinity, [options.signal, core.closing.signal]);
   let failures = 0;
   let source: Transport | undefined; // of the last event
   let moved = false;

@@ -4,9 +4,9 @@ import { sleep } from "../platform/abort.js";
 import { backoff } from "../transport/retry.js";
 import { RunAttempt } from "./attempt.js";
 import type { Core } from "./core.js";
-import type { Handle, Owner } from "./interfaces.js";
+import type { Handle, Owner, Scope } from "./interfaces.js";
 import { OwnerImpl } from "./owner.js";
-import { activeScope, enclosingHandles, enter, type Scope } from "./scope.js";
+import { activeScope, enter } from "./scope.js";
 
 /** Retries only outside any scope, because an enclosing scope may hold a lock of the cycle. */
 export async function run<T>(core: Core, fn: (owner: Owner) => Promise<T>): Promise<T> {
@@ -18,7 +18,7 @@ export async function run<T>(core: Core, fn: (owner: Owner) => Promise<T>): Prom
     } catch (e) {
       const victim = HoldfastError.is(e, "DEADLOCK_VICTIM") || (attempt.victim && HoldfastError.is(e, "LOST"));
       if (outer !== undefined || !victim) throw e;
-      if (!(await sleep(backoff(failures), core.lifetime.signal))) throw e;
+      if (!(await sleep(backoff(failures), core.closing.signal))) throw e;
     }
   }
 }
@@ -29,15 +29,26 @@ async function runOnce<T>(
   attempt: RunAttempt<Handle>,
   fn: (owner: Owner) => Promise<T>,
 ): Promise<T> {
-  const owner = new OwnerImpl(core, attempt.identity, enclosingHandles(outer), attempt);
+  const owner = new OwnerImpl(core, attempt.identity, [], [], attempt);
   let result: T;
   try {
     result = await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner));
   } catch (e) {
-    await Promise.all(attempt.end().map((handle) => core.releaseQuietly(handle)));
+    await Promise.all(end(attempt).map((handle) => core.releaseQuietly(handle)));
     throw e;
   }
-  const released = await Promise.allSettled(attempt.end().map((handle) => core.release(handle)));
+  const released = await Promise.allSettled(end(attempt).map((handle) => core.release(handle)));
   for (const r of released) if (r.status === "rejected") throw r.reason;
   return result;
+}
+
+/** Ends an attempt and returns the handles to release now. A block that outlasts the run releases those acquired in it. */
+function end(attempt: RunAttempt<Handle>): Handle[] {
+  const unused: Handle[] = [];
+  for (const handle of attempt.end()) {
+    const block = handle.owner.blocks.filter((scope) => !scope.ended && scope.attempt === attempt).at(-1);
+    if (block === undefined) unused.push(handle);
+    else (block.leftovers ??= []).push(handle);
+  }
+  return unused;
 }

@@ -4,11 +4,11 @@ import { BOOLEAN, hasMethod, INTEGER, omit, oneOf, type Rule, type Schema, STRIN
 import type { AcquireOptions, ConvertOptions, RenewOptions } from "./interfaces.js";
 import type {
   ClientOptions,
+  CloseOptions,
   DetachedOptions,
   ListOptions,
   ReadOptions,
   SemaphoreOptions,
-  StatsOptions,
   WatchOptions,
 } from "./options.js";
 
@@ -60,14 +60,14 @@ export const ACQUIRE: Schema<AcquireOptions> = {
   notifyContention: BOOLEAN,
   declaration: withMethods("the result of client.declare()", "run"),
   lockDelayMs: MILLISECONDS,
-  reentrant: BOOLEAN,
+  background: BOOLEAN,
   metadata: STRING,
   owner: withMethods("an Owner, such as client.owner()", "lock", "belongsTo"),
 };
 
 export const TRY_ACQUIRE = omit(ACQUIRE, "waitMs");
-export const OWNER_LOCK = omit(ACQUIRE, "owner", "parent");
-export const CAMPAIGN = omit(ACQUIRE, "owner", "parent", "reentrant", "metadata");
+export const OWNER_LOCK = omit(ACQUIRE, "owner", "parent", "background");
+export const CAMPAIGN = omit(ACQUIRE, "owner", "parent", "background", "metadata");
 export const DETACHED: Schema<DetachedOptions> = { ...CAMPAIGN, metadata: STRING, ttlMs: MILLISECONDS, nonce: STRING };
 export const CLAIM: Schema<Claim> = { name: STRING, mode: STRING, permits: COUNT, take: COUNT };
 export const SEMAPHORE: Schema<SemaphoreOptions> = { ...ACQUIRE, permits: COUNT, take: COUNT };
@@ -76,9 +76,4 @@ export const REQUEST_RELEASE: Schema<{ revokeAfterMs: unknown }> = { revokeAfter
 export const READ: Schema<ReadOptions> = { stale: BOOLEAN, ...CANCELLABLE };
 export const LIST: Schema<ListOptions> = { ...READ, pageSize: INTEGER };
 export const WATCH: Schema<WatchOptions> = { cursor: STRING, ...CANCELLABLE };
-export const STATS: Schema<StatsOptions> = {
-  ...READ,
-  windowMs: { expected: "a finite number of milliseconds", accepts: Number.isFinite },
-  limit: INTEGER,
-  series: BOOLEAN,
-};
+export const CLOSE: Schema<CloseOptions> = { timeoutMs: MILLISECONDS, release: BOOLEAN };

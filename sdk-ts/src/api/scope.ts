@@ -3,26 +3,22 @@ import type { AsyncContext } from "../platform/platform.js";
 import type { ProcessRef } from "../platform/timers.js";
 import type { Claim } from "../types.js";
 import { hasMethod } from "../validate.js";
-import type { RunAttempt } from "./attempt.js";
-import type { AcquireForm } from "./identity.js";
-import type { AcquireOptions, Handle } from "./interfaces.js";
+import type { AcquireOptions, Handle, Scope } from "./interfaces.js";
 
-/** One call of a function passed to `using`, `within` or `run`. In Node it follows the async context. */
-export interface Scope {
-  /** Undefined for `run`. */
-  readonly handle: Handle | undefined;
-  /** The innermost enclosing `run`. */
-  readonly attempt: RunAttempt<Handle> | undefined;
-  readonly outer: Scope | undefined;
-  /** Whether the function has finished. Timers and promises that it left behind still carry the scope. */
-  ended: boolean;
+/** What to acquire, and how. */
+export interface AcquireSpec {
+  readonly claims: readonly Claim[];
+  /** Whether it enters the enclosing locks that overlap it. */
+  readonly reentrant?: boolean;
+  /** Whether `using` releases the handle. Otherwise the acquire is plain, and the caller or its `run` releases it. */
+  readonly block?: boolean;
 }
 
 /** The part of `Core` that locks, owners and scopes use. `Core` documents the members. */
 export interface LockCore {
   readonly scope: AsyncContext<Scope>;
   readonly processRef: ProcessRef;
-  acquire(claims: readonly Claim[], options: AcquireOptions, form?: AcquireForm): Promise<Handle>;
+  acquire(spec: AcquireSpec, options: AcquireOptions): Promise<Handle>;
   releaseQuietly(handle: Handle): Promise<void>;
 }
 
@@ -33,15 +29,29 @@ export function activeScope(core: LockCore): Scope | undefined {
   return scope;
 }
 
-/** Returns the unreleased handles of a scope and of the active scopes around it, innermost first. */
-export function enclosingHandles(innermost: Scope | undefined): Handle[] {
-  const handles = new Set<Handle>();
+/**
+ * Returns the blocks that are still running among `innermost` and the scopes around it, `more`, and the blocks in
+ * which their handles were acquired. The innermost comes first.
+ */
+export function runningBlocks(innermost: Scope | undefined, more: readonly Scope[] = []): Scope[] {
+  const blocks = new Set<Scope>();
   for (let scope = innermost; scope !== undefined; scope = scope.outer) {
-    if (scope.ended || scope.handle === undefined || handles.has(scope.handle)) continue;
-    handles.add(scope.handle);
-    for (const parent of scope.handle.owner.parents) handles.add(parent);
+    if (scope.ended || scope.handle === undefined || blocks.has(scope)) continue;
+    blocks.add(scope);
+    for (const outer of scope.handle.owner.blocks) blocks.add(outer);
   }
-  return [...handles].filter((handle) => !handle.released);
+  return [...new Set([...blocks, ...more])].filter((scope) => !scope.ended);
+}
+
+/** Returns the unreleased handles of some blocks, with their parents. */
+export function handlesOf(blocks: readonly Scope[]): Handle[] {
+  return withParents(blocks.flatMap((scope) => scope.handle ?? []));
+}
+
+/** Returns the unreleased ones among `handles` and their parents. */
+export function withParents(handles: readonly Handle[]): Handle[] {
+  const all = new Set(handles.flatMap((handle) => [handle, ...handle.owner.parents]));
+  return [...all].filter((handle) => !handle.released);
 }
 
 /** Creates the scope of a handle inside `outer`. */
@@ -52,6 +62,10 @@ export function scopeOf(handle: Handle, outer: Scope | undefined): Scope {
 
 /** Runs a function in a scope, which ends when the function returns or the promise that it returns settles. */
 export function enter<T>(core: LockCore, scope: Scope, fn: () => T | PromiseLike<T>): T | Promise<T> {
+  const end = (): void => {
+    scope.ended = true;
+    for (const handle of scope.leftovers ?? []) void core.releaseQuietly(handle);
+  };
   return core.scope.run(scope, () => {
     let pending = false;
     try {
@@ -59,9 +73,9 @@ export function enter<T>(core: LockCore, scope: Scope, fn: () => T | PromiseLike
       const result = span === undefined ? fn() : span.run(fn);
       pending = hasMethod(result, "then");
       if (!pending) return result as T;
-      return core.processRef.until(Promise.resolve(result).finally(() => (scope.ended = true)));
+      return core.processRef.until(Promise.resolve(result).finally(end));
     } finally {
-      scope.ended = !pending;
+      if (!pending) end();
     }
   });
 }
@@ -74,15 +88,15 @@ export function within<T>(core: LockCore, handle: Handle, fn: () => T | PromiseL
 /** Holds a lock while a function runs in its scope. */
 export async function withLock<T>(
   core: LockCore,
-  claims: readonly Claim[],
+  spec: AcquireSpec,
   options: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
-  const handle = await core.acquire(claims, options, "block");
+  const handle = await core.acquire({ ...spec, block: true }, options);
   // If the enclosing `run` ends first, it aborts the signal but leaves the lock held until `fn`
   // ends.
   const unlink = handle.abortWith(handle.owner.attempt?.signal);
-  const scope = scopeOf(handle, options.reentrant === false ? undefined : activeScope(core));
+  const scope = scopeOf(handle, options.background ? undefined : activeScope(core));
   let result: T;
   try {
     handle.check();

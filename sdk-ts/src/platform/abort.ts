@@ -30,7 +30,12 @@ export function onAbort(signal: AbortSignal | undefined, callback: () => void): 
   }
   callbacks.add(callback);
   return () => {
-    if (callbacks.delete(callback) && callbacks.size === 0) signal.removeEventListener("abort", callbacks.dispatch);
+    if (!callbacks.delete(callback) || callbacks.size > 0) return;
+    try {
+      signal.removeEventListener("abort", callbacks.dispatch);
+    } catch {
+      // The caller's signal may be an incomplete polyfill. Failing here would discard a grant.
+    }
   };
 }
 

@@ -70,8 +70,13 @@ const lookup: LookupFunction = (host, options, callback) => {
 function withConnectTimeout(socket: Socket, readyEvent: "connect" | "secureConnect"): Socket {
   const onTimeout = (): unknown => socket.destroy(new Error(`connect timed out after ${CONNECT_TIMEOUT_MS / 1000} s`));
   const timer = startTimer(onTimeout, CONNECT_TIMEOUT_MS);
-  const stop = (): void => clearTimeout(timer);
-  return socket.once(readyEvent, stop).once("close", stop);
+  // Mark timeouts and TLS failures like refused connections, after which no request can have been sent.
+  const onError = (e: NodeJS.ErrnoException): unknown => (e.syscall = "connect");
+  const stop = (): void => {
+    clearTimeout(timer);
+    socket.off("error", onError);
+  };
+  return socket.prependOnceListener("error", onError).once(readyEvent, stop).once("close", stop);
 }
 
 /** Opens the TCP or TLS socket of an HTTP/2 connection. */

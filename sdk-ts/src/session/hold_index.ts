@@ -10,6 +10,10 @@ export class NameIndex<H extends { readonly claims: readonly Claim[] }> {
   readonly #claims = new Map<H, readonly Claim[]>();
   readonly #byName = new Map<string, Set<H>>();
 
+  get size(): number {
+    return this.#claims.size;
+  }
+
   add(hold: H): void {
     this.#claims.set(hold, hold.claims);
     for (const { name } of hold.claims) {

@@ -29,6 +29,7 @@ export function acquireOp(
   claims: readonly Claim[],
   params: AcquireParams,
   parents: readonly Hold[] = [],
+  enclosing: readonly Hold[] = [],
 ): Op {
   const { declaration } = params;
   const value = create(AcquireRequestSchema, {
@@ -41,6 +42,7 @@ export function acquireOp(
     notifyContention: params.notifyContention ?? false,
     ...(declaration && { declaration: { id: declaration.id, claims: claimsToProto(declaration.claims) } }),
     parents: parents.map(({ id }) => ({ grantId: id })),
+    enclosing: enclosing.map(({ id }) => ({ grantId: id })),
   });
   if (params.leaseMs !== undefined) value.lease = durationToProto(params.leaseMs);
   if (params.maxHoldMs !== undefined) value.maxHold = durationToProto(params.maxHoldMs);
@@ -90,9 +92,9 @@ export function maxEncodedSize(op: Op): number {
   if (request.case === "convert")
     return 128 + maxUtf8Size(request.value.name) + PARENT_BYTES * request.value.parents.length;
   if (request.case !== "acquire") return 96;
-  const { claims, declaration, metadata, owner, parents } = request.value;
+  const { claims, declaration, metadata, owner, parents, enclosing } = request.value;
   const names = claims.concat(declaration?.claims ?? []).reduce((sum, claim) => sum + 24 + maxUtf8Size(claim.name), 0);
-  return 192 + names + PARENT_BYTES * parents.length + maxUtf8Size(metadata) + maxUtf8Size(owner);
+  return 192 + names + PARENT_BYTES * (parents.length + enclosing.length) + maxUtf8Size(metadata) + maxUtf8Size(owner);
 }
 
 function maxUtf8Size(text: string): number {

@@ -239,11 +239,16 @@ export class Session implements SessionControl {
     this.lifetime.abort(error);
   }
 
+  /** Ends the session locally, so that its locks expire. */
+  stop(): void {
+    if (this.ended !== undefined) return;
+    this.#end(new HoldfastError("CLOSED", "the client is closed"), "closed", "the client was closed");
+  }
+
   /** Ends the session locally and on the server, which releases its locks. */
   async close(signal: AbortSignal): Promise<void> {
     if (this.ended !== undefined) return;
-    const error = new HoldfastError("CLOSED", "the client is closed");
-    this.#end(error, "closed", "the client was closed");
+    this.stop();
     await this.closeAtServer(false, signal);
   }
 

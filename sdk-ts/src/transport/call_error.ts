@@ -82,7 +82,16 @@ export function networkError(message: string, cause: unknown): HoldfastError {
   return error;
 }
 
-/** Reports whether an attempt reached a cluster that does not serve the namespace, and so had no effect. */
-export function missedHome(e: unknown): boolean {
-  return HoldfastError.is(callError(e, ""), "WRONG_CLUSTER", "NAMESPACE_UNAVAILABLE");
+/** Reports whether a failed attempt may have taken effect (HF-11.7). */
+export function mayHaveApplied(e: HoldfastError): boolean {
+  if (e.networkFailure) return !failedToConnect(e);
+  return e.reason === "OUTCOME_UNKNOWN" || (e.reason === "INTERNAL" && !e.permanent);
+}
+
+/** Browsers do not reveal the cause of a network failure, so there this is always false. */
+function failedToConnect(e: unknown): boolean {
+  if (!(e instanceof Error)) return false;
+  const { syscall } = e as { syscall?: string };
+  if (syscall === "connect" || syscall === "getaddrinfo") return true;
+  return e instanceof AggregateError ? e.errors.every(failedToConnect) : failedToConnect(e.cause);
 }

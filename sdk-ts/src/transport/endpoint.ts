@@ -1,12 +1,11 @@
 /** The connections and health of one server address. */
 import { type Client, createClient } from "@connectrpc/connect";
 
-import { type HoldfastError, invalidArgument } from "../errors.js";
+import { invalidArgument } from "../errors.js";
 import { AdminService } from "../gen/holdfast/v1/admin_pb.js";
 import { ClusterService } from "../gen/holdfast/v1/cluster_pb.js";
 import { LockService } from "../gen/holdfast/v1/lock_pb.js";
 import { SessionService } from "../gen/holdfast/v1/session_pb.js";
-import { StatsService } from "../gen/holdfast/v1/stats_pb.js";
 import type { Channel, ConnectionPool, Platform } from "../platform/platform.js";
 import type { Breaker } from "./breaker.js";
 import type { Credentials } from "./credentials.js";
@@ -23,7 +22,6 @@ export interface Services {
   readonly session: Client<typeof SessionService>;
   readonly cluster: Client<typeof ClusterService>;
   readonly admin: Client<typeof AdminService>;
-  readonly stats: Client<typeof StatsService>;
 }
 
 /** A configured or discovered server address, with its circuit breaker and connections. */
@@ -65,7 +63,6 @@ export class Endpoint {
         session: createClient(SessionService, transport),
         cluster: createClient(ClusterService, transport),
         admin: createClient(AdminService, transport),
-        stats: createClient(StatsService, transport),
       };
       this.#services.set(channel, services);
     }
@@ -117,20 +114,24 @@ export class Endpoint {
 
 export type Call<T> = (services: Services, signal: AbortSignal) => Promise<T>;
 
-/** Normalizes `host:port` or an HTTP(S) URL to a base URL. Throws `INVALID_ARGUMENT` otherwise. */
+const ENDPOINT = /^(https?:\/\/)?(?:[\w.-]+|\[[\da-f:.]+\])(?::0*[1-9]\d*)?(\/[\w.~%/-]*)?$/i;
+
+/** Normalizes an endpoint to a base URL, or throws `INVALID_ARGUMENT` (HF-11.34). */
 export function parseEndpoint(text: string): string {
-  const trimmed = text.trim();
-  const invalidUrl = (): HoldfastError =>
-    invalidArgument("endpoints", `${JSON.stringify(text)} is not a base URL`, {
-      hint: 'such as "http://127.0.0.1:7480"',
-    });
-  let url: URL;
+  const [endpoint, scheme, prefix = ""] = ENDPOINT.exec(text.trim()) ?? [];
+  const url = endpoint && parseUrl(scheme === undefined ? `http://${endpoint}` : endpoint);
+  // The parser changes the path if it has dot segments.
+  if (url && url.pathname === (prefix || "/")) return `${url.origin}${prefix.replace(/\/+$/, "")}`;
+  const shown = JSON.stringify(text.replace(/^(\w+:\/\/)?.*@/s, "$1***@").replace(/([?#]).*/s, "$1***"));
+  throw invalidArgument("endpoints", `${shown} is not of the form [http[s]://]HOST[:PORT][/PREFIX]`, {
+    hint: 'such as "http://127.0.0.1:7480"',
+  });
+}
+
+function parseUrl(text: string): URL | undefined {
   try {
-    url = new URL(trimmed.includes("://") ? trimmed : `http://${trimmed}`);
+    return new URL(text);
   } catch {
-    throw invalidUrl();
+    return undefined;
   }
-  const plain = url.search === "" && url.hash === "" && url.username === "" && url.password === "";
-  if (!["http:", "https:"].includes(url.protocol) || url.hostname === "" || !plain) throw invalidUrl();
-  return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, "")}`;
 }

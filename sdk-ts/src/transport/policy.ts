@@ -4,7 +4,7 @@ import type { LimiterName } from "./limiter.js";
 
 /** Longer than the 2 s that a node takes to report a missing quorum. */
 const ATTEMPT_TIMEOUT_MS = 3000;
-export const ADMIN_TIMEOUT_MS = 30_000;
+const ADMIN_TIMEOUT_MS = 30_000;
 
 /** The channel, timeout and concurrency settings for one class of calls. */
 export interface CallPolicy {

@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, test } from "node:test";
 
-import { Core } from "../../src/api/core.js";
+import { Code, ConnectError } from "@connectrpc/connect";
+
 import { AdminService } from "../../src/gen/holdfast/v1/admin_pb.js";
 import { ErrorReason } from "../../src/gen/holdfast/v1/errors_pb.js";
+import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
 import { type Client, createClient, HoldfastError } from "../../src/index.js";
+import type { Client as WebClient } from "../../src/web.js";
 import { fakeClient, rejection } from "../support/fake_client.js";
 import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
@@ -19,7 +22,7 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
+  await client.close({ release: true });
   await server.stop();
 });
 
@@ -27,7 +30,7 @@ describe("admin", () => {
   test("status reports the cluster from any node or a specific one", async () => {
     const status = await client.admin.status();
     assert.ok(status.healthy);
-    assert.equal(status.members[0]?.role, "leader");
+    assert.equal(status.leaderId, status.nodeId);
     assert.equal((await client.admin.status(server.url)).nodeId, status.nodeId);
   });
 
@@ -63,31 +66,50 @@ describe("admin", () => {
     assert.equal(h.lost?.lostReason, "revoked");
     await using again = await victim.lock(n).acquire({ waitMs: 10_000 });
     assert.ok(again.held && again.sessionId !== before);
-    await victim.close();
+    await victim.close({ release: true });
   });
 });
 
-test("revokeGrant succeeds if its retry finds the grant already ended", async (t) => {
-  let calls = 0;
-  const client = fakeClient(t, ({ service }) =>
-    service(AdminService, {
-      revokeGrant() {
-        throw rejection(++calls === 1 ? ErrorReason.OUTCOME_UNKNOWN : ErrorReason.NOT_HOLDER);
-      },
-    }),
-  );
-  await client.admin.revokeGrant("7-1");
-  await assert.rejects(client.admin.revokeGrant("7-1"), { reason: "NOT_HOLDER" });
+describe("HF-11.7: a removal whose retry finds the grant gone", () => {
+  const { NO_QUORUM, NOT_HOLDER, OUTCOME_UNKNOWN, RATE_LIMITED } = ErrorReason;
+  const removals = {
+    revokeGrant: (c: WebClient) => c.admin.revokeGrant("7-1"),
+    releaseDetached: (c: WebClient) => c.releaseDetached("7-1"),
+  };
+  for (const [name, remove] of Object.entries(removals)) {
+    test(`${name} succeeds only if an earlier attempt may have taken effect`, async (t) => {
+      t.mock.method(Math, "random", () => 0);
+      let errors: Error[] = [];
+      const fail = (): never => {
+        throw errors.shift() ?? rejection(NOT_HOLDER);
+      };
+      const client = fakeClient(t, (router) => {
+        router.service(AdminService, { revokeGrant: fail });
+        router.service(LockService, { release: fail });
+      });
+      for (const first of [rejection(OUTCOME_UNKNOWN), new ConnectError("bad gateway", Code.Unavailable)]) {
+        errors = [first];
+        await remove(client);
+      }
+      errors = [rejection(NO_QUORUM), rejection(RATE_LIMITED)];
+      await assert.rejects(remove(client), { reason: "NOT_HOLDER" });
+    });
+  }
+
+  test("a refused connection had no effect", async () => {
+    await using failingOver = createClient({ endpoints: ["127.0.0.1:9", server.url] });
+    await using handle = await client.lock(uniqueName()).acquire();
+    await assert.rejects(failingOver.admin.revokeGrant(`${handle.grantId + 99n}-${handle.sessionId}`), { reason: "NOT_HOLDER" });
+  });
 });
 
-test("admin calls use the longer of callTimeoutMs and 30 s", async (t) => {
-  const withTimeout = t.mock.method(Core.prototype, "withTimeout");
-  for (const callTimeoutMs of [1000, 60_000]) {
-    const client = fakeClient(t, ({ service }) => service(AdminService, { revokeGrant: () => ({}) }), callTimeoutMs);
-    await client.admin.revokeGrant("7-1");
+test("HF-11.7: a call that times out reports an unknown outcome only if an attempt had one", async (t) => {
+  for (const [first, reason] of [[ErrorReason.OUTCOME_UNKNOWN, "OUTCOME_UNKNOWN"], [ErrorReason.NO_QUORUM, "UNAVAILABLE"]] as const) {
+    let attempts = 0;
+    const renew = (): never => {
+      throw attempts++ === 0 ? rejection(first) : rejection(ErrorReason.NO_QUORUM, 60n);
+    };
+    const client = fakeClient(t, ({ service }) => service(LockService, { renew }), 300);
+    await assert.rejects(client.renewDetached("7-1"), { reason });
   }
-  assert.deepEqual(
-    withTimeout.mock.calls.map((call) => call.arguments[1]),
-    [30_000, 60_000],
-  );
 });

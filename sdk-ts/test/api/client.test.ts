@@ -1,10 +1,14 @@
 /** Basic client behaviour against a real server. */
 import assert from "node:assert/strict";
+import * as http from "node:http";
+import * as http2 from "node:http2";
 import * as net from "node:net";
 import { pipeline } from "node:stream";
 import { after, before, describe, test } from "node:test";
+import { format, inspect } from "node:util";
 
 import { type Client, createClient, HoldfastError, LostError } from "../../src/index.js";
+import * as web from "../../src/web.js";
 import { Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
@@ -18,8 +22,8 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
-  await other.close();
+  await client.close({ release: true });
+  await other.close({ release: true });
   await server.stop();
 });
 
@@ -234,20 +238,17 @@ describe("conversions", () => {
 });
 
 describe("owners", () => {
-  test("an acquire inside a handle's scope re-enters the lock locally", async () => {
+  test("an acquire by the same owner re-enters the lock locally", async () => {
     const n = uniqueName();
-    const handle = await client.lock(n).acquire();
-    await handle.within(async () => {
-      const again = await client.lock(n).acquire({ waitMs: 0 });
+    await using handle = await client.lock(n).acquire();
+    await handle.within(() => handle.owner.lock(n).using(async (again) => {
       assert.equal(again.token, handle.token);
-      await again.release();
-      assert.ok(handle.held);
-    });
-    assert.equal((await client.getLock(n)).holders[0]?.grant.depth, 1);
-    await handle.release();
+      assert.equal((await client.getLock(n)).holders[0]?.grant.depth, 1);
+    }));
+    assert.ok(handle.held);
   });
 
-  test("an acquire outside the scope re-enters only with the handle's owner", async () => {
+  test("an acquire re-enters only with the handle's owner", async () => {
     const n = uniqueName();
     await using h = await client.lock(n).acquire();
     assert.equal(await client.lock(n).tryAcquire(), undefined);
@@ -313,6 +314,7 @@ describe("leases", { concurrency: true }, () => {
     await new Promise((resolve) => setTimeout(resolve, 7000));
     h.check();
     assert.equal((await client.getLock(h.name)).holders[0]?.grant.token, h.token);
+    await h.release();
   });
 });
 
@@ -360,14 +362,14 @@ describe("errors", () => {
     await assert.rejects(unreachable.getLock("x"), hasReason("UNAVAILABLE"));
   });
 
-  test("close releases locks and fails pending and later acquires", async () => {
+  test("close with the release option releases locks and fails pending and later acquires", async () => {
     const closed = createClient({ endpoints: server.url });
     const n = uniqueName();
     const h = await closed.lock(n).acquire();
     const wait = closed.lock(n).acquire();
     const rejected = assert.rejects(wait, hasReason("CLOSED"));
     await waitForWaiters(client, n, 1);
-    await closed.close();
+    await closed.close({ release: true });
     await rejected;
     assert.equal(h.lostReason, "closed");
     await h.release();
@@ -377,10 +379,7 @@ describe("errors", () => {
     assert.ok(next !== undefined);
   });
 
-  test("invalid endpoints are rejected", () => {
-    for (const bad of ["", "ftp://x", "http://u:p@x", "http://x?y"]) {
-      assert.throws(() => createClient({ endpoints: bad }), hasReason("INVALID_ARGUMENT"));
-    }
+  test("an empty list of endpoints is rejected", () => {
     assert.throws(() => createClient({ endpoints: [] }), hasReason("INVALID_ARGUMENT"));
   });
 });
@@ -403,7 +402,7 @@ test("an idle client has one connection, and batches and reads open their own", 
   const wait = proxied.lock(n).acquire();
   await waitForWaiters(client, n, 1);
   await held.release();
-  await wait; // the grant arrives as an event on the first connection
+  await (await wait).release(); // the grant arrives as an event on the first connection
   assert.deepEqual(prefaces, ["PRI", "POS"]);
 
   await Promise.all(Array.from({ length: 100 }, () => proxied.lock(uniqueName()).using(() => undefined)));
@@ -411,4 +410,61 @@ test("an idle client has one connection, and batches and reads open their own", 
   assert.ok(batches.length <= 2 && batches.every((preface) => preface === "POS"), prefaces.join());
   await proxied.getLock(n);
   assert.deepEqual(prefaces.slice(1 + batches.length), ["PRI"]);
+});
+
+test("HF-11.34: both clients send every call through a path prefix", async (t) => {
+  const paths: string[] = [];
+  const forward = (req: http.IncomingMessage | http2.Http2ServerRequest, res: http.ServerResponse | http2.Http2ServerResponse): void => {
+    paths.push(req.url!);
+    const headers = { "content-type": req.headers["content-type"]!, "connect-protocol-version": "1" };
+    const upstream = http.request(server.url + req.url!.replace(/^\/a\/b/, ""), { method: "POST", headers }, (reply) => {
+      res.statusCode = reply.statusCode!;
+      res.setHeader("content-type", reply.headers["content-type"]!);
+      pipeline(reply, res, () => undefined);
+    });
+    pipeline(req, upstream, () => undefined);
+  };
+  const backends = [http.createServer(forward), http2.createServer(forward)];
+  const port = (s: net.Server): number => (s.address() as net.AddressInfo).port;
+  const proxy = net.createServer((from) => {
+    from.once("data", (first) => {
+      const to = net.connect(port(backends[Number(first.toString("latin1", 0, 3) === "PRI")]!), "127.0.0.1");
+      to.write(first);
+      pipeline(from, to, from, () => undefined);
+    });
+  });
+  for (const s of [proxy, ...backends]) {
+    await new Promise<void>((resolve) => s.unref().listen(0, "127.0.0.1", resolve));
+    t.after(() => s.close());
+  }
+  for (const create of [createClient, web.createClient]) {
+    const prefixed = create({ endpoints: `127.0.0.1:${port(proxy)}/a/b/`, followLeader: false });
+    await prefixed.lock(uniqueName()).using((h) => prefixed.getLock(h.name));
+    await prefixed.close();
+    const seen = paths.splice(0);
+    assert.deepEqual(seen.filter((path) => !path.startsWith("/a/b/holdfast.v1.")), []);
+    for (const method of ["OpenSession", "Execute", "GetLock", "CloseSession"]) {
+      assert.ok(seen.some((path) => path.endsWith(`/${method}`)), method);
+    }
+  }
+});
+
+test("errors, handles and clients can be logged and serialized, and never show the auth token", async () => {
+  await using secret = createClient({ endpoints: server.url, authToken: "s3cret" });
+  await using handle = await secret.lock(uniqueName()).acquire();
+  const held = (await secret.lock(handle.name).acquire({ waitMs: 0 }).catch((e: unknown) => e)) as HoldfastError;
+  const lost = new LostError("a", 2n ** 60n, "revoked", "");
+  const locks = [secret.lock("a", { parent: handle }), handle.owner.lock("a"), secret.election("a"), secret.declare(["a"])];
+  for (const value of [secret, secret.admin, handle, handle.owner, held, lost, ...locks]) {
+    const texts = [JSON.stringify(value), inspect(value, { depth: null }), format("%o", value), inspect({ ...value })];
+    for (const text of texts) assert.doesNotMatch(text, /s3cret|credentials/);
+  }
+  const json = (value: unknown) => JSON.parse(JSON.stringify(value)) as Record<string, unknown>;
+  assert.deepEqual(json(handle), { claims: handle.claims, token: `${handle.token}`, ref: handle.ref, state: "held" });
+  assert.equal(inspect(handle), String(handle));
+  assert.deepEqual([json(lost)["token"], json(lost)["lostReason"]], ["1152921504606846976", "revoked"]);
+  assert.deepEqual([json(held)["reason"], json(held)["message"]], ["HELD", held.message]);
+  assert.match(JSON.stringify(held), new RegExp(`"grantId":"${handle.grantId}"`));
+  assert.equal(structuredClone(held).message, held.message);
+  assert.equal(structuredClone(held.toJSON())["reason"], "HELD");
 });

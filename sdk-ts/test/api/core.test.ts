@@ -27,7 +27,7 @@ const victim: Results[number] = [
 
 let f: ClientFixture;
 beforeEach(() => (f = new ClientFixture()));
-afterEach(() => f.core.close());
+afterEach(() => f.core.close({ release: true }));
 
 test("HF-11.2: a session that expires while opening is replaced", async () => {
   f.openDelays.push(2500, 10);
@@ -342,10 +342,7 @@ describe("Handle.signal", () => {
 
   test("HF-11.2: is aborted by the loss of an outer lock after an intermediate lock is released", async () => {
     const a = await f.acquire("a");
-    const b = await a.within(() => f.acquire("b"));
-    const c = await b.within(() => f.acquire("c"));
-    const { signal } = c;
-    await b.release();
+    const { signal } = await a.within(() => f.client.lock("b").using(() => f.acquire("c")));
     assert.ok(!signal.aborted);
     await f.emitLoss(a);
     assert.equal(signal.reason, a.lost);

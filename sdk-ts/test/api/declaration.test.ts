@@ -15,7 +15,7 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
+  await client.close({ release: true });
   await server.stop();
 });
 

@@ -23,8 +23,8 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
-  await other.close();
+  await client.close({ release: true });
+  await other.close({ release: true });
   await server.stop();
 });
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
 import { Guard, Sql } from "../../src/fence.js";
-import { type Client, createClient, type Handle } from "../../src/index.js";
+import { type Client, createClient, type Handle, type Lock } from "../../src/index.js";
 import { openTelemetry } from "../../src/otel.js";
 import * as web from "../../src/web.js";
 import { Server, uniqueName } from "../support/server.js";
@@ -19,7 +19,7 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
+  await client.close({ release: true });
   await server.stop();
 });
 
@@ -31,6 +31,8 @@ const CALLS = {
   createClient: (options) => createClient({ endpoints, ...(options as object) }),
   webClient: (options) => web.createClient({ endpoints, ...(options as object) }),
   lock: (options) => client.lock(uniqueName(), options),
+  reentrantLock: (options) => client.reentrantLock(uniqueName(), options),
+  close: (options) => client.close(options),
   lockAll: (options) => client.lockAll([uniqueName()], options),
   claim: (options) => client.lockAll([options]),
   ownerLock: (options) => client.owner().lock(uniqueName(), options),
@@ -74,12 +76,13 @@ const MISTAKES: [keyof typeof CALLS, unknown, string, RegExp][] = [
   ["acquireDetached", { ttl: 100 }, "ttl", /did you mean ttlMs\?/],
   ["acquire", 100, "options", /expected an object, got 100/],
   ["acquire", new AbortController().signal, "options", /AbortSignal/],
-  ["acquire", { reentrant: "false" }, "reentrant", /a boolean/],
+  ["acquire", { background: "true" }, "background", /a boolean/],
   ["acquire", { onDeadlock: "release" }, "onDeadlock", /"release-owner"/],
   ["acquire", { metadata: {} }, "metadata", /a string/],
   ["acquire", { owner: "me" }, "owner", /an Owner/],
   ["acquire", { parent: Promise.resolve() }, "parent", /a Handle.*Promise/],
   ["lock", { waitMs: "5s" }, "waitMs", /milliseconds, got "5s"/],
+  ["close", { timeoutMs: NaN }, "timeoutMs", /out of range/],
   ["tryAcquire", { waitMs: 100 }, "waitMs", /unknown/],
   ["getLock", { signal: new AbortController() }, "signal", /an AbortSignal/],
   ["createClient", { endpoint: "a:1" }, "endpoint", /did you mean endpoints\?/],
@@ -109,6 +112,23 @@ test("misplaced and ill-typed arguments are rejected", async () => {
 test("a parent must belong to the client, and excludes an owner", async () => {
   await rejects(() => client.owner().lock(uniqueName()).acquire({ parent: handle }), "parent");
   await rejects(() => createClient({ endpoints }).lock(uniqueName()).acquire({ parent: handle }), "parent");
+});
+
+test("a background acquire has no parent or owner", async () => {
+  await rejects(() => client.lock(uniqueName()).acquire({ background: true, parent: handle }), "background");
+  await rejects(() => client.owner().lock(uniqueName()).acquire({ background: true }), "background");
+});
+
+test("the types omit what an operation or platform does not support", async () => {
+  // @ts-expect-error -- browsers have no async context
+  assert.equal(web.createClient({ endpoints }).reentrantLock, undefined);
+  // @ts-expect-error -- a renewal does not wait
+  await rejects(() => handle.renew({ waitMs: 1 }), "waitMs");
+  // @ts-expect-error -- a detached grant has no enclosing block
+  await rejects(() => client.acquireDetached(uniqueName(), { background: true }), "background");
+  // @ts-expect-error -- permits have no mode
+  const permits: Lock = client.semaphore(uniqueName(), { permits: 2 });
+  await assert.rejects(permits.shared().acquire(), { reason: /^INVALID_/ });
 });
 
 test("HF-11.11: TLS options with a plaintext endpoint are rejected", async () => {

@@ -1,10 +1,11 @@
 /** HF-11.5: which code may enter a lock, against a real server. */
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
+import { EventEmitter } from "node:events";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { type Client, createClient, type Handle, type Lock, type Owner } from "../../src/index.js";
+import { type Client, createClient, type Handle, type HoldfastError, type Lock, type Owner } from "../../src/index.js";
 import { eventually, Server, uniqueName } from "../support/server.js";
 
 let server: Server;
@@ -16,7 +17,7 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
+  await client.close({ release: true });
   await server.stop();
 });
 
@@ -24,10 +25,13 @@ type Work = () => Promise<unknown>;
 
 /** The wait limit turns a hang into a failure. */
 const lock = (n: string): Lock => client.lock(n, { waitMs: 20_000 });
+const reentrant = (n: string): Lock => client.reentrantLock(n, { waitMs: 20_000 });
+/** Runs a function outside any block, like an unrelated task. */
+const outside = AsyncResource.bind(<T>(fn: () => T): T => fn());
 const queued = (n: string): Promise<void> => eventually(async () => (await client.getLock(n)).waitersTotal > 0);
 
-async function plain(n: string, work: Work): Promise<void> {
-  const handle = await lock(n).acquire();
+async function plain(n: string, work: Work, create = lock): Promise<void> {
+  const handle = await create(n).acquire();
   await work();
   await handle.release();
 }
@@ -43,10 +47,11 @@ describe("ten concurrent increments give 10", () => {
   };
   const tasks: Record<string, (job: string, work: Work) => Promise<unknown>> = {
     "using an unrelated name": (job, work) => lock(`${job}-n`).using(work),
-    "using a name below the parent": (job, work) => lock(`${job}/n`).using(work),
-    "using the parent's name": (job, work) => lock(job).using(work),
+    "using a name below the parent": (job, work) => reentrant(`${job}/n`).using(work),
+    "using the parent's name": (job, work) => reentrant(job).using(work),
+    "acquiring the parent's name": (job, work) => plain(job, work, reentrant),
     "acquiring an unrelated name": (job, work) => plain(`${job}-n`, work),
-    "acquiring a name below the parent": (job, work) => plain(`${job}/n`, work),
+    "acquiring a name below the parent": (job, work) => plain(`${job}/n`, work, reentrant),
     "each in its own run": (job, work) => client.run(() => lock(`${job}-n`).acquire().then(work)),
   };
   for (const [outer, scope] of Object.entries(scopes)) {
@@ -64,12 +69,71 @@ describe("ten concurrent increments give 10", () => {
   }
 });
 
-test("a plain acquire re-enters the innermost grant, and a block nests in it", async () => {
+describe("the async context never grants entry", () => {
+  const refused = { reason: "SELF_DEADLOCK", message: /enclosing lock on test\/.*reentrantLock.*background: true/ };
+
+  test("to a nested acquire", async () => {
+    const n = uniqueName();
+    await lock(`${n}/1`).using(async () => {
+      for (const name of [n, `${n}/1`, `${n}/1/a`]) {
+        await assert.rejects(lock(name).acquire(), refused);
+        await assert.rejects(client.lockAll([reentrant(name), uniqueName()]).using(() => undefined), refused);
+        await assert.rejects(client.owner().lock(name).acquire({ waitMs: 20_000 }), refused);
+        assert.equal(await lock(name).tryAcquire(), undefined);
+      }
+    });
+  });
+
+  test("to an event listener, which can wait in the background instead", async () => {
+    const n = uniqueName();
+    const order: string[] = [];
+    const listeners: Promise<unknown>[] = [];
+    const bus = new EventEmitter().on("saved", () => {
+      listeners.push(assert.rejects(lock(n).using(() => order.push("entered")), refused));
+      listeners.push(lock(n).using({ background: true }, () => order.push("background")));
+    });
+    await lock(n).using(async () => {
+      bus.emit("saved");
+      await Promise.all([listeners[0], queued(n)]);
+      order.push("block");
+    });
+    await Promise.all(listeners);
+    assert.deepEqual(order, ["block", "background"]);
+  });
+
+  test("to a dispatcher that has handed its handle to a worker, even in a run", async () => {
+    const n = uniqueName();
+    await client.run(async () => {
+      const first = await lock(n).acquire();
+      const worker = queued(n).then(() => first.release());
+      assert.ok((await reentrant(n).acquire()).token > first.token);
+      await worker;
+    });
+  });
+
+  test("to an upgrade of an outer lock", async () => {
+    const reader = lock(uniqueName()).shared();
+    await reader.using((outer) => reader.using((inner) => Promise.all([outer, inner].map((h) => assert.rejects(h.upgrade({ waitMs: 20_000 }), { reason: "SELF_DEADLOCK" })))));
+  });
+});
+
+test("transfers in opposite directions with nested blocks have one victim", async () => {
+  const [a, b] = [uniqueName(), uniqueName()];
+  let holding = 0;
+  const transfer = (from: string, to: string): Promise<string> =>
+    lock(from).using(async () => {
+      holding++;
+      await eventually(() => holding === 2);
+      return await lock(to).using(() => "done");
+    });
+  const results = await Promise.all([transfer(a, b), transfer(b, a)].map((t) => t.catch((e: HoldfastError) => e.reason)));
+  assert.deepEqual(results.sort(), ["DEADLOCK_VICTIM", "done"]);
+});
+
+test("a reentrant lock nests in the enclosing grant", async () => {
   const n = uniqueName();
   await lock(n).using(async (outer) => {
-    await using again = await lock(n).acquire();
-    assert.equal(again.grantId, outer.grantId);
-    await lock(n).using(async (inner) => {
+    await client.lockAll([reentrant(n)]).using(async (inner) => {
       assert.equal(inner.token, outer.token);
       const holder = (await client.getLock(n)).holders.find((h) => h.grant.id === inner.grantId);
       assert.deepEqual(holder?.parentGrantIds, [outer.grantId]);
@@ -78,7 +142,7 @@ test("a plain acquire re-enters the innermost grant, and a block nests in it", a
 });
 
 test("HF-5.4: an inner scope upgrades an outer lock without waiting for itself", async () => {
-  const reader = lock(uniqueName()).shared();
+  const reader = reentrant(uniqueName()).shared();
   await reader.using(async (outer) => {
     await reader.using(() => outer.upgrade({ waitMs: 0 }));
     await outer.downgrade();
@@ -89,7 +153,7 @@ test("HF-5.4: an inner scope upgrades an outer lock without waiting for itself",
 });
 
 describe("code that outlives its scope", () => {
-  const probe = (n: string) => AsyncResource.bind(() => lock(n).tryAcquire());
+  const probe = (n: string) => AsyncResource.bind(() => reentrant(n).tryAcquire());
 
   test("does not enter the lock of a finished within", async () => {
     await using handle = await lock(uniqueName()).acquire();
@@ -100,11 +164,18 @@ describe("code that outlives its scope", () => {
     for (const leftover of leftovers) assert.equal(await leftover(), undefined);
   });
 
+  test("waits for the lock of a finished within, even from a block that started in it", async () => {
+    await using handle = await lock(uniqueName()).acquire();
+    const wait = (): Promise<Handle> => lock(handle.name).acquire({ waitMs: 1 });
+    const [leftover] = handle.within(() => [lock(uniqueName()).using(wait)]);
+    await assert.rejects(leftover!, { reason: "WAIT_LIMIT_REACHED" });
+  });
+
   test("waits for a later sibling on the parent's name", async () => {
     const n = uniqueName();
     await lock(n).using(async () => {
-      const leftover = await lock(n).using(() => probe(n));
-      assert.equal(await lock(n).using(leftover), undefined);
+      const leftover = await reentrant(n).using(() => probe(n));
+      assert.equal(await reentrant(n).using(leftover), undefined);
     });
   });
 
@@ -116,13 +187,13 @@ describe("code that outlives its scope", () => {
   });
 });
 
-test("a non-reentrant block waits for its parent, and survives the end of the run", async () => {
+test("a background block waits for its parent, and survives the end of the run", async () => {
   const n = uniqueName();
   let background: Promise<bigint> | undefined;
   const first = await client.run(() =>
-    lock(n).using(async ({ token, owner }) => {
-      assert.equal(await lock(uniqueName()).using({ reentrant: false }, () => lock(n).tryAcquire()), undefined);
-      background = lock(n).using({ reentrant: false, owner }, (h) => h.token);
+    lock(n).using(async ({ token }) => {
+      assert.equal(await lock(uniqueName()).using({ background: true }, () => reentrant(n).tryAcquire()), undefined);
+      background = lock(n).using({ background: true }, (h) => h.token);
       await queued(n);
       return token;
     }),
@@ -143,31 +214,28 @@ test("a campaign waits for a leader in its own scope, and nested holders do not 
   await using lead = await election.campaign("first");
   await lead.within(async () => {
     await assert.rejects(election.campaign("second", { waitMs: 1 }), { reason: "WAIT_LIMIT_REACHED" });
-    assert.equal((await lock(election.name).using(() => election.leader()))?.value, "first");
+    assert.equal((await reentrant(election.name).using(() => election.leader()))?.value, "first");
   });
 });
 
 test("with more than 256 enclosing scopes, the overlapping parent is still sent", async () => {
   const handles = await Promise.all(Array.from({ length: 300 }, () => lock(uniqueName()).acquire()));
   const descend = (i: number): Promise<Handle | undefined> =>
-    handles[i]?.within(() => descend(i + 1)) ?? lock(`${handles[0]!.name}/leaf`).tryAcquire();
+    handles[i]?.within(() => descend(i + 1)) ?? reentrant(`${handles[0]!.name}/leaf`).tryAcquire();
   assert.ok(await descend(0));
 });
 
 describe("run", () => {
-  test("shares its owner between unrelated names only, and releases every lock", async () => {
-    const n = uniqueName();
-    await client.run(async (owner) => {
-      await (await lock(n).acquire()).release();
-      await Promise.all([lock(`${n}/1`).acquire(), lock(`${n}/2`).acquire()]);
-      assert.equal(new Set((await client.getLock(n)).holders.map((h) => h.owner)).size, 1);
-      for (const overlapping of [n, `${n}/1`, `${n}/1/a`])
-        assert.equal(await lock(overlapping).tryAcquire(), undefined);
-      assert.ok(await owner.lock(`${n}/1/a`).tryAcquire());
-      await lock(n).mode("intention-shared").acquire();
-      await lock(`${n}/3`).acquire({ reentrant: false });
+  test("enters only through its explicit owner, and releases every lock but background ones", async () => {
+    const [n, m] = [uniqueName(), uniqueName()];
+    const kept = await client.run(async (owner) => {
+      await Promise.all([lock(`${n}/1`).acquire(), owner.lock(`${n}/2`).acquire()]);
+      for (const name of [n, `${n}/1`, `${n}/2/a`]) assert.equal(await lock(name).tryAcquire(), undefined);
+      assert.equal(await owner.lock(`${n}/1/a`).tryAcquire(), undefined);
+      assert.ok(await owner.lock(`${n}/2/a`).tryAcquire());
+      return await lock(m).acquire({ background: true });
     });
-    assert.equal((await client.getLock(n)).holdersTotal, 0);
+    assert.deepEqual([(await client.getLock(n)).holdersTotal, kept.held], [0, true]);
   });
 
   test("reports no deadlock when one block holds a lock and a concurrent one waits", async () => {
@@ -179,7 +247,7 @@ describe("run", () => {
       assert.equal(await lock(b).tryAcquire(), undefined);
       const holding = lock(a).using(async () => {
         await queued(b);
-        await assert.rejects(rival.owner.lock(a).acquire({ waitMs: 50 }), { reason: "WAIT_LIMIT_REACHED" });
+        await assert.rejects(outside(() => rival.owner.lock(a).acquire({ waitMs: 50 })), { reason: "WAIT_LIMIT_REACHED" });
         await rival.release();
       });
       await Promise.all([holding, lock(b).using(() => undefined)]);
@@ -188,10 +256,12 @@ describe("run", () => {
 
   type Step = (n: string, work: Work, owner: Owner) => Promise<unknown>;
   const block: Step = (n, work) => lock(n).using(work);
+  const plainStep: Step = (n, work) => plain(n, work);
   const deadlocks: Record<string, [Step, Step]> = {
     "a block in a block": [block, block],
-    "a plain acquire in a block": [block, plain],
-    "a block after a plain acquire": [plain, block],
+    "a plain acquire in a block": [block, plainStep],
+    "a plain acquire after a plain acquire": [plainStep, plainStep],
+    "a block after a plain acquire": [plainStep, block],
     "its explicit owner in a block": [block, (n, _, owner) => lock(n).acquire({ owner })],
   };
   for (const [title, [first, second]] of Object.entries(deadlocks)) {
@@ -201,7 +271,7 @@ describe("run", () => {
       let attempts = 0;
       const contend = async (owner: Owner): Promise<void> => {
         if (++attempts === 1) {
-          void rival.owner.lock(a).using(() => rival.release());
+          void outside(() => rival.owner.lock(a).using(() => rival.release()));
           await queued(a);
         }
         await second(b, () => sleep(0), owner);
@@ -217,13 +287,10 @@ describe("run", () => {
       const rival = await lock(`${b}/1`).acquire();
       let attempts = 0;
       await client.run(async () => {
-        await lock(`${b}/2`).acquire(); // overlaps b, which therefore gets a new owner
+        await lock(`${b}/2`).acquire(); // overlaps b, so it does not enclose that request
         await lock(a).using(async () => {
           if (++attempts > 1) return;
-          void rival.owner
-            .lock(a)
-            .using(() => undefined)
-            .catch(() => undefined);
+          outside(() => rival.owner.lock(a).using(() => undefined)).catch(() => undefined);
           await queued(a);
           await lock(b).acquire({ onDeadlock });
         });

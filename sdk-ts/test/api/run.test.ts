@@ -16,8 +16,8 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
-  await other.close();
+  await client.close({ release: true });
+  await other.close({ release: true });
   await server.stop();
 });
 
@@ -25,7 +25,7 @@ describe("run", () => {
   test("releases its locks when the function returns or throws", async () => {
     const [n, m] = [uniqueName(), uniqueName()];
     await client.run(async (owner) => {
-      const first = await client.lock(n).acquire();
+      const first = await owner.lock(n).acquire();
       const second = await owner.lock(n).acquire();
       assert.equal(first.token, second.token);
       await client.lock(m).acquire();

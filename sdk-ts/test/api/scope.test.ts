@@ -17,8 +17,8 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
-  await other.close();
+  await client.close({ release: true });
+  await other.close({ release: true });
   await server.stop();
 });
 
@@ -41,7 +41,7 @@ describe("a lock that is lost when its grant arrives", () => {
   before(() => {
     wideMarginClient = createClient({ endpoints: server.url, safetyMarginMs: 1000 });
   });
-  after(() => wideMarginClient.close());
+  after(() => wideMarginClient.close({ release: true }));
 
   test("HF-11.3: does not run the function passed to using", async () => {
     let ran = false;
@@ -58,13 +58,14 @@ describe("a lock that is lost when its grant arrives", () => {
 });
 
 describe("using", () => {
-  test("keeps its lock but is cancelled when the enclosing run ends first", async () => {
-    const n = uniqueName();
+  test("keeps its lock and those acquired in it, but is cancelled, when the enclosing run ends first", async () => {
+    const [n, plain] = [uniqueName(), uniqueName()];
     const [inside, enter] = gate();
     const [later, resume] = gate();
     let branch: Promise<unknown> = Promise.resolve();
     await client.run(async () => {
       branch = client.lock(n).using(async (h) => {
+        await client.lock(plain).acquire();
         enter();
         await later;
         assert.ok(hasReason("CANCELLED")(h.signal.reason));
@@ -75,10 +76,10 @@ describe("using", () => {
       });
       await inside;
     });
-    assert.equal(await holders(n), 1);
+    assert.deepEqual([await holders(n), await holders(plain)], [1, 1]);
     resume();
     await branch;
-    assert.equal(await holders(n), 0);
+    assert.deepEqual([await holders(n), await holders(plain)], [0, 0]);
   });
 
   test("runs a callback that outlives it in the enclosing scope", async () => {
@@ -86,7 +87,7 @@ describe("using", () => {
     let later = (): Promise<Handle> => Promise.reject(new Error("never set"));
     await client.lock(n).using(async (outer) => {
       await client.lock(uniqueName()).using(() => {
-        later = AsyncResource.bind(() => client.lock(n).using({ waitMs: 0 }, (h) => h));
+        later = AsyncResource.bind(() => client.reentrantLock(n).using({ waitMs: 0 }, (h) => h));
       });
       assert.equal((await later()).token, outer.token);
     });

@@ -14,7 +14,7 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
+  await client.close({ release: true });
   await server.stop();
 });
 
@@ -36,7 +36,7 @@ test("HF-11.6: 500 pending waits do not delay renewals", async () => {
   assert.ok((await settled).every((result) => result.status === "rejected"));
   await waitForWaiters(client, n, 0);
   assert.ok(holder.held);
-  await waiter.close();
+  await waiter.close({ release: true });
 });
 
 test("nesting beyond the limit is rejected", async () => {

@@ -1,4 +1,4 @@
-/** HF-11.9: what keeps a process alive, and what happens to its locks when it exits. No program here closes its client. */
+/** HF-11.9: what keeps a process alive, and what happens to its locks when it exits. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
@@ -18,7 +18,7 @@ before(async () => {
 });
 
 after(async () => {
-  await client.close();
+  await client.close({ release: true });
   await server.stop();
 });
 
@@ -95,6 +95,23 @@ test("the application's beforeExit work finishes under its lock", async () => {
     process.once("beforeExit", () => sleep(50).then(() => console.log(handle.held)));`,
   );
   assert.deepEqual([output, await holders(n)], ["true", 0]);
+});
+
+test("a close waits for a running block, but not for a handle that nothing can be using", async () => {
+  const n = uniqueName();
+  const output = await program(
+    n,
+    `
+    await lock.shared().acquire();
+    await new Promise((resolve) => lock.shared().using(async (handle) => {
+      resolve();
+      await sleep(50, undefined, { ref: false });
+      console.log(handle.held);
+    }));
+    await client.close({ timeoutMs: Infinity });
+    console.log("closed");`,
+  );
+  assert.deepEqual([output, await holders(n)], ["true\nclosed", 0]);
 });
 
 test("a crash leaves its locks to expire", async () => {

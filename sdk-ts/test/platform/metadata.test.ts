@@ -39,10 +39,10 @@ test("sessions and detached grants carry the metadata", async (t) => {
     await using client = createClient({ endpoints: server.url, metadata });
     const expected = metadata ?? `metadata.test.js, ${host}, pid ${process.pid}`;
     const [held, detached, repeatable] = [uniqueName(), uniqueName(), uniqueName()];
-    await client.lock(held).acquire();
+    await using handle = await client.lock(held).acquire();
     await client.acquireDetached(client.lock(detached));
     await client.acquireDetached(client.lock(repeatable), { nonce: repeatable });
-    assert.equal((await client.getLock(held)).holders[0]?.sessionMetadata, expected);
+    assert.equal((await client.getLock(handle.name)).holders[0]?.sessionMetadata, expected);
     assert.equal((await client.getLock(detached)).holders[0]?.metadata, expected);
     assert.equal((await client.getLock(repeatable)).holders[0]?.metadata, "");
   }

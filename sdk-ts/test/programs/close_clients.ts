@@ -14,7 +14,7 @@ async function useAndClose(): Promise<void> {
   const waits = Array.from({ length: 50 }, () => client.lock("close/a").acquire({ signal: controller.signal }));
   setImmediate(() => controller.abort());
   await Promise.allSettled(waits);
-  await client.close();
+  await client.close({ release: true });
 }
 
 createClient({ endpoints }); // an unused client must not keep the process alive

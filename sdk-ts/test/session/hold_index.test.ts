@@ -86,14 +86,14 @@ test("each unreleased lease is verified once per stream restart", async () => {
 
 test("waits share one abort listener and remove it when they finish", async (t) => {
   const f = new ClientFixture();
-  t.after(() => f.client.close());
+  t.after(() => f.client.close({ release: true }));
   f.overrides.set("acquire held", ["acquire", queued()]);
   const stop = new AbortController();
   const listeners = (signal: AbortSignal): number => getEventListeners(signal, "abort").length;
   const free = Array.from({ length: 50 }, () => f.acquire("free", { signal: stop.signal }));
-  assert.deepEqual([listeners(stop.signal), listeners(f.core.lifetime.signal)], [1, 1]);
+  assert.deepEqual([listeners(stop.signal), listeners(f.core.closing.signal)], [1, 1]);
   await Promise.all(free);
-  assert.deepEqual([listeners(stop.signal), listeners(f.core.lifetime.signal)], [0, 0]);
+  assert.deepEqual([listeners(stop.signal), listeners(f.core.closing.signal)], [0, 0]);
 
   const waits = Array.from({ length: 50 }, () => f.acquire("held", { signal: stop.signal }));
   await settle();

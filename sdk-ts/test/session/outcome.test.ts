@@ -143,7 +143,7 @@ test("an acquire that re-enters an expiring orphan backs off so that the orphan 
   const f = new SessionFixture();
   const core = new Core(resolveConfig({ endpoints: "one:1" }), nodePlatform());
   t.mock.method(core, "session", () => Promise.resolve(f.session));
-  const acquired = core.acquire([{ name: "a", mode: "exclusive" }], {});
+  const acquired = core.acquire({ claims: [{ name: "a", mode: "exclusive" }] }, {});
   const responder = ({ operations }: ExecuteRequest): ExecuteResponse =>
     results(
       ...operations.map(({ operation: options }): [typeof options.case, unknown] => [

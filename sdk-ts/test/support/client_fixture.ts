@@ -3,9 +3,9 @@ import { once } from "node:events";
 
 import { createRouterTransport } from "@connectrpc/connect";
 
-import { Client } from "../../src/api/client.js";
+import { NodeClient } from "../../src/api/client.js";
 import { Core } from "../../src/api/core.js";
-import { resolveConfig } from "../../src/api/options.js";
+import { type ClientOptions, resolveConfig } from "../../src/api/options.js";
 import { type ExecuteRequest, type ExecuteResponse, LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
 import { SessionEventKind, SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
 import { EndReason, Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
@@ -80,8 +80,16 @@ export class ClientFixture {
       close: () => undefined,
     }),
   };
-  readonly core = new Core(resolveConfig({ endpoints: "one:1", ttlMs: 3000 }), this.#platform);
-  readonly client = new Client(this.core);
+  readonly core: Core;
+  readonly client: NodeClient;
+  readonly warnings: string[] = [];
+
+  constructor(options: Partial<ClientOptions> = {}) {
+    const logger = { warn: (message: string) => void this.warnings.push(message) };
+    this.core = new Core(resolveConfig({ endpoints: "one:1", ttlMs: 3000, logger, ...options }), this.#platform);
+    this.client = new NodeClient(this.core);
+    this.warnings.length = 0; // the TTL is short
+  }
 
   async *#stream(signal: AbortSignal): AsyncGenerator<object> {
     if (this.streamsFail) return;

@@ -21,12 +21,12 @@ export function fakeClient(t: TestContext, routes: (router: ConnectRouter) => vo
   const client = new Client(
     new Core(resolveConfig({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), connect }),
   );
-  t.after(() => client.close());
+  t.after(() => client.close({ release: true }));
   return client;
 }
 
-export function rejection(reason: ErrorReason): ConnectError {
+export function rejection(reason: ErrorReason, retryAfterSeconds = 0n): ConnectError {
   return new ConnectError("no", Code.Unavailable, undefined, [
-    { desc: ErrorSchema, value: create(ErrorSchema, { reason, message: "no" }) },
+    { desc: ErrorSchema, value: create(ErrorSchema, { reason, message: "no", retryAfter: { seconds: retryAfterSeconds } }) },
   ]);
 }

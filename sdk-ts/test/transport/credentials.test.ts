@@ -70,7 +70,7 @@ test("the token follows neither a redirect nor a plaintext leader hint", async (
   t.after(() => server.close());
   const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const client = web.createClient({ endpoints: host, authToken: "s3cret" });
-  t.after(() => client.close());
+  t.after(() => client.close({ release: true }));
   await client.getLock("a");
   assert.deepEqual(requests, Array(3).fill(`${host}/holdfast.v1.LockService/GetLock Bearer s3cret`));
 });

@@ -2,6 +2,10 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 
+import { createClient as connect } from "@connectrpc/connect";
+import { createConnectTransport } from "@connectrpc/connect-web";
+
+import { ClusterService } from "../../src/gen/holdfast/v1/cluster_pb.js";
 import { type Client, createClient } from "../../src/index.js";
 import { eventually, Server } from "../support/server.js";
 
@@ -14,13 +18,13 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  await client.close();
+  await client.close({ release: true });
   await cluster.stop();
 });
 
 async function leader(): Promise<string> {
-  const status = await client.admin.status();
-  return status.members.find((m) => m.nodeId === status.leaderId)!.clientUrl;
+  const statuses = await Promise.all(cluster.urls.map((url) => client.admin.status(url)));
+  return cluster.urls[statuses.findIndex((status) => status.nodeId === status.leaderId)]!;
 }
 
 async function killLeader(): Promise<void> {
@@ -50,8 +54,9 @@ test("HF-11.7: a client configured with one follower works across a leadership t
   const follower = cluster.urls.find((url) => url !== leaderUrl)!;
   await using followerClient = createClient({ endpoints: follower });
   await followerClient.lock("x").using((h) => h.check());
-  assert.equal((await followerClient.admin.status(leaderUrl)).members.length, 3);
-  await client.admin.transferLeadership();
+  const status = await followerClient.admin.status(leaderUrl);
+  assert.equal(status.nodeId, status.leaderId);
+  await connect(ClusterService, createConnectTransport({ baseUrl: leaderUrl })).transferLeadership({});
   await followerClient.lock("x").using((h) => h.check());
 });
 

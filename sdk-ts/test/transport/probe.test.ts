@@ -116,7 +116,7 @@ describe("HF-11.7: unresponsive nodes", () => {
   });
 
   afterEach(async () => {
-    await core.close();
+    await core.close({ release: true });
     await settle();
     mock.timers.reset();
   });

@@ -42,7 +42,7 @@ test("sessionless calls follow a move (HF-11.30, HF-11.31)", async (t) => {
   const [endpoints] = (JSON.parse(line) as { clusters: { c1: [string] } }).clusters.c1;
   const client = createClient({ endpoints, namespace: "shop" });
   const fresh = createClient({ endpoints, namespace: "shop" });
-  t.after(() => Promise.all([client.close(), fresh.close()]));
+  t.after(() => Promise.all([client, fresh].map((c) => c.close({ release: true }))));
 
   const { clusterId } = await client.admin.status();
   await client.admin.freeze("a", "test");

@@ -1,0 +1,73 @@
+/** The part of a close that protects work that still holds locks (HF-11.9). */
+import { Deadline, sleep } from "../platform/abort.js";
+import type { Platform } from "../platform/platform.js";
+import type { Session } from "../session/session.js";
+import { formatClaims } from "../types.js";
+import type { Handle } from "./interfaces.js";
+import { activeScope, handlesOf, type LockCore, runningBlocks } from "./scope.js";
+
+/** How long pending cancels and releases may delay a close that leaves its session to expire. */
+const FLUSH_TIMEOUT_MS = 1000;
+const FLUSH_POLL_MS = 5;
+
+/** The handles of a client that are neither released nor lost. */
+export class HeldHandles {
+  readonly #handles = new Set<Handle>();
+  #onDelete: ((handle: Handle) => void) | undefined;
+
+  constructor(
+    private readonly core: LockCore & { readonly platform: Platform },
+    private readonly warn: (message: string) => void,
+  ) {}
+
+  get size(): number {
+    return this.#handles.size;
+  }
+
+  add(handle: Handle): void {
+    this.#handles.add(handle);
+  }
+
+  delete(handle: Handle): void {
+    this.#handles.delete(handle);
+    this.#onDelete?.(handle);
+  }
+
+  /**
+   * Waits until only the handles of the caller's own blocks and `run` remain. The wait does not keep the process
+   * alive. Running blocks do, so if the process runs out of work, nothing can be using the remaining handles.
+   */
+  async drain(timeoutMs: number): Promise<void> {
+    const scope = activeScope(this.core);
+    const callers = [...handlesOf(runningBlocks(scope)), ...(scope?.attempt?.newest(Infinity) ?? [])];
+    const own = new Set(callers.filter((handle) => this.#handles.has(handle)));
+    const deadline = new Deadline(timeoutMs, []);
+    const removeExitHook = this.core.platform.onExit?.(() => {
+      for (const handle of this.#handles) handle.hold.markReleased();
+    });
+    while (this.#handles.size > own.size && !deadline.timedOut) {
+      await new Promise<void>((resolve) => {
+        deadline.whenAborted(resolve);
+        this.#onDelete = (handle) => {
+          own.delete(handle);
+          resolve();
+        };
+      });
+    }
+    deadline.dispose();
+    removeExitHook?.();
+  }
+
+  /** If handles remain, ends their session without closing it. Pending cancels and releases are sent first. */
+  async leaveToExpire(session: Session | undefined): Promise<void> {
+    const remaining = (): Handle[] => [...this.#handles].filter((handle) => handle.held);
+    if (session === undefined || remaining().length === 0) return;
+    for (let ms = 0; ms < FLUSH_TIMEOUT_MS && session.batcher.pendingOps().length > 0; ms += FLUSH_POLL_MS) {
+      await sleep(FLUSH_POLL_MS);
+    }
+    const claims = remaining().flatMap((handle) => handle.claims);
+    if (claims.length === 0) return;
+    session.stop();
+    this.warn(`closed while holding ${formatClaims(claims)}; these locks expire with session ${session.id}`);
+  }
+}
