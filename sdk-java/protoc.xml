@@ -22,7 +22,6 @@
     <stage-api file="errors" class="ErrorsProto"/>
     <stage-api file="lock" class="LockProto"/>
     <stage-api file="session" class="SessionProto"/>
-    <stage-api file="stats" class="StatsProto"/>
     <stage-api file="types" class="TypesProto"/>
     <generate/>
   </target>

@@ -4,11 +4,7 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
 
-/**
- * Options for an acquire or a conversion. Instances are immutable and thread-safe; each setter returns a copy.
- *
- * <p>Conversions use only the wait limit, the priority, the deadlock action and the parent.
- */
+/** Options for an acquire. Immutable and thread-safe; each setter returns a copy. */
 public final class AcquireOptions {
   private static final AcquireOptions DEFAULTS = new AcquireOptions(new Values());
 
@@ -33,8 +29,6 @@ public final class AcquireOptions {
     String metadata = "";
     Owner owner;
     Handle parent;
-    Duration detachedTtl;
-    String nonce = "";
 
     @Override
     public Values clone() {
@@ -103,7 +97,7 @@ public final class AcquireOptions {
 
   /**
    * Keeps the lock taken until this long after it was granted, even if it is released or its holder dies sooner
-   * (HF-11.26). A release does not wait for that. Use it with {@link HoldfastLock#tryAcquire} so that a short scheduled
+   * (HF-11.26). A release does not wait for that. Use it with {@link Lockable#tryAcquire} so that a short scheduled
    * job runs only once although its hosts' clocks differ. Re-entry ignores the option.
    *
    * @param minHold up to 30 d (default: zero)
@@ -128,8 +122,7 @@ public final class AcquireOptions {
   /**
    * Makes the acquire part of a declared job, on whichever thread it runs (HF-11.28).
    *
-   * @param declaration the job's declaration (default: that of the parent or the calling thread, unless the acquire is
-   *     detached)
+   * @param declaration the job's declaration (default: that of the parent or the calling thread)
    * @return a copy with the option set
    */
   public AcquireOptions declaration(Declaration declaration) {
@@ -205,10 +198,8 @@ public final class AcquireOptions {
    * <p>The child does not belong to the calling thread. To nest further, pass the child's handle to this method, or
    * its {@link Handle#owner} to {@link #owner(Owner)}.
    *
-   * <p>A child that converts an enclosing handle passes its own handle here, so that it does not wait for itself.
-   *
-   * <p>The acquire throws {@link dev.holdfast.errors.InvalidArgumentException} if it also has an explicit owner, if it
-   * is detached, or if the parent belongs to another client.
+   * <p>The acquire throws {@link dev.holdfast.errors.InvalidArgumentException} if it also has an explicit owner, or if
+   * the parent belongs to another client.
    *
    * @param parent the enclosing handle (default: none)
    * @return a copy with the option set
@@ -216,29 +207,6 @@ public final class AcquireOptions {
   public AcquireOptions parent(Handle parent) {
     Objects.requireNonNull(parent, "parent");
     return with(c -> c.parent = parent);
-  }
-
-  /**
-   * Sets the time to live of a grant from {@link HoldfastClient#acquireDetached}.
-   *
-   * @param ttl 1 s to 24 h (default: 30 s)
-   * @return a copy with the option set
-   */
-  public AcquireOptions detachedTtl(Duration ttl) {
-    Objects.requireNonNull(ttl, "ttl");
-    return with(c -> c.detachedTtl = ttl);
-  }
-
-  /**
-   * Sets the idempotency key for {@link HoldfastClient#acquireDetached}. Acquires with the same nonce are treated
-   * as one request, even if they come from different processes.
-   *
-   * @param nonce at most 128 bytes (default: random for each acquire)
-   * @return a copy with the option set
-   */
-  public AcquireOptions nonce(String nonce) {
-    Objects.requireNonNull(nonce, "nonce");
-    return with(c -> c.nonce = nonce);
   }
 
   /** {@return the wait limit, or empty to wait until cancelled} */
@@ -304,15 +272,5 @@ public final class AcquireOptions {
   /** {@return the handle in which the acquire is nested, if set} */
   public Optional<Handle> parent() {
     return Optional.ofNullable(values.parent);
-  }
-
-  /** {@return the time to live of a detached grant, if set} */
-  public Optional<Duration> detachedTtl() {
-    return Optional.ofNullable(values.detachedTtl);
-  }
-
-  /** {@return the idempotency key of a detached acquire, or an empty string} */
-  public String nonce() {
-    return values.nonce;
   }
 }

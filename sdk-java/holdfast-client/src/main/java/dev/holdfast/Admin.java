@@ -5,9 +5,8 @@ import dev.holdfast.info.Freeze;
 import dev.holdfast.info.Status;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 
-/** Administrative operations: revocation, cluster status and membership. Thread-safe. */
+/** Administrative operations: revocation, freezes and cluster status. Thread-safe. */
 public interface Admin {
   /**
    * Revokes a grant in the client's namespace and reports the reason to its holder. A retry that finds the grant
@@ -16,7 +15,7 @@ public interface Admin {
    * @param ref the grant reference, {@code GRANT-SESSION}, such as {@link Handle#ref} (HF-5.3)
    * @param reason an explanation for the holder, at most 4 KiB
    * @throws dev.holdfast.errors.InvalidArgumentException if {@code ref} has any other form
-   * @throws dev.holdfast.errors.NotHolderException if the session does not hold the grant
+   * @throws dev.holdfast.errors.HoldfastException with {@code NOT_HOLDER} if the session does not hold the grant
    */
   void revokeGrant(String ref, String reason);
 
@@ -84,35 +83,4 @@ public interface Admin {
    * @return the status
    */
   Status status(String endpoint);
-
-  /**
-   * Adds a running node to the cluster. It joins as a learner and becomes a voter once it has caught up.
-   *
-   * @param nodeId the node ID
-   * @param peerAddress the node's address for peer traffic
-   */
-  void addMember(String nodeId, String peerAddress);
-
-  /**
-   * Promotes a learner to a voter.
-   *
-   * @param nodeId the node ID
-   */
-  void promoteMember(String nodeId);
-
-  /**
-   * Removes a node from the cluster. If a response is lost, the retry may report that the node is not a member.
-   *
-   * @param nodeId the node ID
-   */
-  void removeMember(String nodeId);
-
-  /**
-   * Transfers leadership to a voter. The call is retried if a response is lost, so leadership may move twice when
-   * no target is specified.
-   *
-   * @param nodeId the target node's ID, or an empty string to let the leader choose
-   * @return the new leader's ID, if already known
-   */
-  Optional<String> transferLeadership(String nodeId);
 }

@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import java.io.Serializable;
 import java.util.Objects;
 
 /**
@@ -10,7 +11,7 @@ import java.util.Objects;
  * @param permits for a semaphore, the total number of permits; otherwise 0
  * @param take for a semaphore, the number of permits that is requested or held; otherwise 0
  */
-public record Claim(String name, Mode mode, int permits, int take) {
+public record Claim(String name, Mode mode, int permits, int take) implements Serializable {
   /** Replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8). */
   public static final String REDACTED_NAME = "$redacted";
 

@@ -8,7 +8,7 @@ import java.util.concurrent.Callable;
  * {@link HoldfastClient#declare}, because concurrent runs that share it count as one job.
  *
  * <p>It applies to the acquires that a thread starts inside {@link #run} or {@link #call}, to their
- * {@linkplain AcquireOptions#parent(Handle) child scopes}, and to acquires that
+ * {@linkplain AcquireOptions#parent(Handle) children}, and to acquires that
  * {@linkplain AcquireOptions#declaration(Declaration) name it}. Declarations do not nest: inside another one, the outer
  * one applies. A declaration is immutable and thread-safe, and needs no cleanup.
  */

@@ -6,7 +6,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
-import java.util.function.Consumer;
 
 /**
  * A held lock. Use the handle to read the fencing token, detect loss, change modes and release the lock.
@@ -60,7 +59,7 @@ public interface Handle extends AutoCloseable {
    * current time, so it detects a loss immediately after a process pause (HF-11.2).
    *
    * @throws dev.holdfast.errors.LostException if the lock was lost
-   * @throws dev.holdfast.errors.ReleasedException if the handle was released
+   * @throws dev.holdfast.errors.HoldfastException with {@code RELEASED} if the handle was released
    */
   void check();
 
@@ -70,17 +69,8 @@ public interface Handle extends AutoCloseable {
   /** {@return how long the lock stays valid without another renewal, or zero if it is lost or released} */
   Duration remaining();
 
-  /** {@return a stage that completes if the lock is lost before this handle is released} */
+  /** {@return a stage that completes on the client's executor if the lock is lost before this handle is released} */
   CompletionStage<LostReason> lost();
-
-  /**
-   * Registers a listener for the loss of the lock. If the lock is already lost, it is called immediately.
-   *
-   * @param listener the callback, which runs on the client's executor
-   */
-  default void onLost(Consumer<? super LostReason> listener) {
-    lost().thenAccept(listener);
-  }
 
   /** {@return why the lock was lost, or empty if no loss has been detected} */
   Optional<LostReason> lostReason();
@@ -141,33 +131,23 @@ public interface Handle extends AutoCloseable {
    * lease are renewed automatically.
    */
   default void renew() {
-    renew(AcquireOptions.defaults());
+    renew(RenewOptions.defaults());
   }
 
   /**
-   * Like {@link #renew()}, with new durations (HF-11.26). A lease changes the duration of an existing lease, but never
-   * moves its deadline earlier. A positive minimum hold replaces the current one, and counts from now.
+   * Like {@link #renew()}, with new durations (HF-11.26).
    *
    * @param options lease and minimum hold
    */
-  void renew(AcquireOptions options);
+  void renew(RenewOptions options);
 
   /**
-   * Asynchronous version of {@link #renew()}.
-   *
-   * @return a future that completes when the lease is renewed
-   */
-  default CompletableFuture<Void> renewAsync() {
-    return renewAsync(AcquireOptions.defaults());
-  }
-
-  /**
-   * Asynchronous version of {@link #renew(AcquireOptions)}.
+   * Asynchronous version of {@link #renew(RenewOptions)}.
    *
    * @param options lease and minimum hold
    * @return a future that completes when the lease is renewed
    */
-  CompletableFuture<Void> renewAsync(AcquireOptions options);
+  CompletableFuture<Void> renewAsync(RenewOptions options);
 
   /**
    * Converts every claim to exclusive mode, waiting for other holders to release. If two shared holders both
@@ -175,7 +155,7 @@ public interface Handle extends AutoCloseable {
    * lock.
    */
   default void upgrade() {
-    upgrade(AcquireOptions.defaults());
+    upgrade(ConvertOptions.defaults());
   }
 
   /**
@@ -183,15 +163,15 @@ public interface Handle extends AutoCloseable {
    *
    * @param options wait limit, priority and deadlock action
    */
-  void upgrade(AcquireOptions options);
+  void upgrade(ConvertOptions options);
 
   /**
-   * Asynchronous version of {@link #upgrade(AcquireOptions)}. Cancelling the future cancels the conversion.
+   * Asynchronous version of {@link #upgrade(ConvertOptions)}. Cancelling the future cancels the conversion.
    *
    * @param options wait limit, priority and deadlock action
    * @return a future that completes when the change has been applied
    */
-  CompletableFuture<Void> upgradeAsync(AcquireOptions options);
+  CompletableFuture<Void> upgradeAsync(ConvertOptions options);
 
   /**
    * Converts every claim to shared mode, which admits other readers. The mode is not weakened while other handles
@@ -203,13 +183,6 @@ public interface Handle extends AutoCloseable {
   void downgrade();
 
   /**
-   * Asynchronous version of {@link #downgrade}.
-   *
-   * @return a future that completes when the change has been applied
-   */
-  CompletableFuture<Void> downgradeAsync();
-
-  /**
    * Changes the mode of one claim. If the new mode conflicts with other holders, the call waits and keeps the old
    * mode in the meantime. The mode is not weakened while other handles of the same owner share the grant.
    *
@@ -218,22 +191,12 @@ public interface Handle extends AutoCloseable {
    *
    * @param name a name that the handle holds
    * @param mode the new mode
-   */
-  default void convert(String name, Mode mode) {
-    convert(name, mode, AcquireOptions.defaults());
-  }
-
-  /**
-   * Like {@link #convert(String, Mode)}, with options.
-   *
-   * @param name a name that the handle holds
-   * @param mode the new mode
    * @param options wait limit, priority and deadlock action
    */
-  void convert(String name, Mode mode, AcquireOptions options);
+  void convert(String name, Mode mode, ConvertOptions options);
 
   /**
-   * Asynchronous version of {@link #convert(String, Mode, AcquireOptions)}. Cancelling the future cancels the
+   * Asynchronous version of {@link #convert(String, Mode, ConvertOptions)}. Cancelling the future cancels the
    * conversion.
    *
    * @param name a name that the handle holds
@@ -241,7 +204,7 @@ public interface Handle extends AutoCloseable {
    * @param options wait limit, priority and deadlock action
    * @return a future that completes when the change has been applied
    */
-  CompletableFuture<Void> convertAsync(String name, Mode mode, AcquireOptions options);
+  CompletableFuture<Void> convertAsync(String name, Mode mode, ConvertOptions options);
 
   /**
    * Releases one claim and keeps the rest. Does nothing while other handles of the same owner share the grant.

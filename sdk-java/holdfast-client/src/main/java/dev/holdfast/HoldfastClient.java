@@ -5,9 +5,7 @@ import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
-import dev.holdfast.info.Stats;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -46,15 +44,15 @@ public interface HoldfastClient extends AutoCloseable {
   /**
    * Returns a lock that takes one of the permits of a name, without acquiring it.
    *
-   * <p>Permits are not reentrant: every acquire takes more, and has its own fencing token (HF-11.25). An acquire throws
-   * {@link dev.holdfast.errors.PermitsMismatchException} if the name's current users or the policy specify another
+   * <p>Permits are not reentrant: every acquire takes more, and has its own fencing token (HF-11.25). An acquire fails
+   * with {@code PERMITS_MISMATCH} if the name's current users or the policy specify another
    * total.
    *
    * @param name the name of the semaphore
    * @param permits the total number of permits, from 1 to 1,000,000, or {@link #POLICY_PERMITS}
    * @return the lock
    */
-  default HoldfastLock semaphore(String name, int permits) {
+  default Lockable semaphore(String name, int permits) {
     return semaphore(name, permits, 1);
   }
 
@@ -66,19 +64,19 @@ public interface HoldfastClient extends AutoCloseable {
    * @param take the number of permits to take, from 1 to the total
    * @return the lock
    */
-  HoldfastLock semaphore(String name, int permits, int take);
+  Lockable semaphore(String name, int permits, int take);
 
   /**
    * Declares that one run of a job holds at most the given locks, without calling the server (HF-11.28).
    *
    * <p>The job can acquire them one at a time, in any order. The server defers a request while granting it could lead
-   * to a deadlock with other declared jobs. An acquire of anything else throws
-   * {@link dev.holdfast.errors.DeclarationViolatedException}.
+   * to a deadlock with other declared jobs. An acquire of anything else fails with
+   * {@code DECLARATION_VIOLATED}.
    *
    * @param locks each name once, in the strongest mode or with the most permits that the job may need
    * @return the declaration
    */
-  Declaration declare(HoldfastLock... locks);
+  Declaration declare(Lockable... locks);
 
   /**
    * Combines locks into one that is granted atomically, so their order cannot cause a deadlock.
@@ -86,7 +84,7 @@ public interface HoldfastClient extends AutoCloseable {
    * @param locks the locks to combine; the result has the options of the first, and is reentrant if all are
    * @return the lock
    */
-  HoldfastLock lockAll(HoldfastLock... locks);
+  Lockable lockAll(Lockable... locks);
 
   /**
    * Returns an exclusive lock on several names, which are granted atomically.
@@ -117,7 +115,7 @@ public interface HoldfastClient extends AutoCloseable {
    * outermost {@code run} retries. If the thread holds a lock from outside the run, the exception is rethrown
    * instead.
    *
-   * <p>The victim may be a {@linkplain AcquireOptions#parent(Handle) child scope}, and its exception may be the
+   * <p>The victim may be a {@linkplain AcquireOptions#parent(Handle) child}, and its exception may be the
    * cause of the one thrown. Children on other threads must close their own handles.
    *
    * @param work the task to run
@@ -140,24 +138,26 @@ public interface HoldfastClient extends AutoCloseable {
 
   /**
    * Acquires a lock that outlives this client and this process. It is not renewed automatically: use
-   * {@link #renewDetached} and {@link #releaseDetached}. The owner option is ignored.
+   * {@link #renewDetached} and {@link #releaseDetached}.
    *
    * <p>The server cancels the wait if the connection breaks, and the client then rejoins the end of the queue. With
-   * a caller-supplied nonce it throws {@link dev.holdfast.errors.WaitCancelledException} instead. A grant that
+   * a caller-supplied nonce it fails with {@code CANCELLED} instead. A grant that
    * races with cancellation is held until its TTL expires.
    *
-   * @param lock the lock to acquire, including its options
+   * @param lock the lock to acquire, which must not have options of its own
+   * @param options the time to live and other options
    * @return the grant
    */
-  DetachedGrant acquireDetached(HoldfastLock lock);
+  DetachedGrant acquireDetached(Lockable lock, DetachedOptions options);
 
   /**
    * Asynchronous version of {@link #acquireDetached}. Cancelling the future cancels the wait.
    *
-   * @param lock the lock to acquire, including its options
+   * @param lock the lock to acquire, which must not have options of its own
+   * @param options the time to live and other options
    * @return a future for the grant
    */
-  CompletableFuture<DetachedGrant> acquireDetachedAsync(HoldfastLock lock);
+  CompletableFuture<DetachedGrant> acquireDetachedAsync(Lockable lock, DetachedOptions options);
 
   /**
    * Extends a detached grant by its TTL, counted from now.
@@ -171,14 +171,6 @@ public interface HoldfastClient extends AutoCloseable {
   DetachedGrant renewDetached(String ref);
 
   /**
-   * Asynchronous version of {@link #renewDetached}.
-   *
-   * @param ref the {@link DetachedGrant#ref} of the grant
-   * @return a future for the grant
-   */
-  CompletableFuture<DetachedGrant> renewDetachedAsync(String ref);
-
-  /**
    * Releases a detached grant. Internal retries are deduplicated. Fails as {@link #renewDetached} does, except that
    * a retry that finds the grant already ended counts as success.
    *
@@ -186,14 +178,6 @@ public interface HoldfastClient extends AutoCloseable {
    * @return the remaining re-entry depth, which is 0 once the lock is released
    */
   int releaseDetached(String ref);
-
-  /**
-   * Asynchronous version of {@link #releaseDetached}.
-   *
-   * @param ref the {@link DetachedGrant#ref} of the grant
-   * @return a future for the remaining re-entry depth
-   */
-  CompletableFuture<Integer> releaseDetachedAsync(String ref);
 
   /**
    * Returns the election with the given name, without campaigning.
@@ -264,23 +248,8 @@ public interface HoldfastClient extends AutoCloseable {
    */
   Stream<LockInfo> listLocks(String prefix, int pageSize, boolean stale);
 
-  /**
-   * Asynchronous version of {@link #listLocks(String)}.
-   *
-   * @param prefix the name prefix, or an empty string for all locks
-   * @return a future for the complete list
-   */
-  CompletableFuture<List<LockInfo>> listLocksAsync(String prefix);
-
   /** {@return the sessions in the namespace, sorted by ID} */
   Stream<SessionInfo> listSessions();
-
-  /**
-   * Asynchronous version of {@link #listSessions}.
-   *
-   * @return a future for the complete list
-   */
-  CompletableFuture<List<SessionInfo>> listSessionsAsync();
 
   /**
    * Watches the locks at and below a prefix. The first event is {@link dev.holdfast.info.LockEvent.Kind#PROGRESS},
@@ -311,14 +280,6 @@ public interface HoldfastClient extends AutoCloseable {
   Explanation explainLock(String name);
 
   /**
-   * Asynchronous version of {@link #explainLock}.
-   *
-   * @param name the name of the lock
-   * @return a future for the explanation
-   */
-  CompletableFuture<Explanation> explainLockAsync(String name);
-
-  /**
    * Explains why a waiting request is blocked.
    *
    * @param sessionId the session ID
@@ -326,45 +287,6 @@ public interface HoldfastClient extends AutoCloseable {
    * @return the explanation
    */
   Explanation explainRequest(long sessionId, long requestId);
-
-  /**
-   * Asynchronous version of {@link #explainRequest}.
-   *
-   * @param sessionId the session ID
-   * @param requestId the request ID within the session
-   * @return a future for the explanation
-   */
-  CompletableFuture<Explanation> explainRequestAsync(long sessionId, long requestId);
-
-  /**
-   * Returns the statistics of the last 5 minutes for the locks at and below a prefix (HF-19).
-   *
-   * @param prefix a lock name or prefix, or an empty string for the whole namespace
-   * @return the statistics
-   */
-  default Stats stats(String prefix) {
-    return stats(prefix, StatsOptions.defaults());
-  }
-
-  /**
-   * Returns recent statistics of the locks at and below a prefix (HF-19).
-   *
-   * @param prefix a lock name or prefix, or an empty string for the whole namespace
-   * @param options the window and other options
-   * @return the statistics
-   * @throws dev.holdfast.errors.PermissionDeniedException if the caller may read no name under the prefix
-   * @throws dev.holdfast.errors.InvalidArgumentException if an option is out of range or the node keeps no statistics
-   */
-  Stats stats(String prefix, StatsOptions options);
-
-  /**
-   * Asynchronous version of {@link #stats(String, StatsOptions)}.
-   *
-   * @param prefix a lock name or prefix, or an empty string for the whole namespace
-   * @param options the window and other options
-   * @return a future for the statistics
-   */
-  CompletableFuture<Stats> statsAsync(String prefix, StatsOptions options);
 
   /** {@return the administrative API} */
   Admin admin();

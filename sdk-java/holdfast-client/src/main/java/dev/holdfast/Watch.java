@@ -14,10 +14,9 @@ public interface Watch<T> extends AutoCloseable, Iterable<T> {
    * Blocks until the next event arrives.
    *
    * @return the event
-   * @throws dev.holdfast.errors.CompactedException if events were missed; the next call resumes from the present
-   *     (HF-9.3)
-   * @throws dev.holdfast.errors.WaitCancelledException if the thread was interrupted; its interrupt status stays set
-   * @throws dev.holdfast.errors.ClosedException if the watch or the client was closed
+   * @throws dev.holdfast.errors.HoldfastException with {@code COMPACTED} if events were missed, after which the next
+   *     call resumes from the present (HF-9.3); with {@code CANCELLED} if the thread was interrupted, whose interrupt
+   *     status stays set; and with {@code CLOSED} if the watch or the client was closed
    */
   T next();
 

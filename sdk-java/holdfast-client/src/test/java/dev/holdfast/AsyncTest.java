@@ -1,5 +1,7 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertFails;
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
@@ -12,9 +14,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.InvalidArgumentException;
-import dev.holdfast.errors.InvalidNameException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.info.Explanation;
 import java.time.Duration;
@@ -66,8 +66,7 @@ class AsyncTest {
     await(await(waiting).releaseAsync());
     await(handle.releaseAsync());
     assertEquals(0, await(client.getLockAsync(name)).holdersTotal());
-    assertEquals(List.of(), await(client.listLocksAsync(name)));
-    assertInstanceOf(InvalidNameException.class, failure(client.getLockAsync("a//b")));
+    assertReason(Reason.INVALID_NAME, failure(client.getLockAsync("a//b")));
   }
 
   @Test
@@ -78,22 +77,22 @@ class AsyncTest {
     Handle first = await(held.get(0));
     CompletableFuture<Handle> waiting = client.lock(first.name()).acquireAsync();
     eventually("request is queued", () -> client.getLock(first.name()).waitersTotal() == 1);
-    Explanation explanation = await(client.explainLockAsync(first.name()));
+    Explanation explanation = client.explainLock(first.name());
     assertEquals(first.grantId(), explanation.steps().get(0).blocker().grantId());
     Explanation same =
-        await(client.explainRequestAsync(explanation.waiter().sessionId(), explanation.waiter().requestId()));
+        client.explainRequest(explanation.waiter().sessionId(), explanation.waiter().requestId());
     assertEquals(explanation.steps().get(0).blocker(), same.steps().get(0).blocker());
     waiting.cancel(true);
     for (CompletableFuture<Handle> h : held) {
       await(h);
     }
-    assertEquals(111, await(client.listLocksAsync(name)).size(), "110 locks and their parent, on two pages");
-    assertTrue(await(client.listSessionsAsync()).stream().anyMatch(s -> s.id() == first.sessionId()));
+    assertEquals(111, client.listLocks(name).count(), "110 locks and their parent, on two pages");
+    assertTrue(client.listSessions().anyMatch(s -> s.id() == first.sessionId()));
     for (CompletableFuture<Handle> h : held) {
       await(await(h).releaseAsync());
     }
-    assertFalse(await(client.explainLockAsync(first.name())).waiting());
-    assertInstanceOf(InvalidNameException.class, failure(client.explainLockAsync("a//b")));
+    assertFalse(client.explainLock(first.name()).waiting());
+    assertFails(Reason.INVALID_NAME, () -> client.explainLock("a//b"));
   }
 
   @Test
@@ -112,7 +111,7 @@ class AsyncTest {
   @Test
   void waitLimit() throws Exception {
     String name = name();
-    try (Handle handle = client.lock(name).acquire()) {
+    try (Handle handle = await(client.lock(name).acquireAsync())) {
       assertInstanceOf(WaitLimitException.class,
           failure(client.lock(name).acquireAsync(Duration.ofMillis(50))));
       handle.check();
@@ -123,7 +122,7 @@ class AsyncTest {
   @Test
   void completingFutureCancelsWait() throws Exception {
     String name = name();
-    try (Handle handle = client.lock(name).acquire()) {
+    try (Handle handle = await(client.lock(name).acquireAsync())) {
       CompletableFuture<Handle> cancelled = client.lock(name).acquireAsync();
       CompletableFuture<Handle> late =
           client.lock(name).acquireAsync().orTimeout(100, TimeUnit.MILLISECONDS);
@@ -164,7 +163,7 @@ class AsyncTest {
     Handle one = await(client.lock(name).shared().acquireAsync(
         AcquireOptions.defaults().lease(Duration.ofSeconds(30))));
     Handle two = await(client.lock(name).shared().acquireAsync());
-    AcquireOptions none = AcquireOptions.defaults();
+    ConvertOptions none = ConvertOptions.defaults();
     CompletableFuture<Void> first = one.convertAsync(name, Mode.EXCLUSIVE, none);
     CompletableFuture<Void> next = one.convertAsync(name, Mode.SHARED, none);
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
@@ -173,15 +172,15 @@ class AsyncTest {
     await(first);
     await(next);
     assertEquals(Mode.SHARED, one.claims().get(0).mode());
-    await(one.renewAsync());
+    await(one.renewAsync(RenewOptions.defaults()));
     await(one.releaseAsync());
   }
 
   @Test
   void upgradeAndDowngradeSeveral() throws Exception {
     String name = name();
-    AcquireOptions none = AcquireOptions.defaults();
-    HoldfastLock shared = client.lockAll(client.lock(name + "/a").shared(), client.lock(name + "/b").shared());
+    ConvertOptions none = ConvertOptions.defaults();
+    Lockable shared = client.lockAll(client.lock(name + "/a").shared(), client.lock(name + "/b").shared());
     Handle both = await(shared.acquireAsync());
     Handle other = await(client.lock(name + "/b").shared().acquireAsync());
     CompletableFuture<Void> upgrade = both.upgradeAsync(none);
@@ -191,7 +190,7 @@ class AsyncTest {
     other.release();
     await(both.upgradeAsync(none));
     assertTrue(both.claims().stream().allMatch(c -> c.mode() == Mode.EXCLUSIVE));
-    await(both.downgradeAsync());
+    both.downgrade();
     assertTrue(both.claims().stream().allMatch(c -> c.mode() == Mode.SHARED));
     both.release();
     assertInstanceOf(HoldfastException.class, failure(both.upgradeAsync(none)), "handle is released");
@@ -217,7 +216,7 @@ class AsyncTest {
     for (int i = 0; i < 20; i++) {
       Handle two = await(client.lock(name).shared().acquireAsync());
       CompletableFuture<Void> upgrade =
-          one.convertAsync(name, Mode.EXCLUSIVE, AcquireOptions.defaults());
+          one.convertAsync(name, Mode.EXCLUSIVE, ConvertOptions.defaults());
       two.releaseAsync();
       upgrade.cancel(true);
       try {
@@ -259,7 +258,7 @@ class AsyncTest {
       waiting.add(client.lock(name).acquireAsync(AcquireOptions.defaults().owner(owner)));
       return CompletableFuture.completedFuture("done");
     })));
-    assertInstanceOf(WaitCancelledException.class, failure(waiting.get(0)));
+    assertReason(Reason.CANCELLED, failure(waiting.get(0)));
     await(handle.releaseAsync());
     eventually("lock is free", () -> client.getLock(name).holdersTotal() == 0);
   }

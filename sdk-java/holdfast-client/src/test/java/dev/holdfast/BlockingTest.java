@@ -1,5 +1,7 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertFails;
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
@@ -8,22 +10,18 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.DeadlockVictimException;
-import dev.holdfast.errors.HeldException;
+import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.InvalidArgumentException;
-import dev.holdfast.errors.InvalidNameException;
 import dev.holdfast.errors.LostException;
-import dev.holdfast.errors.NotHolderException;
-import dev.holdfast.errors.ReleasedException;
-import dev.holdfast.errors.RevokedException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
-import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
@@ -81,7 +79,7 @@ class BlockingTest {
     assertTrue(other.lock(name).tryAcquire().isEmpty());
     handle.release();
     handle.release();
-    assertThrows(ReleasedException.class, handle::check);
+    assertFails(Reason.RELEASED, handle::check);
     assertEquals(Duration.ZERO, handle.remaining());
     assertTrue(handle.lostReason().isEmpty());
     Handle next = other.lock(name).tryAcquire().orElseThrow();
@@ -98,7 +96,7 @@ class BlockingTest {
           () -> other.lock(name).acquire(Duration.ofMillis(50)));
       assertEquals(handle.grantId(), e.blockers().get(0).grantId());
       assertEquals(1, e.blockersTotal());
-      HeldException held = assertThrows(HeldException.class,
+      HoldfastException held = assertFails(Reason.HELD,
           () -> other.lock(name).acquire(DEFAULTS.waitLimit(Duration.ZERO)));
       assertEquals(client.sessionId(), held.blockers().get(0).sessionId());
     }
@@ -147,7 +145,8 @@ class BlockingTest {
     Thread waiting = new Thread(() -> {
       try {
         outcome.add(other.lock(name).acquire());
-      } catch (WaitCancelledException e) {
+      } catch (HoldfastException e) {
+        assertReason(Reason.CANCELLED, e);
         outcome.add(e);
         outcome.add(Thread.currentThread().isInterrupted());
       }
@@ -155,8 +154,8 @@ class BlockingTest {
     waiting.start();
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     waiting.interrupt();
-    Object e = outcome.poll(20, TimeUnit.SECONDS);
-    assertEquals(WaitCancelledException.class, e.getClass());
+    Throwable e = (Throwable) outcome.poll(20, TimeUnit.SECONDS);
+    assertReason(Reason.CANCELLED, e);
     assertEquals(true, outcome.poll(20, TimeUnit.SECONDS));
     eventually("the wait has ended", () -> client.getLock(name).waitersTotal() == 0);
     handle.release();
@@ -172,7 +171,7 @@ class BlockingTest {
     assertTrue(Thread.interrupted());
     assertEquals(0, client.getLock(name).holdersTotal());
     Thread.currentThread().interrupt();
-    assertThrows(WaitCancelledException.class, () -> client.lock(name).acquire());
+    assertFails(Reason.CANCELLED, () -> client.lock(name).acquire());
     assertTrue(Thread.interrupted());
   }
 
@@ -188,7 +187,7 @@ class BlockingTest {
     assertTrue(await(spawn(() -> client.lock(name).tryAcquire().isEmpty())), "another thread");
     Handle same = await(spawn(() -> client.lock(name).acquire(DEFAULTS.owner(outer.owner()))));
     assertEquals(outer.grantId(), same.grantId());
-    assertThrows(HeldException.class, () -> client.lock(name)
+    assertFails(Reason.HELD, () -> client.lock(name)
         .acquire(DEFAULTS.transferable().waitLimit(Duration.ZERO)));
     outer.release();
     same.release();
@@ -206,8 +205,8 @@ class BlockingTest {
     Handle one = client.lock(name).shared().acquire();
     Handle two = other.lock(name).shared().acquire();
     assertThrows(WaitLimitException.class,
-        () -> one.upgrade(DEFAULTS.waitLimit(Duration.ofMillis(50))));
-    assertThrows(HeldException.class, () -> one.upgrade(DEFAULTS.waitLimit(Duration.ZERO)));
+        () -> one.upgrade(ConvertOptions.defaults().waitLimit(Duration.ofMillis(50))));
+    assertFails(Reason.HELD, () -> one.upgrade(ConvertOptions.defaults().waitLimit(Duration.ZERO)));
     two.release();
     long before = one.token();
     one.upgrade();
@@ -216,7 +215,7 @@ class BlockingTest {
     assertTrue(other.lock(name).shared().tryAcquire().isEmpty());
     one.downgrade();
     Handle three = other.lock(name).shared().tryAcquire().orElseThrow();
-    one.convert(name, Mode.INTENTION_SHARED);
+    one.convert(name, Mode.INTENTION_SHARED, ConvertOptions.defaults());
     assertEquals(Mode.INTENTION_SHARED, one.claims().get(0).mode());
     one.release();
     three.release();
@@ -250,7 +249,7 @@ class BlockingTest {
     AcquireOptions options = DEFAULTS.lease(Duration.ofMillis(800));
     Handle handle = client.lock(name).acquire(options);
     BlockingQueue<LostReason> lost = new ArrayBlockingQueue<>(1);
-    handle.onLost(lost::add);
+    handle.lost().thenAccept(lost::add);
     long startedAt = System.nanoTime();
     while (System.nanoTime() - startedAt < TimeUnit.MILLISECONDS.toNanos(1500)) {
       handle.renew();
@@ -291,7 +290,7 @@ class BlockingTest {
     client.admin().revokeGrant(handle.ref(), "why not");
     assertEquals(LostReason.REVOKED, handle.lost().toCompletableFuture().get(20, TimeUnit.SECONDS));
     assertEquals("why not", assertThrows(LostException.class, handle::check).detail());
-    assertThrows(NotHolderException.class,
+    assertFails(Reason.NOT_HOLDER,
         () -> client.admin().revokeGrant(handle.ref(), ""));
 
     try (HoldfastClient doomed = Holdfast.connect(url())) {
@@ -300,8 +299,8 @@ class BlockingTest {
       eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       client.admin().revokeSession(doomed.sessionId(), "over");
       Throwable e = assertThrows(Exception.class, () -> await(waiting)).getCause();
-      assertTrue(e instanceof RevokedException
-          || e instanceof dev.holdfast.errors.SessionExpiredException, e.toString());
+      assertTrue(e instanceof HoldfastException known
+          && Set.of(Reason.REVOKED, Reason.SESSION_EXPIRED).contains(known.reason()), e.toString());
       held.release();
       try (Handle again = doomed.lock(name).acquire(Duration.ofSeconds(20))) {
         again.check(); // with a new session
@@ -345,7 +344,7 @@ class BlockingTest {
     }));
     assertEquals(0, client.getLock(name).holdersTotal());
     DeadlockVictimException victim =
-        (DeadlockVictimException) dev.holdfast.errors.Reason.DEADLOCK_VICTIM.exception("injected");
+        (DeadlockVictimException) Reason.DEADLOCK_VICTIM.exception("injected");
     assertThrows(DeadlockVictimException.class, () -> client.run(() -> {
       try {
         return client.run(() -> {
@@ -361,8 +360,8 @@ class BlockingTest {
 
   @Test
   void malformedRequestsAreRejected() {
-    InvalidNameException e =
-        assertThrows(InvalidNameException.class, () -> client.lock("a//b").acquire());
+    HoldfastException e =
+        assertFails(Reason.INVALID_NAME, () -> client.lock("a//b").acquire());
     assertTrue(e.field().endsWith("name"), e.field());
     assertThrows(InvalidArgumentException.class,
         () -> client.lock(name()).acquire(DEFAULTS.priority(101)));
@@ -386,7 +385,7 @@ class BlockingTest {
 
   /** HF-11.9. */
   @Test
-  void closeReleasesLocksAndFailsPendingCalls() throws Exception {
+  void closeNowReleasesLocksAndFailsPendingCalls() throws Exception {
     String name = name();
     HoldfastClient closed = Holdfast.connect(url());
     Handle handle = closed.lock(name).acquire();
@@ -394,16 +393,16 @@ class BlockingTest {
     FutureTask<Object> watching = spawn(() -> closed.election(name + "/nobody").observe().next());
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     CompletableFuture<LostReason> lost = handle.lost().toCompletableFuture();
-    closed.close();
+    closed.closeNow();
     closed.close();
     assertEquals(LostReason.CLOSED, lost.get(20, TimeUnit.SECONDS));
     assertEquals(0, client.getLock(name).holdersTotal() + client.getLock(name).waitersTotal());
-    assertEquals(ClosedException.class,
-        assertThrows(Exception.class, () -> await(waiting)).getCause().getClass());
-    assertEquals(ClosedException.class,
-        assertThrows(Exception.class, () -> await(watching)).getCause().getClass());
-    assertThrows(ClosedException.class, () -> closed.lock(name).acquire());
-    assertThrows(ClosedException.class, () -> closed.getLock(name));
+    assertReason(Reason.CLOSED,
+        assertThrows(Exception.class, () -> await(waiting)).getCause());
+    assertReason(Reason.CLOSED,
+        assertThrows(Exception.class, () -> await(watching)).getCause());
+    assertFails(Reason.CLOSED, () -> closed.lock(name).acquire());
+    assertFails(Reason.CLOSED, () -> closed.getLock(name));
     handle.release();
   }
 
@@ -422,7 +421,8 @@ class BlockingTest {
               } else {
                 closed.sessionId();
               }
-            } catch (ClosedException e) {
+            } catch (HoldfastException e) {
+              assertReason(Reason.CLOSED, e);
               return true;
             }
           }

@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
@@ -9,8 +10,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.DeadlockVictimException;
-import dev.holdfast.errors.HeldException;
 import dev.holdfast.errors.InvalidArgumentException;
+import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -73,8 +74,8 @@ class ChildScopeTest {
     below.acquire(NO_WAIT.parent(job)).close();
     lock.acquire(); // keeps the grant held
     earlier.close();
-    assertThrows(HeldException.class, () -> below.acquire(NO_WAIT.parent(job)));
-    assertThrows(HeldException.class, () -> below.acquire(NO_WAIT.parent(earlier)));
+    assertFails(Reason.HELD, () -> below.acquire(NO_WAIT.parent(job)));
+    assertFails(Reason.HELD, () -> below.acquire(NO_WAIT.parent(earlier)));
   }
 
   @Test
@@ -110,8 +111,8 @@ class ChildScopeTest {
   void childUpgradesItsParent() {
     Handle job = lock.shared().acquire();
     Handle child = below.shared().acquire(NO_WAIT.parent(job));
-    assertThrows(HeldException.class, () -> job.upgrade(NO_WAIT));
-    job.upgrade(NO_WAIT.parent(child));
+    assertFails(Reason.HELD, () -> job.upgrade(ConvertOptions.defaults().waitLimit(Duration.ZERO)));
+    job.upgrade(ConvertOptions.defaults().waitLimit(Duration.ZERO).parent(child));
   }
 
   @Test
@@ -129,10 +130,13 @@ class ChildScopeTest {
     AcquireOptions child = NO_WAIT.parent(lock.acquire());
     try (HoldfastClient other = Holdfast.connect(url())) {
       for (Runnable call : List.<Runnable>of(() -> other.lock(name).acquire(child),
-          () -> lock.acquire(child.owner(client.newOwner())), () -> client.acquireDetached(lock.with(child)))) {
+          () -> lock.acquire(child.owner(client.newOwner())))) {
         assertEquals("parent", assertThrows(InvalidArgumentException.class, call::run).field());
       }
     }
+    assertEquals("transferable",
+        assertFails(Reason.INVALID_ARGUMENT, () -> lock.acquire(child.transferable())).field());
+    assertFails(Reason.INVALID_ARGUMENT, () -> client.acquireDetached(lock.with(child), DetachedOptions.defaults()));
   }
 
   /** Returns a lock whose holder waits for {@link #lock}, and releases both once it has it. */
@@ -166,15 +170,16 @@ class ChildScopeTest {
   }
 
   @Test
-  void runReleasesNonReentrantAndChildHandlesOfItsThread() throws Exception {
-    client.run(() -> below.acquire(NO_WAIT.parent(lock.acquire(DEFAULTS.transferable()))));
-    assertEquals(0, client.getLock(name).holdersTotal());
+  void runReleasesChildHandlesOfItsThreadButNotTransferableOnes() throws Exception {
+    Handle child = client.run(() -> below.acquire(NO_WAIT.parent(lock.acquire(DEFAULTS.transferable()))));
+    assertFalse(child.isHeld());
+    assertEquals(1, client.getLock(name).holdersTotal());
   }
 
   @Test
   void childOfLeaderIsNeitherElectedNorReportedAsLeader() {
     AcquireOptions child = NO_WAIT.parent(client.election(name).campaign("leader"));
-    assertThrows(HeldException.class, () -> client.election(name, child).campaign("child"));
+    assertFails(Reason.INVALID_ARGUMENT, () -> client.election(name, child).campaign("child"));
     lock.acquire(child);
     assertEquals("leader", client.election(name).leader().orElseThrow().value());
   }

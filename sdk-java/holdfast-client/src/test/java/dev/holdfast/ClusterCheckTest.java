@@ -1,9 +1,9 @@
 package dev.holdfast;
 
-import static org.junit.jupiter.api.Assertions.assertThrows;
+import static dev.holdfast.TestServer.assertFails;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.ForkedException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.testing.Server;
 import org.junit.jupiter.api.Test;
 
@@ -14,9 +14,9 @@ class ClusterCheckTest {
     try (Server a = Server.start(1, TestServer.binary());
         Server b = Server.start(1, TestServer.binary());
         HoldfastClient client = Holdfast.connect(a.url(), b.url())) {
-      String message = assertThrows(ForkedException.class, () -> {
+      String message = assertFails(Reason.FORKED, () -> {
         for (int i = 0; i < 30; i++) { // on a busy machine the second response may be late
-          client.acquireDetached(client.lock("a" + i));
+          client.acquireDetached(client.lock("a" + i), DetachedOptions.defaults());
           Thread.sleep(100);
         }
       }).getMessage();

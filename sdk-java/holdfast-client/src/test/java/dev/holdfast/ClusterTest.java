@@ -4,8 +4,6 @@ import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.info.Member;
-import dev.holdfast.info.Status;
 import dev.holdfast.testing.Server;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -49,10 +47,10 @@ class ClusterTest {
     ProcessHandle.of(cluster.pids().get(cluster.urls().indexOf(url))).orElseThrow().destroyForcibly();
   }
 
-  private static String leaderOf(HoldfastClient c) {
-    Status status = c.admin().status();
-    return status.members().stream().filter(m -> m.nodeId().equals(status.leaderId()))
-        .map(Member::clientUrl).findFirst().orElseThrow();
+  private String leaderOf(HoldfastClient c) {
+    String leader = c.admin().status().leaderId();
+    return cluster.urls().stream().filter(url -> c.admin().status(url).nodeId().equals(leader)).findFirst()
+        .orElseThrow();
   }
 
   @Test
@@ -85,9 +83,6 @@ class ClusterTest {
       String leader = leaderOf(c);
       String follower = cluster.urls().stream().filter(u -> !u.equals(leader)).findFirst().get();
       try (HoldfastClient one = Holdfast.connect(follower)) {
-        assertEquals(follower, one.admin().status(follower).members().stream()
-            .filter(m -> m.nodeId().equals(one.admin().status(follower).nodeId()))
-            .findFirst().orElseThrow().clientUrl());
         try (Handle h = one.lock("x").acquire()) {
           h.check();
         }
@@ -96,7 +91,6 @@ class ClusterTest {
           h.check();
         }
       }
-      c.admin().transferLeadership("");
       try (Handle h = c.lock("x").acquire()) {
         h.check();
       }
@@ -164,7 +158,7 @@ class ClusterTest {
         events.next();
         Handle handle = c.lock("a").acquireAsync().join();
         c.lock("a").acquireAsync();
-        handle.onLost(reason -> { });
+        handle.lost().thenAccept(reason -> { });
         assertTrue(sockets() > before);
       }
     }

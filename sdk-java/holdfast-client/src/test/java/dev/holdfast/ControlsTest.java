@@ -1,13 +1,14 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.DeclarationViolatedException;
 import dev.holdfast.errors.InvalidArgumentException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.info.Freeze;
 import dev.holdfast.info.ReleaseRequest;
 import java.time.Duration;
@@ -67,7 +68,7 @@ class ControlsTest {
   void outerDeclarationAppliesUntilItsTaskEnds() {
     try (HoldfastClient client = Holdfast.connect(url())) {
       HoldfastLock inner = client.lock(name());
-      assertThrows(DeclarationViolatedException.class,
+      assertFails(Reason.DECLARATION_VIOLATED,
           () -> client.declare(client.lock(name())).run(() -> client.declare(inner).run(inner::acquire)));
       assertTrue(inner.acquire().isHeld());
     }

@@ -1,16 +1,12 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.ClosedException;
-import dev.holdfast.errors.HeldException;
-import dev.holdfast.errors.HoldfastException;
-import dev.holdfast.errors.NotHolderException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.DetachedGrant;
 import dev.holdfast.info.SessionInfo;
@@ -21,22 +17,22 @@ import org.junit.jupiter.api.Test;
 
 /** Tests detached grants against a real server. */
 class DetachedTest {
-  private static final AcquireOptions TRY = AcquireOptions.defaults().waitLimit(Duration.ZERO);
+  private static final DetachedOptions TRY = DetachedOptions.defaults().waitLimit(Duration.ZERO);
 
   @Test
   void grantOutlivesClient() {
     String name = name();
-    AcquireOptions options =
-        AcquireOptions.defaults().nonce(name).detachedTtl(Duration.ofMinutes(1));
+    DetachedOptions options =
+        DetachedOptions.defaults().nonce(name).ttl(Duration.ofMinutes(1));
     DetachedGrant grant;
     try (HoldfastClient first = Holdfast.connect(url())) {
-      grant = first.acquireDetached(first.lock(name).with(options));
+      grant = first.acquireDetached(first.lock(name), options);
     }
     try (HoldfastClient second = Holdfast.connect(url())) {
-      DetachedGrant again = second.acquireDetached(second.lock(name).with(options));
+      DetachedGrant again = second.acquireDetached(second.lock(name), options);
       assertEquals(grant.grant().id(), again.grant().id(), "the same nonce is the same request");
       assertEquals(grant.grant().token(), again.grant().token());
-      assertThrows(HeldException.class, () -> second.acquireDetached(second.lock(name).with(TRY)));
+      assertFails(Reason.HELD, () -> second.acquireDetached(second.lock(name), TRY));
       SessionInfo session = second.listSessions().filter(s -> s.id() == grant.sessionId())
           .findFirst().orElseThrow();
       assertTrue(session.implicit());
@@ -45,8 +41,8 @@ class DetachedTest {
       assertEquals(0, second.releaseDetached(grant.ref()));
       assertEquals(0, second.getLock(name).holdersTotal());
       assertFails(Reason.SESSION_EXPIRED, () -> second.releaseDetached(grant.ref()));
-      assertThrows(NotHolderException.class,
-          () -> second.acquireDetached(second.lock(name).with(options)), "the grant for this nonce has ended");
+      assertFails(Reason.NOT_HOLDER,
+          () -> second.acquireDetached(second.lock(name), options)); // its grant has ended
     }
   }
 
@@ -55,8 +51,8 @@ class DetachedTest {
   void wrongReferenceDoesNotReachAGrant() {
     try (HoldfastClient a = Holdfast.builder().endpoints(url()).namespace("team-a").build();
         HoldfastClient b = Holdfast.builder().endpoints(url()).namespace("team-b").build()) {
-      DetachedGrant theirs = a.acquireDetached(a.lock(name()));
-      DetachedGrant own = a.acquireDetached(a.lock(name()));
+      DetachedGrant theirs = a.acquireDetached(a.lock(name()), DetachedOptions.defaults());
+      DetachedGrant own = a.acquireDetached(a.lock(name()), DetachedOptions.defaults());
       long id = theirs.grant().id();
       assertEquals(own.grant().id() + "-" + own.sessionId(), a.renewDetached(own.ref()).ref());
       assertRejected(a, Long.toString(id), Reason.INVALID_ARGUMENT);
@@ -64,8 +60,6 @@ class DetachedTest {
       assertRejected(a, id + "-" + own.sessionId(), Reason.NOT_HOLDER);
       assertRejected(a, id + "-" + (own.sessionId() - 1), Reason.SESSION_NOT_FOUND);
       assertRejected(b, theirs.ref(), Reason.SESSION_NOT_FOUND);
-      assertTrue(a.renewDetachedAsync("35").isCompletedExceptionally());
-      assertTrue(a.releaseDetachedAsync("35").isCompletedExceptionally());
       assertFails(Reason.INVALID_ARGUMENT, () -> a.admin().revokeGrant(Long.toString(id), ""));
       assertFails(Reason.NOT_HOLDER, () -> a.admin().revokeGrant(id + "-" + own.sessionId(), ""));
       assertFails(Reason.NOT_HOLDER, () -> b.admin().revokeGrant(theirs.ref(), ""));
@@ -80,24 +74,21 @@ class DetachedTest {
     assertFails(reason, () -> client.releaseDetached(ref));
   }
 
-  private static void assertFails(Reason reason, Runnable call) {
-    assertEquals(reason, assertThrows(HoldfastException.class, call::run).reason());
-  }
-
   @Test
-  void asyncAcquireRenewAndRelease() throws Exception {
+  void asyncAcquireWaitsAndIsCancelled() throws Exception {
     String name = name();
     try (HoldfastClient client = Holdfast.connect(url())) {
-      DetachedGrant grant = client.acquireDetachedAsync(client.lock(name)).get(20, TimeUnit.SECONDS);
-      CompletableFuture<DetachedGrant> unwanted = client.acquireDetachedAsync(client.lock(name));
+      DetachedOptions options = DetachedOptions.defaults();
+      DetachedGrant grant = client.acquireDetachedAsync(client.lock(name), options).get(20, TimeUnit.SECONDS);
+      CompletableFuture<DetachedGrant> unwanted = client.acquireDetachedAsync(client.lock(name), options);
       eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       unwanted.cancel(true);
       eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
-      CompletableFuture<DetachedGrant> next = client.acquireDetachedAsync(client.lock(name));
+      CompletableFuture<DetachedGrant> next = client.acquireDetachedAsync(client.lock(name), options);
       eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       long id = grant.grant().id();
-      assertEquals(id, client.renewDetachedAsync(grant.ref()).get(20, TimeUnit.SECONDS).grant().id());
-      assertEquals(0, client.releaseDetachedAsync(grant.ref()).get(20, TimeUnit.SECONDS));
+      assertEquals(id, client.renewDetached(grant.ref()).grant().id());
+      assertEquals(0, client.releaseDetached(grant.ref()));
       assertTrue(next.get(20, TimeUnit.SECONDS).grant().token() > grant.grant().token());
     }
   }
@@ -106,8 +97,8 @@ class DetachedTest {
   void closedClientRejectsCalls() {
     HoldfastClient client = Holdfast.connect(url());
     client.close();
-    assertThrows(ClosedException.class, () -> client.renewDetached("7-9"));
-    assertThrows(ClosedException.class, () -> client.acquireDetached(client.lock(name())));
-    assertThrows(ClosedException.class, () -> client.releaseDetached("7-9"));
+    assertFails(Reason.CLOSED, () -> client.renewDetached("7-9"));
+    assertFails(Reason.CLOSED, () -> client.acquireDetached(client.lock(name()), DetachedOptions.defaults()));
+    assertFails(Reason.CLOSED, () -> client.releaseDetached("7-9"));
   }
 }

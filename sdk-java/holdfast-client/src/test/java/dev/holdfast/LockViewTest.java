@@ -9,7 +9,9 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.DeadlockVictimException;
+import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.Reason;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -140,7 +142,8 @@ class LockViewTest {
     try {
       lock.unlock();
       throw new AssertionError("it was lost");
-    } catch (LostException | dev.holdfast.errors.NotHolderException e) {
+    } catch (HoldfastException e) {
+      assertTrue(e instanceof LostException || e.reason() == Reason.NOT_HOLDER, e::toString);
       assertTrue(e.getMessage().contains(name) || e.getMessage().contains("grant"));
     }
   }
@@ -151,7 +154,7 @@ class LockViewTest {
     Lock own = client.lock(name).asLock();
     own.lock();
     try (Handle theirs = client.lock(name()).acquireAsync().get()) {
-      var rival = client.lock(name).acquireAsync(AcquireOptions.defaults().owner(theirs.owner()));
+      var rival = BlockingTest.spawn(() -> client.lock(name).acquire(AcquireOptions.defaults().owner(theirs.owner())));
       eventually("the rival waits", () -> client.getLock(name).waitersTotal() == 1);
       Lock wanted = client.lock(theirs.name()).asLock();
       assertThrows(DeadlockVictimException.class, wanted::lock);

@@ -26,8 +26,8 @@ class MetadataTest {
     String repeatable = name();
     try (HoldfastClient client = builder.endpoint(url()).build()) {
       client.lock(held).acquire();
-      client.acquireDetached(client.lock(detached));
-      client.acquireDetached(client.lock(repeatable).with(AcquireOptions.defaults().nonce(repeatable)));
+      client.acquireDetached(client.lock(detached), DetachedOptions.defaults());
+      client.acquireDetached(client.lock(repeatable), DetachedOptions.defaults().nonce(repeatable));
       String metadata = client.getLock(held).holders().get(0).sessionMetadata();
       assertTrue(metadata.matches(pattern), metadata);
       assertEquals(metadata, client.getLock(detached).holders().get(0).metadata());

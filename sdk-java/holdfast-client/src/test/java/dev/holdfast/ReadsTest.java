@@ -1,14 +1,13 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.HeldException;
-import dev.holdfast.errors.InvalidNameException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
@@ -49,7 +48,7 @@ class ReadsTest {
       second.check();
     }
     assertTrue(client.listSessions().anyMatch(s -> s.id() == client.sessionId()));
-    FutureTask<Handle> waiting = BlockingTest.spawn(() -> other.lock(name + "/a").acquire());
+    FutureTask<Handle> waiting = BlockingTest.spawn(() -> other.lock(name + "/a").acquireAsync().join());
     eventually("request is queued", () -> client.getLock(name + "/a").waitersTotal() == 1);
     Explanation explanation = client.explainLock(name + "/a");
     assertTrue(explanation.waiting());
@@ -86,7 +85,7 @@ class ReadsTest {
         }
       }
     }
-    assertThrows(InvalidNameException.class, () -> {
+    assertFails(Reason.INVALID_NAME, () -> {
       try (var events = client.watch("a//b")) {
         events.next();
       }
@@ -95,10 +94,9 @@ class ReadsTest {
 
   @Test
   void campaignIsNotReentrant() {
-    Election election = client.election(name(),
-        AcquireOptions.defaults().owner(client.newOwner()).waitLimit(Duration.ZERO));
+    Election election = client.election(name(), AcquireOptions.defaults().waitLimit(Duration.ZERO));
     Handle lead = election.campaign("one");
-    assertThrows(HeldException.class, () -> election.campaign("two"));
+    assertFails(Reason.HELD, () -> election.campaign("two"));
     lead.release();
   }
 

@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
@@ -11,7 +12,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.LostException;
-import dev.holdfast.errors.WaitCancelledException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.api.ClientImpl;
 import java.lang.ref.WeakReference;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -100,8 +102,8 @@ class ScopeTest {
   void lostHandleRejectsUpgradeAndRenew() throws Exception {
     Handle lost = revoked(client.lock(name()).acquire());
     assertThrows(LostException.class, lost::upgrade);
-    assertInstanceOf(LostException.class, failure(lost.upgradeAsync(AcquireOptions.defaults())));
-    assertInstanceOf(LostException.class, failure(lost.renewAsync()));
+    assertInstanceOf(LostException.class, failure(lost.upgradeAsync(ConvertOptions.defaults())));
+    assertInstanceOf(LostException.class, failure(lost.renewAsync(RenewOptions.defaults())));
   }
 
   @Test
@@ -162,12 +164,28 @@ class ScopeTest {
   }
 
   @Test
+  void shutdownHookDoesNotRetainClosedClient() {
+    WeakReference<?> core = closedCore();
+    eventually("client is garbage collected", () -> {
+      System.gc();
+      return core.get() == null;
+    });
+  }
+
+  private static WeakReference<?> closedCore() {
+    try (ClientImpl closed = (ClientImpl) Holdfast.connect(url())) {
+      closed.lock(name()).acquire().close();
+      return new WeakReference<>(closed.core());
+    }
+  }
+
+  @Test
   void cancelledRunAbortsWaitsButKeepsLocksUntilWorkEnds() throws Exception {
     String busy = name();
     CompletableFuture<Throwable> aborted = new CompletableFuture<>();
     CompletableFuture<Void> work = new CompletableFuture<>();
     AtomicReference<Handle> held = new AtomicReference<>();
-    try (Handle other = client.lock(busy).acquire()) {
+    try (Handle other = await(client.lock(busy).acquireAsync())) {
       CompletableFuture<Void> run = client.runAsync(owner -> {
         AcquireOptions own = AcquireOptions.defaults().owner(owner);
         held.set(client.lock(name()).acquire(own));
@@ -176,7 +194,7 @@ class ScopeTest {
       });
       eventually("request is queued", () -> client.getLock(busy).waitersTotal() == 1);
       run.cancel(false);
-      assertInstanceOf(WaitCancelledException.class, await(aborted));
+      assertReason(Reason.CANCELLED, await(aborted));
       assertTrue(held.get().isHeld() && other.isHeld());
       work.complete(null);
       assertFalse(held.get().isHeld());
@@ -200,7 +218,7 @@ class ScopeTest {
   void waitingOwnerKeepsKeyAfterLoss() throws Exception {
     AcquireOptions own = AcquireOptions.defaults().owner(client.newOwner());
     HoldfastLock awaited = client.lock(name());
-    Handle other = awaited.acquire();
+    Handle other = await(awaited.acquireAsync());
     Handle first = client.lock(name()).acquire(own);
     final CompletableFuture<Handle> waiting = awaited.acquireAsync(own);
     revoked(first);

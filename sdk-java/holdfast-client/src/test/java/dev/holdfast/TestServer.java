@@ -1,10 +1,17 @@
 package dev.holdfast;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.testing.Server;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
+import org.junit.jupiter.api.function.Executable;
 
 /** Shared test fixtures: a server, unique lock names and a polling helper. */
 public final class TestServer {
@@ -35,6 +42,17 @@ public final class TestServer {
   /** Returns the repository root. Tests run in sdk-java/holdfast-client. */
   public static Path repository() {
     return Path.of("").toAbsolutePath().getParent().getParent();
+  }
+
+  /** Asserts that a call fails for the given reason. */
+  public static HoldfastException assertFails(Reason reason, Executable call) {
+    return assertReason(reason, assertThrows(HoldfastException.class, call));
+  }
+
+  public static HoldfastException assertReason(Reason reason, Throwable thrown) {
+    HoldfastException e = assertInstanceOf(HoldfastException.class, thrown);
+    assertEquals(reason, e.reason(), e::toString);
+    return e;
   }
 
   /** Polls until a condition is true, and fails after 20 s. */

@@ -1,6 +1,9 @@
 package dev.holdfast;
 
-import dev.holdfast.errors.WaitCancelledException;
+import static dev.holdfast.TestServer.assertReason;
+
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -61,6 +64,7 @@ final class VirtualThreads {
     for (HoldfastLock attempt : List.of(lock, child, child)) {
       start(() -> entered.add(attempt.tryAcquire().isPresent())).join();
     }
+    client.closeNow();
     if (!entered.equals(List.of(false, true, false))) {
       throw new IllegalStateException("only the first child may enter: " + entered);
     }
@@ -73,7 +77,8 @@ final class VirtualThreads {
     Thread waiting = start(() -> {
       try {
         client.lock("virtual/held").acquire().release();
-      } catch (WaitCancelledException e) {
+      } catch (HoldfastException e) {
+        assertReason(Reason.CANCELLED, e);
         cancelled.countDown();
       }
     });

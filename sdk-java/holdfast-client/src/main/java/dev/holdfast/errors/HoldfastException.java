@@ -3,6 +3,7 @@ package dev.holdfast.errors;
 import dev.holdfast.info.Blocker;
 import dev.holdfast.info.CycleStep;
 import dev.holdfast.info.EndReason;
+import java.io.Serializable;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
@@ -10,30 +11,15 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * The base class of the client's exceptions. Each {@link Reason} has one subclass:
- *
- * <pre>
- * HoldfastException
- *   UnavailableException             (transient; a retry may succeed)
- *     NotLeaderException, NoQuorumException, OutcomeUnknownException, ShuttingDownException,
- *     CircuitOpenException
- *   HeldException, WaitLimitException, WaitCancelledException, DeadlockVictimException, RevokedException
- *   LostException, ReleasedException, ClosedException, ForkedException
- *   SessionExpiredException, SessionNotFoundException, NotHolderException, ConversionWaitingException
- *   PermitsMismatchException, LockOrderViolatedException, DeclarationViolatedException
- *   QueueFullException, QuotaExceededException, RateLimitedException
- *   InvalidArgumentException
- *     InvalidNameException, InvalidModeException, InvalidTtlException
- *   PermissionDeniedException, UnauthenticatedException
- *   CompactedException, StaleRequestException, RequestIdReusedException, InternalException
- * </pre>
+ * A failed call. {@link #reason} says why, and subclasses group the reasons that callers usually handle:
+ * {@link WaitLimitException}, {@link DeadlockVictimException}, {@link LostException}, {@link UnavailableException} and
+ * {@link InvalidArgumentException}. All are serializable with their details.
  */
 public class HoldfastException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
-  private final transient Details details;
-  /** The machine-readable reason. */
-  private final Reason reason;
+  /** The reason and the details of the failure. */
+  private final Details details;
 
   /**
    * Creates an exception. Use {@link Reason#exception(Details)} to get the subclass that matches the reason.
@@ -47,7 +33,6 @@ public class HoldfastException extends RuntimeException {
       initCause(details.cause);
     }
     this.details = details.copy();
-    this.reason = details.reason;
   }
 
   private static String formatMessage(Details d) {
@@ -55,68 +40,66 @@ public class HoldfastException extends RuntimeException {
     return d.hint.isEmpty() ? text : text + " (hint: " + d.hint + ")";
   }
 
-  /** Returns the details. Only the message and the reason survive deserialization. */
-  private Details detailsOrDefault() {
-    return details == null ? new Details().reason(reason) : details;
-  }
-
   /** {@return a copy of the details, from which another exception can be built} */
   public final Details details() {
-    return detailsOrDefault().copy();
+    return details.copy();
   }
 
   /** {@return the machine-readable reason} */
   public final Reason reason() {
-    return reason;
+    return details.reason;
   }
 
   /** {@return a suggested remedy, or an empty string} */
   public final String hint() {
-    return detailsOrDefault().hint;
+    return details.hint;
   }
 
   /** {@return the path of the invalid field, or an empty string} */
   public final String field() {
-    return detailsOrDefault().field;
+    return details.field;
   }
 
   /** {@return a description of the limit that was exceeded, or an empty string} */
   public final String limit() {
-    return detailsOrDefault().limit;
+    return details.limit;
   }
 
   /** {@return the retry delay that the server suggested, or zero} */
   public final Duration retryAfter() {
-    return detailsOrDefault().retryAfter;
+    return details.retryAfter;
   }
 
   /** {@return why the session or grant ended, or empty if it has not ended} */
   public final Optional<EndReason> ended() {
-    return Optional.ofNullable(detailsOrDefault().ended);
+    return Optional.ofNullable(details.ended);
   }
 
   /** {@return the last known position in the wait queue, or 0 if the request did not wait} */
   public final int position() {
-    return detailsOrDefault().position;
+    return details.position;
   }
 
   /** {@return up to 16 of the request's last known blockers} */
   public final List<Blocker> blockers() {
-    return detailsOrDefault().blockers;
+    return details.blockers;
   }
 
   /** {@return the total number of blockers} */
   public final int blockersTotal() {
-    return detailsOrDefault().blockersTotal;
+    return details.blockersTotal;
   }
 
   /** {@return the cycle of a {@link DeadlockVictimException}, in which each step waits for the next} */
   public final List<CycleStep> cycle() {
-    return detailsOrDefault().cycle;
+    return details.cycle;
   }
 
   /** A mutable builder for the details of a failure. Not thread-safe. */
-  public static final class Details {
+  @SuppressWarnings({"serial", "doclint:missing"}) // the lists are immutable copies, which are serializable
+  public static final class Details implements Serializable {
+    private static final long serialVersionUID = 1L;
+
     private Reason reason = Reason.INTERNAL;
     private String message = "";
     private String hint = "";

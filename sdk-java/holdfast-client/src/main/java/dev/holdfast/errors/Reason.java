@@ -5,85 +5,89 @@ import java.util.function.Function;
 /** The reason for a failed call (HF-11.10). Match on this or on the exception class, never on message text. */
 public enum Reason {
   /** The session has ended, and all of its locks are lost. */
-  SESSION_EXPIRED(SessionExpiredException::new),
+  SESSION_EXPIRED,
   /** The grant does not exist or is no longer held by this session. */
-  NOT_HOLDER(NotHolderException::new),
+  NOT_HOLDER,
   /** The server has evicted the request's deduplication entry, so its outcome is unknown. */
-  STALE_REQUEST(StaleRequestException::new),
+  STALE_REQUEST,
   /** A request ID was used for two different commands, which indicates a bug in the SDK. */
-  REQUEST_ID_REUSED(RequestIdReusedException::new),
+  REQUEST_ID_REUSED,
   /** Another conversion of the same grant is already waiting. */
-  CONVERSION_WAITING(ConversionWaitingException::new),
+  CONVERSION_WAITING,
   /** The semaphore's current users, or the policy, specify another number of permits. */
-  PERMITS_MISMATCH(PermitsMismatchException::new),
+  PERMITS_MISMATCH,
   /** The request is out of the lock order that the policy enforces. */
-  LOCK_ORDER_VIOLATED(LockOrderViolatedException::new),
+  LOCK_ORDER_VIOLATED,
   /** The request exceeds or contradicts the declaration of its job. */
-  DECLARATION_VIOLATED(DeclarationViolatedException::new),
+  DECLARATION_VIOLATED,
   /** The request would wait for a lock that its own caller holds (HF-5.5). */
-  SELF_DEADLOCK(HoldfastException::new),
+  SELF_DEADLOCK,
   /** Events were missed because the reader fell behind. */
-  COMPACTED(CompactedException::new),
+  COMPACTED,
   /** The session does not exist. */
-  SESSION_NOT_FOUND(SessionNotFoundException::new),
+  SESSION_NOT_FOUND,
   /** No endpoint could serve the request. A later retry may succeed. */
   UNAVAILABLE(UnavailableException::new),
   /** The node could not reach the leader. */
-  NOT_LEADER(NotLeaderException::new),
+  NOT_LEADER(UnavailableException::new),
   /** A majority of the cluster's voters is unavailable. */
-  NO_QUORUM(NoQuorumException::new),
+  NO_QUORUM(UnavailableException::new),
   /** The command may or may not have taken effect. */
-  OUTCOME_UNKNOWN(OutcomeUnknownException::new),
+  OUTCOME_UNKNOWN(UnavailableException::new),
   /** The node is shutting down. */
-  SHUTTING_DOWN(ShuttingDownException::new),
+  SHUTTING_DOWN(UnavailableException::new),
   /** Another cluster serves the namespace. The client follows such redirects (HF-11.30). */
-  WRONG_CLUSTER(WrongClusterException::new),
+  WRONG_CLUSTER(UnavailableException::new),
   /** No cluster serves the namespace for now, as during a move. */
-  NAMESPACE_UNAVAILABLE(NamespaceUnavailableException::new),
+  NAMESPACE_UNAVAILABLE(UnavailableException::new),
   /** The namespace is in a cluster whose endpoints are not trusted or lack TLS (HF-11.32). */
-  REDIRECT_REFUSED(RedirectRefusedException::new),
+  REDIRECT_REFUSED,
   /** The circuit breakers of all endpoints are open. */
-  CIRCUIT_OPEN(CircuitOpenException::new),
+  CIRCUIT_OPEN(UnavailableException::new),
   /** The lock's wait queue is full. */
-  QUEUE_FULL(QueueFullException::new),
+  QUEUE_FULL,
   /** The session or principal has reached its quota, or the cluster is full. */
-  QUOTA_EXCEEDED(QuotaExceededException::new),
+  QUOTA_EXCEEDED,
   /** Too many requests are in flight. */
-  RATE_LIMITED(RateLimitedException::new),
+  RATE_LIMITED,
   /** A field is missing, malformed or out of range; {@link HoldfastException#field} names it. */
   INVALID_ARGUMENT(InvalidArgumentException::new),
   /** The lock name is malformed. */
-  INVALID_NAME(InvalidNameException::new),
+  INVALID_NAME(InvalidArgumentException::new),
   /** The lock mode is unknown or not allowed for this operation. */
-  INVALID_MODE(InvalidModeException::new),
+  INVALID_MODE(InvalidArgumentException::new),
   /** The TTL is out of range. */
-  INVALID_TTL(InvalidTtlException::new),
+  INVALID_TTL(InvalidArgumentException::new),
   /** The caller lacks permission for the operation. */
-  PERMISSION_DENIED(PermissionDeniedException::new),
+  PERMISSION_DENIED,
   /** The caller could not be authenticated. */
-  UNAUTHENTICATED(UnauthenticatedException::new),
+  UNAUTHENTICATED,
   /** An internal error occurred. */
-  INTERNAL(InternalException::new),
+  INTERNAL,
   /** The lock is held by another owner, and the acquire was not allowed to wait. */
-  HELD(HeldException::new),
+  HELD(WaitLimitException::new),
   /** The lock was not granted within the wait limit. */
   WAIT_LIMIT_REACHED(WaitLimitException::new),
   /** The wait was cancelled. */
-  CANCELLED(WaitCancelledException::new),
+  CANCELLED,
   /** The wait was aborted to break a deadlock; {@link HoldfastException#cycle} describes the cycle. */
   DEADLOCK_VICTIM(DeadlockVictimException::new),
   /** An operator revoked the waiting request. */
-  REVOKED(RevokedException::new),
+  REVOKED,
   /** A response came from another cluster or an older epoch. */
-  FORKED(ForkedException::new),
+  FORKED,
   /** The lock was lost. */
   LOST(LostException::new),
   /** The handle was released. */
-  RELEASED(ReleasedException::new),
+  RELEASED,
   /** The client was closed. */
-  CLOSED(ClosedException::new);
+  CLOSED;
 
   private final Function<HoldfastException.Details, HoldfastException> factory;
+
+  Reason() {
+    this(HoldfastException::new);
+  }
 
   Reason(Function<HoldfastException.Details, HoldfastException> factory) {
     this.factory = factory;
@@ -93,7 +97,7 @@ public enum Reason {
    * Creates an exception with this reason and the given details.
    *
    * @param details the details of the failure
-   * @return an instance of the subclass for this reason
+   * @return an instance of the class for this reason
    */
   public HoldfastException exception(HoldfastException.Details details) {
     return factory.apply(details.reason(this));
@@ -103,7 +107,7 @@ public enum Reason {
    * Creates an exception with this reason and the given message.
    *
    * @param message a description of the failure
-   * @return an instance of the subclass for this reason
+   * @return an instance of the class for this reason
    */
   public HoldfastException exception(String message) {
     return exception(new HoldfastException.Details().message(message));

@@ -1,6 +1,8 @@
 package dev.holdfast.errors;
 
-/** The lock was not granted within the wait limit. */
+import dev.holdfast.errors.HoldfastException.Details;
+
+/** The lock was not granted in time: {@code WAIT_LIMIT_REACHED}, or {@code HELD} if the limit was zero. */
 public class WaitLimitException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 

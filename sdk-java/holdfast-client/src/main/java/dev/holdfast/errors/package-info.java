@@ -1,2 +1,2 @@
-/** Unchecked exceptions: one subclass of {@link dev.holdfast.errors.HoldfastException} for each reason. */
+/** Unchecked exceptions, each with a {@link dev.holdfast.errors.Reason}. */
 package dev.holdfast.errors;

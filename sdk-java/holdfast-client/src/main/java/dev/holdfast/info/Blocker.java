@@ -1,6 +1,7 @@
 package dev.holdfast.info;
 
 import dev.holdfast.Mode;
+import java.io.Serializable;
 import java.time.Duration;
 
 /**
@@ -25,7 +26,7 @@ public record Blocker(
     long grantId,
     long requestId,
     String reason,
-    Duration expiresIn) {
+    Duration expiresIn) implements Serializable {
   /** The type of a blocker. */
   public enum Kind {
     /** A grant in a conflicting mode. */

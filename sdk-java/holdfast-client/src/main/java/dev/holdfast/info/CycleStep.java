@@ -1,6 +1,7 @@
 package dev.holdfast.info;
 
 import dev.holdfast.Claim;
+import java.io.Serializable;
 
 /**
  * One owner in a deadlock cycle. Each step waits for the next, and the last waits for the first.
@@ -10,4 +11,4 @@ import dev.holdfast.Claim;
  * @param requestId the waiting request
  * @param claim the claim that is blocked
  */
-public record CycleStep(long sessionId, String owner, long requestId, Claim claim) {}
+public record CycleStep(long sessionId, String owner, long requestId, Claim claim) implements Serializable {}

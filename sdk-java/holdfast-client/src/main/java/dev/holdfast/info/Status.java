@@ -1,7 +1,6 @@
 package dev.holdfast.info;
 
 import java.time.Duration;
-import java.util.List;
 
 /**
  * The cluster as one node sees it.
@@ -11,7 +10,6 @@ import java.util.List;
  * @param nodeId the responding node
  * @param leaderId the leader; empty if none is known
  * @param term the Raft term
- * @param members the members, sorted by ID
  * @param stamp the last log position that the node applied
  * @param stateHash hash of the state at that position
  * @param semanticsVersion semantics version in force
@@ -30,7 +28,6 @@ public record Status(
     String nodeId,
     String leaderId,
     long term,
-    List<Member> members,
     Stamp stamp,
     String stateHash,
     int semanticsVersion,

@@ -2,6 +2,7 @@ package dev.holdfast.driver;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.AuthToken;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.DeadlockAction;
 import dev.holdfast.Declaration;
 import dev.holdfast.Election;
@@ -10,8 +11,10 @@ import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
+import dev.holdfast.Lockable;
 import dev.holdfast.Mode;
 import dev.holdfast.Owner;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.driver.gen.Acquire;
 import dev.holdfast.driver.gen.Claim;
 import dev.holdfast.driver.gen.Close;
@@ -229,12 +232,12 @@ final class Commands {
     return result.setHandle(Rows.handle(held.handle));
   }
 
-  private static HoldfastLock lock(HoldfastClient c, List<Claim> claims, boolean reentrant) {
-    HoldfastLock[] locks = claims.stream().map(claim -> lock(c, claim, reentrant)).toArray(HoldfastLock[]::new);
+  private static Lockable lock(HoldfastClient c, List<Claim> claims, boolean reentrant) {
+    Lockable[] locks = claims.stream().map(claim -> lock(c, claim, reentrant)).toArray(Lockable[]::new);
     return locks.length == 1 ? locks[0] : c.lockAll(locks);
   }
 
-  private static HoldfastLock lock(HoldfastClient c, Claim claim, boolean reentrant) {
+  private static Lockable lock(HoldfastClient c, Claim claim, boolean reentrant) {
     if (claim.getTake() > 0) {
       return c.semaphore(claim.getName(), claim.getPermits(), claim.getTake());
     }
@@ -290,7 +293,7 @@ final class Commands {
     held.handle.onAtRisk(() -> driver.push(EventKind.EVENT_KIND_AT_RISK, Event.newBuilder().setHandle(a.getHandle())));
     held.handle.releaseRequested().thenRun(
         () -> driver.push(EventKind.EVENT_KIND_RELEASE_REQUESTED, Event.newBuilder().setHandle(a.getHandle())));
-    held.handle.onLost(reason -> { // the Java SDK has one signal for both protocol events
+    held.handle.lost().thenAccept(reason -> { // the Java SDK has one signal for both protocol events
       Event.Builder event = Event.newBuilder().setHandle(a.getHandle()).setLost(reason.toString());
       driver.push(EventKind.EVENT_KIND_LOST, event);
       driver.push(EventKind.EVENT_KIND_ENDED, event);
@@ -303,7 +306,7 @@ final class Commands {
       Election election = opened.client.election(a.getClaims(0).getName(), o);
       return new Held(opened, election.campaign(a.getMetadata()), election, null);
     }
-    HoldfastLock lock = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o);
+    Lockable lock = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o);
     Handle handle =
         a.getTry() ? lock.tryAcquire().orElseThrow(() -> new Rows.CommandException("HELD")) : lock.acquire();
     return new Held(opened, handle, null, null);
@@ -315,7 +318,7 @@ final class Commands {
       Handle won = await(c.getId(), deadline, start(a, () -> election.campaignAsync(a.getMetadata())));
       return new Held(opened, won, election, null);
     }
-    HoldfastLock lock = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o);
+    Lockable lock = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o);
     Handle handle = a.getTry()
         ? await(c.getId(), deadline, start(a, lock::tryAcquireAsync))
             .orElseThrow(() -> new Rows.CommandException("HELD"))
@@ -401,7 +404,7 @@ final class Commands {
   }
 
   private static void renew(Held held, Renew r) throws Exception {
-    AcquireOptions o = AcquireOptions.defaults();
+    RenewOptions o = RenewOptions.defaults();
     o = r.hasLeaseMs() ? o.lease(Duration.ofMillis(r.getLeaseMs())) : o;
     o = r.hasMinHoldMs() ? o.minHold(Duration.ofMillis(r.getMinHoldMs())) : o;
     if (held.opened.async()) {
@@ -412,9 +415,9 @@ final class Commands {
   }
 
   private void convert(long id, Held held, Convert c) throws Exception {
-    AcquireOptions o = AcquireOptions.defaults();
+    ConvertOptions o = ConvertOptions.defaults();
     o = c.hasWaitMs() ? o.waitLimit(Duration.ofMillis(c.getWaitMs())) : o;
-    AcquireOptions options = c.hasPriority() ? o.priority(c.getPriority()) : o;
+    ConvertOptions options = c.hasPriority() ? o.priority(c.getPriority()) : o;
     if (c.getMode().isEmpty() && held.opened.async()) {
       held.handle.dropAsync(c.getName()).get();
     } else if (c.getMode().isEmpty()) {

@@ -9,10 +9,9 @@ import dev.holdfast.driver.gen.Look;
 import dev.holdfast.driver.gen.Result;
 import dev.holdfast.driver.gen.Row;
 import dev.holdfast.driver.gen.WatchKind;
-import dev.holdfast.errors.ClosedException;
-import dev.holdfast.errors.CompactedException;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.fence.StaleTokenException;
 import dev.holdfast.info.Explanation;
@@ -31,7 +30,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /** Encodes errors, handles and read results as conformance protocol messages. */
 final class Rows {
@@ -107,18 +105,13 @@ final class Rows {
     return switch (l.getKind()) {
       case LOOK_KIND_LOCK -> lock(async && !l.getStale()
           ? c.getLockAsync(l.getName()).join() : c.getLock(l.getName(), l.getStale()));
-      case LOOK_KIND_LOCKS -> {
-        Stream<LockInfo> locks = async && !l.getStale() && !l.hasPageSize()
-            ? c.listLocksAsync(l.getName()).join().stream()
-            : c.listLocks(l.getName(), l.getPageSize(), l.getStale());
-        yield locks.flatMap(i -> lock(i).stream()).toList();
-      }
-      case LOOK_KIND_SESSIONS -> (async ? c.listSessionsAsync().join().stream() : c.listSessions())
+      case LOOK_KIND_LOCKS ->
+          c.listLocks(l.getName(), l.getPageSize(), l.getStale()).flatMap(i -> lock(i).stream()).toList();
+      case LOOK_KIND_SESSIONS -> c.listSessions()
           .map(s -> row("what", "session", "session", s.id(), "namespace", s.namespace(), "metadata", s.metadata(),
               "ttl_ms", s.ttl().toMillis(), "grants", s.grants(), "waiting", s.waiting(), "principal", s.principal()))
           .toList();
-      case LOOK_KIND_EXPLAIN -> explain(async
-          ? c.explainLockAsync(l.getName()).join() : c.explainLock(l.getName()));
+      case LOOK_KIND_EXPLAIN -> explain(c.explainLock(l.getName()));
       case LOOK_KIND_LEADER -> {
         Election election = c.election(l.getName());
         yield (async ? election.leaderAsync().join() : election.leader()).map(Rows::leader).stream().toList();
@@ -185,10 +178,11 @@ final class Rows {
     while (true) {
       try {
         push.accept(toRow.apply(watched.next()));
-      } catch (CompactedException e) {
+      } catch (HoldfastException e) {
+        if (e.reason() != Reason.COMPACTED) {
+          throw e.reason() == Reason.CLOSED && stopped.get() ? new CommandException("CANCELLED") : e;
+        }
         push.accept(row("what", "event", "kind", "COMPACTED"));
-      } catch (ClosedException e) {
-        throw stopped.get() ? new CommandException("CANCELLED") : e;
       }
     }
   }

@@ -5,7 +5,6 @@ import dev.holdfast.Claim;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.SessionExpiredException;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.EndReason;
 import dev.holdfast.internal.common.Labels;
@@ -202,7 +201,8 @@ public final class AcquireCall implements PendingCall<Hold> {
   }
 
   static boolean endedByMove(Throwable e) {
-    return e instanceof SessionExpiredException expired && expired.ended().orElse(null) == EndReason.MOVED;
+    return e instanceof HoldfastException known && known.reason() == Reason.SESSION_EXPIRED
+        && known.ended().orElse(null) == EndReason.MOVED;
   }
 
   private Duration remainingWait() {

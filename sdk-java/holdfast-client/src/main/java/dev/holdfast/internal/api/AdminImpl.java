@@ -2,8 +2,6 @@ package dev.holdfast.internal.api;
 
 import dev.holdfast.Admin;
 import dev.holdfast.errors.HoldfastException;
-import dev.holdfast.errors.NotHolderException;
-import dev.holdfast.errors.SessionExpiredException;
 import dev.holdfast.info.Deadlock;
 import dev.holdfast.info.Freeze;
 import dev.holdfast.info.Status;
@@ -18,12 +16,8 @@ import dev.holdfast.internal.gen.AdminProto.RequestReleaseRequest;
 import dev.holdfast.internal.gen.AdminProto.RevokeGrantRequest;
 import dev.holdfast.internal.gen.AdminProto.RevokeSessionRequest;
 import dev.holdfast.internal.gen.AdminProto.ThawRequest;
-import dev.holdfast.internal.gen.ClusterProto.AddMemberRequest;
 import dev.holdfast.internal.gen.ClusterProto.GetStatusRequest;
 import dev.holdfast.internal.gen.ClusterProto.GetStatusResponse;
-import dev.holdfast.internal.gen.ClusterProto.PromoteMemberRequest;
-import dev.holdfast.internal.gen.ClusterProto.RemoveMemberRequest;
-import dev.holdfast.internal.gen.ClusterProto.TransferLeadershipRequest;
 import dev.holdfast.internal.transport.CallKind;
 import dev.holdfast.internal.transport.Endpoint;
 import dev.holdfast.internal.transport.Failure;
@@ -33,7 +27,6 @@ import dev.holdfast.internal.transport.RetryingCall;
 import dev.holdfast.internal.transport.RpcClient;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /** Implements {@link Admin} with blocking, retried RPCs. */
@@ -56,8 +49,8 @@ final class AdminImpl implements Admin {
     RetryingCall<Q, A> call = core.call(CallKind.ADMIN, method, request, label);
     try {
       core.await(call, label, null);
-    } catch (NotHolderException | SessionExpiredException e) {
-      if (!call.mayHaveTakenEffect()) {
+    } catch (HoldfastException e) {
+      if (!Detached.isGone(e) || !call.mayHaveTakenEffect()) {
         throw e;
       }
     }
@@ -157,31 +150,5 @@ final class AdminImpl implements Admin {
       outcome.completeExceptionally(error);
       call.cancel();
     }
-  }
-
-  @Override
-  public void addMember(String nodeId, String peerAddress) {
-    call(Method.ADD_MEMBER, AddMemberRequest.newBuilder().setNodeId(nodeId)
-        .setPeerAddress(peerAddress).build(), "add member " + nodeId);
-  }
-
-  @Override
-  public void promoteMember(String nodeId) {
-    call(Method.PROMOTE_MEMBER, PromoteMemberRequest.newBuilder().setNodeId(nodeId).build(),
-        "promote member " + nodeId);
-  }
-
-  @Override
-  public void removeMember(String nodeId) {
-    call(Method.REMOVE_MEMBER, RemoveMemberRequest.newBuilder().setNodeId(nodeId).build(),
-        "remove member " + nodeId);
-  }
-
-  @Override
-  public Optional<String> transferLeadership(String nodeId) {
-    String leader = call(Method.TRANSFER_LEADERSHIP,
-        TransferLeadershipRequest.newBuilder().setNodeId(nodeId).build(), "transfer leadership")
-        .getLeaderId();
-    return Optional.of(leader).filter(id -> !id.isEmpty());
   }
 }

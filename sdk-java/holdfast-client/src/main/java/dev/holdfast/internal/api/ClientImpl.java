@@ -4,12 +4,13 @@ import dev.holdfast.AcquireOptions;
 import dev.holdfast.Admin;
 import dev.holdfast.Claim;
 import dev.holdfast.Declaration;
+import dev.holdfast.DetachedOptions;
 import dev.holdfast.Election;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.HoldfastLock;
+import dev.holdfast.Lockable;
 import dev.holdfast.Mode;
 import dev.holdfast.Owner;
-import dev.holdfast.StatsOptions;
 import dev.holdfast.Watch;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
@@ -18,7 +19,6 @@ import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
-import dev.holdfast.info.Stats;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.session.Session;
 import java.time.Duration;
@@ -66,7 +66,7 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
-  public HoldfastLock semaphore(String name, int permits, int take) {
+  public Lockable semaphore(String name, int permits, int take) {
     if (permits < 0 || take < 1) {
       String field = permits < 0 ? "permits" : "take";
       throw Reason.INVALID_ARGUMENT.exception(
@@ -77,14 +77,14 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
-  public Declaration declare(HoldfastLock... locks) {
+  public Declaration declare(Lockable... locks) {
     List<Claim> claims = lockAll(locks).claims();
     AcquireCall.validate(claims, AcquireOptions.defaults());
     return new DeclarationImpl(core, UUID.randomUUID().toString(), claims);
   }
 
   @Override
-  public HoldfastLock lockAll(HoldfastLock... locks) {
+  public Lockable lockAll(Lockable... locks) {
     AcquireOptions options = locks.length == 0 ? AcquireOptions.defaults() : locks[0].options();
     List<Claim> claims = Arrays.stream(locks).flatMap(l -> l.claims().stream()).toList();
     boolean reentrant = Arrays.stream(locks).allMatch(l -> l instanceof LockImpl impl && impl.reentrant());
@@ -93,7 +93,8 @@ public final class ClientImpl implements HoldfastClient {
 
   @Override
   public HoldfastLock lockAll(String... names) {
-    return lockAll(Arrays.stream(names).map(this::lock).toArray(HoldfastLock[]::new));
+    List<Claim> claims = Arrays.stream(names).map(name -> new Claim(name, Mode.EXCLUSIVE)).toList();
+    return new LockImpl(core, claims, false, AcquireOptions.defaults());
   }
 
   @Override
@@ -117,13 +118,13 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
-  public DetachedGrant acquireDetached(HoldfastLock lock) {
-    return detached.acquire(lock.claims(), lock.options());
+  public DetachedGrant acquireDetached(Lockable lock, DetachedOptions options) {
+    return detached.acquire(lock, options);
   }
 
   @Override
-  public CompletableFuture<DetachedGrant> acquireDetachedAsync(HoldfastLock lock) {
-    return detached.acquireAsync(lock.claims(), lock.options());
+  public CompletableFuture<DetachedGrant> acquireDetachedAsync(Lockable lock, DetachedOptions options) {
+    return detached.acquireAsync(lock, options);
   }
 
   @Override
@@ -132,18 +133,8 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
-  public CompletableFuture<DetachedGrant> renewDetachedAsync(String ref) {
-    return detached.renewAsync(ref);
-  }
-
-  @Override
   public int releaseDetached(String ref) {
     return detached.release(ref);
-  }
-
-  @Override
-  public CompletableFuture<Integer> releaseDetachedAsync(String ref) {
-    return detached.releaseAsync(ref);
   }
 
   @Override
@@ -173,18 +164,8 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
-  public CompletableFuture<List<LockInfo>> listLocksAsync(String prefix) {
-    return reads.locksAsync(prefix);
-  }
-
-  @Override
   public Stream<SessionInfo> listSessions() {
     return reads.sessions();
-  }
-
-  @Override
-  public CompletableFuture<List<SessionInfo>> listSessionsAsync() {
-    return reads.sessionsAsync();
   }
 
   @Override
@@ -198,28 +179,8 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
-  public CompletableFuture<Explanation> explainLockAsync(String name) {
-    return reads.explainAsync(reads.lastWaiter(name));
-  }
-
-  @Override
   public Explanation explainRequest(long sessionId, long requestId) {
     return reads.explain(reads.waiter(sessionId, requestId));
-  }
-
-  @Override
-  public CompletableFuture<Explanation> explainRequestAsync(long sessionId, long requestId) {
-    return reads.explainAsync(reads.waiter(sessionId, requestId));
-  }
-
-  @Override
-  public Stats stats(String prefix, StatsOptions options) {
-    return reads.stats(prefix, options);
-  }
-
-  @Override
-  public CompletableFuture<Stats> statsAsync(String prefix, StatsOptions options) {
-    return reads.statsAsync(prefix, options);
   }
 
   @Override

@@ -1,7 +1,7 @@
 package dev.holdfast.internal.api;
 
-import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.InvalidArgumentException;
@@ -26,7 +26,7 @@ final class ConvertCall implements PendingCall<Void> {
   private final HandleImpl handle;
   private final String name;
   private final Mode mode; // null drops the claim
-  private final AcquireOptions options;
+  private final ConvertOptions options;
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private CompletableFuture<Void> slot;
@@ -34,7 +34,7 @@ final class ConvertCall implements PendingCall<Void> {
   private Op op;
   private boolean aborted;
 
-  private ConvertCall(ClientCore core, HandleImpl handle, String name, Mode mode, AcquireOptions options) {
+  private ConvertCall(ClientCore core, HandleImpl handle, String name, Mode mode, ConvertOptions options) {
     this.core = core;
     this.handle = handle;
     this.name = name;
@@ -43,7 +43,7 @@ final class ConvertCall implements PendingCall<Void> {
   }
 
   static ConvertCall start(ClientCore core, HandleImpl handle, String name, Mode mode,
-      AcquireOptions options) {
+      ConvertOptions options) {
     ConvertCall conversion = new ConvertCall(core, handle, name, mode, options);
     try {
       options.parent().map(core::parent).ifPresent(parent ->
@@ -126,7 +126,7 @@ final class ConvertCall implements PendingCall<Void> {
     }
     boolean throughSix = mode != null && before != null && !mode.covers(before) && !before.covers(mode);
     Mode target = throughSix ? Mode.SHARED_INTENTION_EXCLUSIVE : mode;
-    Op created = Op.convert(hold, name, target, options, AcquireCall.serverWait(options), parents);
+    Op created = Op.convert(hold, name, target, options, options.waitLimit().orElse(AcquireCall.MAX_WAIT), parents);
     created.trace = handle.span.trace();
     created.previousMode = before;
     created.finalMode = throughSix ? mode : null;

@@ -2,11 +2,11 @@ package dev.holdfast.internal.api;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.DetachedOptions;
+import dev.holdfast.Lockable;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
-import dev.holdfast.errors.NotHolderException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.SessionExpiredException;
 import dev.holdfast.info.DetachedGrant;
 import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Config;
@@ -51,36 +51,30 @@ final class Detached {
 
   // Acquire.
 
-  private static void validate(List<Claim> claims, AcquireOptions o) {
-    AcquireCall.validate(claims, o);
-    if (o.parent().isPresent()) {
-      throw Reason.INVALID_ARGUMENT.exception(new Details()
-          .message("parent: a detached grant cannot be nested").field("parent", "not with acquireDetached"));
+  private DetachedAcquire start(Lockable lock, DetachedOptions o) {
+    if (lock.options() != AcquireOptions.defaults()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details().field("lock", "no options")
+          .message("lock: a detached acquire cannot use the options of the lock").hint("pass DetachedOptions"));
     }
-  }
-
-  DetachedGrant acquire(List<Claim> claims, AcquireOptions o) {
-    validate(claims, o);
-    DetachedAcquire acquiring = core.track(new DetachedAcquire(claims, o));
+    AcquireCall.validate(lock.claims(), o.acquireOptions());
+    DetachedAcquire acquiring = core.track(new DetachedAcquire(lock.claims(), o));
     core.clusterCheck.guard(acquiring.outcome, acquiring::submit);
-    return core.await(acquiring, acquiring.label, AcquireCall.clientTimeout(core, o.waitLimit()));
+    return acquiring;
   }
 
-  CompletableFuture<DetachedGrant> acquireAsync(List<Claim> claims, AcquireOptions o) {
+  DetachedGrant acquire(Lockable lock, DetachedOptions o) {
+    DetachedAcquire acquiring = start(lock, o);
+    return core.await(acquiring, acquiring.label, AcquireCall.clientTimeout(core, acquiring.options.waitLimit()));
+  }
+
+  CompletableFuture<DetachedGrant> acquireAsync(Lockable lock, DetachedOptions o) {
     try {
-      validate(claims, o);
+      DetachedAcquire acquiring = start(lock, o);
+      core.withTimeout(acquiring, acquiring.label, AcquireCall.clientTimeout(core, acquiring.options.waitLimit()));
+      return core.toFuture(acquiring, acquiring.label, late -> { }); // an unclaimed grant expires with its TTL
     } catch (HoldfastException e) {
       return CompletableFuture.failedFuture(e);
     }
-    DetachedAcquire acquiring = core.track(new DetachedAcquire(claims, o));
-    core.clusterCheck.guard(acquiring.outcome, acquiring::submit);
-    Duration timeout = AcquireCall.clientTimeout(core, o.waitLimit());
-    if (timeout != null) {
-      Cancellable timeoutTimer = core.timers.schedule(Await.saturatedNanos(timeout), () -> acquiring.abort(
-          Reason.UNAVAILABLE.exception(acquiring.label + ": timed out")));
-      acquiring.outcome.whenComplete((v, e) -> timeoutTimer.cancel());
-    }
-    return core.toFuture(acquiring, acquiring.label, late -> { }); // an unclaimed grant expires with its TTL
   }
 
   /**
@@ -89,6 +83,7 @@ final class Detached {
    */
   private final class DetachedAcquire implements PendingCall<DetachedGrant> {
     private final List<Claim> claims;
+    private final DetachedOptions detached;
     private final AcquireOptions options;
     private final String label;
     private final long startedAt = core.config.clock.now();
@@ -97,10 +92,12 @@ final class Detached {
     private volatile RetryingCall<?, ?> unsettled; // the request whose outcome is not known yet, or null
     private int attempts;
 
-    DetachedAcquire(List<Claim> claims, AcquireOptions options) {
+    DetachedAcquire(List<Claim> claims, DetachedOptions detached) {
       this.claims = claims;
+      this.detached = detached;
+      AcquireOptions options = detached.acquireOptions();
       // With the caller's nonce, another process must be able to send the same request (HF-11.19).
-      boolean useClientMetadata = options.metadata().isEmpty() && options.nonce().isEmpty();
+      boolean useClientMetadata = options.metadata().isEmpty() && detached.nonce().isEmpty();
       this.options = useClientMetadata ? options.metadata(core.config.metadata) : options;
       label = Labels.of(claims);
     }
@@ -122,14 +119,14 @@ final class Detached {
       attempts++;
       AcquireRequest.Builder request = Op.request(claims, options, wait)
           .setNamespace(core.config.namespace)
-          .setNonce(options.nonce().isEmpty() ? UUID.randomUUID().toString() : options.nonce());
-      options.detachedTtl().ifPresent(ttl -> request.setTtl(ProtoConv.toProto(ttl)));
+          .setNonce(detached.nonce().isEmpty() ? UUID.randomUUID().toString() : detached.nonce());
+      detached.ttl().ifPresent(ttl -> request.setTtl(ProtoConv.toProto(ttl)));
       RetryingCall<AcquireRequest, AcquireResponse> call = RetryingCall.start(core.router, core.timers,
           CallKind.WAIT, Method.ACQUIRE, request.build(), label, 0);
       unsettled = call;
       setCurrentStep(() -> call.abort(Reason.CANCELLED.exception(label)));
       call.outcome().whenComplete((response, e) -> {
-        if (AcquireCall.endedByMove(e) && options.nonce().isEmpty()) {
+        if (AcquireCall.endedByMove(e) && detached.nonce().isEmpty()) {
           setCurrentStep(core.timers.schedule(Backoff.after(attempts), this::submit));
         } else if (e != null) {
           outcome.completeExceptionally(e);
@@ -145,7 +142,7 @@ final class Detached {
           || kind == Outcome.OUTCOME_WAIT_LIMIT_REACHED && options.waitLimit().isEmpty();
       if (kind == Outcome.OUTCOME_GRANTED) {
         onGranted(response);
-      } else if (cancelled && options.nonce().isEmpty()) {
+      } else if (cancelled && detached.nonce().isEmpty()) {
         unsettled = null;
         setCurrentStep(core.timers.schedule(Backoff.after(attempts), this::submit));
       } else {
@@ -221,17 +218,6 @@ final class Detached {
         ref.sessionId());
   }
 
-  CompletableFuture<DetachedGrant> renewAsync(String text) {
-    Ref ref;
-    try {
-      ref = Ref.parse(text);
-    } catch (HoldfastException e) {
-      return CompletableFuture.failedFuture(e);
-    }
-    return Reads.mapped(core.toFuture(startRenew(ref), "renew grant " + text, late -> { }),
-        response -> toDetachedGrant(response.message().getGrant(), ref.sessionId()));
-  }
-
   // Release.
 
   int release(String text) {
@@ -242,22 +228,10 @@ final class Detached {
     return released.join();
   }
 
-  CompletableFuture<Integer> releaseAsync(String text) {
-    Ref ref;
-    try {
-      ref = Ref.parse(text);
-    } catch (HoldfastException e) {
-      return CompletableFuture.failedFuture(e);
-    }
-    CompletableFuture<Integer> out = new CompletableFuture<>();
-    remainingDepth(startRelease(ref)).whenComplete((depth, e) -> core.execute(() -> {
-      if (e == null) {
-        out.complete(depth);
-      } else {
-        out.completeExceptionally(e);
-      }
-    }));
-    return out;
+  /** Reports whether a removal failed because its target had already ended. */
+  static boolean isGone(Throwable e) {
+    return e instanceof HoldfastException known
+        && (known.reason() == Reason.NOT_HOLDER || known.reason() == Reason.SESSION_EXPIRED);
   }
 
   private long releaseTimeout() {
@@ -275,10 +249,9 @@ final class Detached {
   private static CompletableFuture<Integer> remainingDepth(RetryingCall<ReleaseRequest, ReleaseResponse> call) {
     CompletableFuture<Integer> released = new CompletableFuture<>();
     call.outcome().whenComplete((response, e) -> {
-      boolean ended = e instanceof NotHolderException || e instanceof SessionExpiredException;
       if (e == null) {
         released.complete(response.message().getDepth());
-      } else if (ended && call.mayHaveTakenEffect()) {
+      } else if (isGone(e) && call.mayHaveTakenEffect()) {
         released.complete(0);
       } else {
         released.completeExceptionally(e);

@@ -6,7 +6,8 @@ import dev.holdfast.Election;
 import dev.holdfast.Handle;
 import dev.holdfast.Mode;
 import dev.holdfast.Watch;
-import dev.holdfast.errors.CompactedException;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.HolderInfo;
 import dev.holdfast.info.Leader;
@@ -123,7 +124,10 @@ final class ElectionImpl implements Election {
         Optional<LockEvent> event;
         try {
           event = events.next(Duration.ofNanos(Math.max(0, until - System.nanoTime())));
-        } catch (CompactedException e) {
+        } catch (HoldfastException e) {
+          if (e.reason() != Reason.COMPACTED) {
+            throw e;
+          }
           continue; // the watch resumes with PROGRESS, which triggers a read
         }
         if (event.isEmpty()) {

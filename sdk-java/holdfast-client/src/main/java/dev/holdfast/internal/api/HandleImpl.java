@@ -1,10 +1,11 @@
 package dev.holdfast.internal.api;
 
-import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.ReleaseRequest;
@@ -325,12 +326,12 @@ final class HandleImpl implements Handle {
   // Renewal and conversion.
 
   @Override
-  public void renew(AcquireOptions options) {
+  public void renew(RenewOptions options) {
     core.await(RenewCall.start(this, options), "renew " + hold.name, core.config.callTimeout);
   }
 
   @Override
-  public CompletableFuture<Void> renewAsync(AcquireOptions options) {
+  public CompletableFuture<Void> renewAsync(RenewOptions options) {
     PendingCall<Void> renewal;
     try {
       renewal = core.withTimeout(RenewCall.start(this, options), "renew " + hold.name, core.config.callTimeout);
@@ -341,32 +342,23 @@ final class HandleImpl implements Handle {
   }
 
   @Override
-  public void upgrade(AcquireOptions options) {
+  public void upgrade(ConvertOptions options) {
     convertAll(Mode.EXCLUSIVE, options);
   }
 
   @Override
   public void downgrade() {
-    convertAll(Mode.SHARED, AcquireOptions.defaults());
+    convertAll(Mode.SHARED, ConvertOptions.defaults());
   }
 
   @Override
-  public CompletableFuture<Void> upgradeAsync(AcquireOptions options) {
-    return convertAllAsync(Mode.EXCLUSIVE, options);
-  }
-
-  @Override
-  public CompletableFuture<Void> downgradeAsync() {
-    return convertAllAsync(Mode.SHARED, AcquireOptions.defaults());
-  }
-
-  private CompletableFuture<Void> convertAllAsync(Mode mode, AcquireOptions options) {
+  public CompletableFuture<Void> upgradeAsync(ConvertOptions options) {
     HoldfastException error = notHeldError();
     if (error != null) {
       return CompletableFuture.failedFuture(Await.withCallerStack(error));
     }
     CompletableFuture<Void> out = new CompletableFuture<>();
-    convertNext(claimsToConvert(mode).iterator(), mode, options, out);
+    upgradeNext(claimsToConvert(Mode.EXCLUSIVE).iterator(), options, out);
     return out;
   }
 
@@ -387,24 +379,24 @@ final class HandleImpl implements Handle {
     }
   }
 
-  /** Converts the remaining claims in sequence, stopping on failure or cancellation. */
-  private void convertNext(Iterator<Claim> rest, Mode mode, AcquireOptions options, CompletableFuture<Void> out) {
+  /** Upgrades the remaining claims in sequence, stopping on failure or cancellation. */
+  private void upgradeNext(Iterator<Claim> rest, ConvertOptions options, CompletableFuture<Void> out) {
     if (!rest.hasNext()) {
       out.complete(null);
       return;
     }
-    CompletableFuture<Void> conversion = convertAsync(rest.next().name(), mode, options);
+    CompletableFuture<Void> conversion = convertAsync(rest.next().name(), Mode.EXCLUSIVE, options);
     out.whenComplete((v, e) -> conversion.cancel(false)); // no effect if already complete
     conversion.whenComplete((v, e) -> {
       if (e == null) {
-        convertNext(rest, mode, options, out);
+        upgradeNext(rest, options, out);
       } else {
         out.completeExceptionally(e);
       }
     });
   }
 
-  private void convertAll(Mode mode, AcquireOptions options) {
+  private void convertAll(Mode mode, ConvertOptions options) {
     check();
     for (Claim c : claimsToConvert(mode)) {
       convert(c.name(), mode, options);
@@ -412,35 +404,35 @@ final class HandleImpl implements Handle {
   }
 
   @Override
-  public void convert(String name, Mode mode, AcquireOptions options) {
+  public void convert(String name, Mode mode, ConvertOptions options) {
     Objects.requireNonNull(mode, "mode");
     change(name, mode, options);
   }
 
   @Override
   public void drop(String name) {
-    change(name, null, AcquireOptions.defaults());
+    change(name, null, ConvertOptions.defaults());
   }
 
   /** Converts one claim, or drops it if the mode is null. */
-  private void change(String name, Mode mode, AcquireOptions options) {
+  private void change(String name, Mode mode, ConvertOptions options) {
     check();
     core.await(ConvertCall.start(core, this, name, mode, options), "convert " + name,
         AcquireCall.clientTimeout(core, options.waitLimit()));
   }
 
   @Override
-  public CompletableFuture<Void> convertAsync(String name, Mode mode, AcquireOptions options) {
+  public CompletableFuture<Void> convertAsync(String name, Mode mode, ConvertOptions options) {
     Objects.requireNonNull(mode, "mode");
     return changeAsync(name, mode, options);
   }
 
   @Override
   public CompletableFuture<Void> dropAsync(String name) {
-    return changeAsync(name, null, AcquireOptions.defaults());
+    return changeAsync(name, null, ConvertOptions.defaults());
   }
 
-  private CompletableFuture<Void> changeAsync(String name, Mode mode, AcquireOptions options) {
+  private CompletableFuture<Void> changeAsync(String name, Mode mode, ConvertOptions options) {
     try {
       check();
     } catch (HoldfastException lost) {

@@ -6,8 +6,7 @@ import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
 import dev.holdfast.Mode;
-import dev.holdfast.errors.HeldException;
-import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.WaitLimitException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -37,7 +36,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
   public Optional<Handle> tryAcquire() {
     try {
       return Optional.of(acquire(options.waitLimit(Duration.ZERO)));
-    } catch (HeldException e) {
+    } catch (WaitLimitException e) {
       return Optional.empty();
     }
   }
@@ -46,7 +45,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
   public CompletableFuture<Handle> acquireAsync(AcquireOptions o) {
     try {
       return new Acquisition(this, o, null).toFuture();
-    } catch (HoldfastException e) {
+    } catch (RuntimeException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
@@ -56,7 +55,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
     CompletableFuture<Handle> acquiring = acquireAsync(options.waitLimit(Duration.ZERO));
     CompletableFuture<Optional<Handle>> out = new CompletableFuture<>();
     acquiring.whenComplete((handle, e) -> {
-      if (e instanceof HeldException) {
+      if (e instanceof WaitLimitException) {
         out.complete(Optional.empty());
       } else if (e != null) {
         out.completeExceptionally(e);

@@ -5,9 +5,9 @@ import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
 import dev.holdfast.errors.DeadlockVictimException;
-import dev.holdfast.errors.HeldException;
+import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.LostException;
-import dev.holdfast.errors.WaitCancelledException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.internal.common.Labels;
 import java.time.Duration;
@@ -69,14 +69,14 @@ final class LockViewImpl implements LockView {
   public void lockInterruptibly() throws InterruptedException {
     try {
       acquire(lock.options(), true);
-    } catch (WaitCancelledException e) {
+    } catch (HoldfastException e) {
       throw interrupted(e);
     }
   }
 
-  private static InterruptedException interrupted(WaitCancelledException e) {
-    if (!Thread.interrupted()) {
-      throw e; // cancelled for a reason other than interruption
+  private static InterruptedException interrupted(HoldfastException e) {
+    if (e.reason() != Reason.CANCELLED || !Thread.interrupted()) {
+      throw e; // failed for a reason other than interruption
     }
     InterruptedException i = new InterruptedException(e.getMessage());
     i.initCause(e);
@@ -88,7 +88,7 @@ final class LockViewImpl implements LockView {
     try {
       acquire(lock.options().waitLimit(Duration.ZERO), false);
       return true;
-    } catch (HeldException e) {
+    } catch (WaitLimitException e) {
       return false;
     }
   }
@@ -107,7 +107,7 @@ final class LockViewImpl implements LockView {
       return true;
     } catch (WaitLimitException | DeadlockVictimException e) {
       return false;
-    } catch (WaitCancelledException e) {
+    } catch (HoldfastException e) {
       throw interrupted(e);
     }
   }

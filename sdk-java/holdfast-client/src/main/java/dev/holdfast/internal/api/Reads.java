@@ -1,10 +1,8 @@
 package dev.holdfast.internal.api;
 
-import dev.holdfast.StatsOptions;
 import dev.holdfast.info.Explanation;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
-import dev.holdfast.info.Stats;
 import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.LockProto.ExplainWaitRequest;
 import dev.holdfast.internal.gen.LockProto.GetLockRequest;
@@ -15,7 +13,6 @@ import dev.holdfast.internal.gen.SessionProto.ListSessionsResponse;
 import dev.holdfast.internal.transport.CallKind;
 import dev.holdfast.internal.transport.Method;
 import java.util.ArrayDeque;
-import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
@@ -65,18 +62,6 @@ final class Reads {
     return out;
   }
 
-  // Statistics.
-
-  Stats stats(String prefix, StatsOptions options) {
-    return StatsConv.toStats(
-        call(Method.GET_STATS, StatsConv.toRequest(core.config.namespace, prefix, options), "stats " + prefix));
-  }
-
-  CompletableFuture<Stats> statsAsync(String prefix, StatsOptions options) {
-    return callAsync(Method.GET_STATS, StatsConv.toRequest(core.config.namespace, prefix, options), "stats " + prefix,
-        StatsConv::toStats);
-  }
-
   // Locks.
 
   private GetLockRequest getLock(String name, boolean stale) {
@@ -107,11 +92,6 @@ final class Reads {
         call(Method.LIST_LOCKS, listLocks(prefix, pageSize, stale, token), "list " + prefix)));
   }
 
-  CompletableFuture<List<LockInfo>> locksAsync(String prefix) {
-    return pagesAsync(token -> callAsync(
-        Method.LIST_LOCKS, listLocks(prefix, 0, false, token), "list " + prefix, Reads::toLockPage));
-  }
-
   // Sessions.
 
   private ListSessionsRequest listSessions(String token) {
@@ -127,11 +107,6 @@ final class Reads {
     return pages(token -> toSessionPage(call(Method.LIST_SESSIONS, listSessions(token), "list sessions")));
   }
 
-  CompletableFuture<List<SessionInfo>> sessionsAsync() {
-    return pagesAsync(token ->
-        callAsync(Method.LIST_SESSIONS, listSessions(token), "list sessions", Reads::toSessionPage));
-  }
-
   // Explanations.
 
   ExplainWaitRequest lastWaiter(String name) {
@@ -145,10 +120,6 @@ final class Reads {
 
   Explanation explain(ExplainWaitRequest request) {
     return ProtoConv.toExplanation(call(Method.EXPLAIN_WAIT, request, "explain"));
-  }
-
-  CompletableFuture<Explanation> explainAsync(ExplainWaitRequest request) {
-    return callAsync(Method.EXPLAIN_WAIT, request, "explain", ProtoConv::toExplanation);
   }
 
   // Pagination.
@@ -177,19 +148,5 @@ final class Reads {
         return true;
       }
     }, false);
-  }
-
-  /** Fetches all pages and concatenates their items. */
-  private static <T> CompletableFuture<List<T>> pagesAsync(Function<String, CompletableFuture<Page<T>>> fetch) {
-    return mapped(fetchFrom("", new ArrayList<>(), fetch), all -> all);
-  }
-
-  private static <T> CompletableFuture<List<T>> fetchFrom(String token, List<T> collected,
-      Function<String, CompletableFuture<Page<T>>> fetch) {
-    return fetch.apply(token).thenCompose(page -> {
-      collected.addAll(page.items);
-      return page.next.isEmpty() ? CompletableFuture.completedFuture(List.copyOf(collected))
-          : fetchFrom(page.next, collected, fetch);
-    });
   }
 }

@@ -1,6 +1,6 @@
 package dev.holdfast.internal.api;
 
-import dev.holdfast.AcquireOptions;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.PendingCall;
@@ -14,7 +14,7 @@ import java.util.concurrent.CompletableFuture;
 final class RenewCall implements PendingCall<Void> {
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
 
-  static RenewCall start(HandleImpl handle, AcquireOptions options) {
+  static RenewCall start(HandleImpl handle, RenewOptions options) {
     handle.check();
     RenewCall renewal = new RenewCall();
     Op op = Op.renew(handle.hold, options);

@@ -16,7 +16,6 @@ import dev.holdfast.info.GrantInfo;
 import dev.holdfast.info.HolderInfo;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
-import dev.holdfast.info.Member;
 import dev.holdfast.info.SessionInfo;
 import dev.holdfast.info.Stamp;
 import dev.holdfast.info.Status;
@@ -221,15 +220,9 @@ public final class ProtoConv {
 
   public static Status toStatus(ClusterProto.GetStatusResponse s) {
     return new Status(s.getCluster().getClusterId(), s.getCluster().getEpoch(), s.getNodeId(),
-        s.getLeaderId(), s.getTerm(), mapList(s.getMembersList(), ProtoConv::toMember),
+        s.getLeaderId(), s.getTerm(),
         toStamp(s.getStamp()), s.getStateHash(), s.getSemanticsVersion(), s.getSessions(),
         s.getGrants(), s.getWaiting(), s.getServerVersion(), toDuration(s.getUptime()),
         s.getHealthy(), s.getRedacted(), toDuration(s.getGraceRemaining()));
-  }
-
-  private static Member toMember(ClusterProto.Member m) {
-    Member.Role role = enumByName(Member.Role.class, "MEMBER_ROLE_", m.getRole());
-    return new Member(m.getNodeId(), m.getPeerAddress(), m.getClientUrl(),
-        role == null ? Member.Role.LEARNER : role, m.getReachable(), m.getAppliedIndex());
   }
 }

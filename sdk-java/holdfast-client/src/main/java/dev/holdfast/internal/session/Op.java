@@ -2,7 +2,9 @@ package dev.holdfast.internal.session;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.Mode;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.internal.common.Labels;
 import dev.holdfast.internal.common.ProtoConv;
@@ -52,7 +54,8 @@ public final class Op {
   public Op finalStep; // the downgrade to finalMode; once set, the conversion cannot be cancelled
   Op target; // cancel only
   private AcquireRequest acquireRequest;
-  AcquireOptions options = AcquireOptions.defaults(); // acquire and renewal only
+  AcquireOptions options = AcquireOptions.defaults(); // acquire only
+  private RenewOptions renewal = RenewOptions.defaults(); // renewal only
   public boolean unused; // release only: the application never received the grant (HF-11.26)
   long grantId; // release and renewal only
   public TraceContext trace = TraceContext.NONE;
@@ -139,14 +142,14 @@ public final class Op {
   }
 
   /** Creates a renewal that also changes the lease or the minimum hold, if the options have them. */
-  public static Op renew(Hold hold, AcquireOptions options) {
+  public static Op renew(Hold hold, RenewOptions options) {
     Op op = renew(hold);
-    op.options = options;
+    op.renewal = options;
     return op;
   }
 
   /** Creates a conversion of one claim. A null mode drops the claim. */
-  public static Op convert(Hold hold, String name, Mode mode, AcquireOptions o, Duration wait, List<Hold> parents) {
+  public static Op convert(Hold hold, String name, Mode mode, ConvertOptions o, Duration wait, List<Hold> parents) {
     Op op = new Op(Kind.CONVERT, hold.ownerState, mode == null ? "drop " + name : name + " to " + mode);
     op.hold = hold;
     ConvertRequest.Builder r = ConvertRequest.newBuilder().setGrantId(hold.id).setName(name)
@@ -250,8 +253,8 @@ public final class Op {
           ReleaseRequest.newBuilder().setGrantId(grantId).setRequestId(id).setWaiveMinHold(unused));
       case RENEW -> {
         RenewRequest.Builder r = o.getRenewBuilder().setGrantId(grantId).setRequestId(id);
-        options.lease().ifPresent(d -> r.setLease(ProtoConv.toProto(d)));
-        options.minHold().ifPresent(d -> r.setMinHold(ProtoConv.toProto(d)));
+        renewal.lease().ifPresent(d -> r.setLease(ProtoConv.toProto(d)));
+        renewal.minHold().ifPresent(d -> r.setMinHold(ProtoConv.toProto(d)));
       }
       case CANCEL -> o.setCancel(CancelRequest.newBuilder().setRequestId(target.id));
     }

@@ -1,7 +1,7 @@
 package dev.holdfast.internal.session;
 
-import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
@@ -334,7 +334,7 @@ public final class Outcomes {
   }
 
   private Op downgrade(Hold hold, String name, Mode mode) {
-    Op downgrade = Op.convert(hold, name, mode, AcquireOptions.defaults(), Duration.ZERO, List.of());
+    Op downgrade = Op.convert(hold, name, mode, ConvertOptions.defaults(), Duration.ZERO, List.of());
     downgrade.internal = true;
     session.downgrades.start(downgrade);
     session.batcher.enqueue(downgrade);

@@ -11,7 +11,7 @@ import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.ErrorsProto;
 import io.grpc.Metadata;
 import io.grpc.Status;
-import io.grpc.StatusException;
+import java.io.IOException;
 
 /**
  * Converts gRPC errors to {@link Failure}s, using the server's error detail if present and the status code
@@ -66,7 +66,8 @@ public final class CallErrors {
   }
 
   private static Failure byCode(Status status, Endpoint endpoint) {
-    StatusException cause = status.asException();
+    // gRPC's own exceptions are not serializable.
+    IOException cause = new IOException(status.asException().getMessage(), status.getCause());
     String message = endpoint + ": " + rootMessage(cause);
     // A TLS port answers plaintext in HTTP/1.1, which Netty reports as a malformed first frame.
     if (message.startsWith("http:") && message.contains("frame was not SETTINGS")) {

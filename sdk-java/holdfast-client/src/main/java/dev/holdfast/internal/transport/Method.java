@@ -6,7 +6,6 @@ import dev.holdfast.internal.gen.AdminProto;
 import dev.holdfast.internal.gen.ClusterProto;
 import dev.holdfast.internal.gen.LockProto;
 import dev.holdfast.internal.gen.SessionProto;
-import dev.holdfast.internal.gen.StatsProto;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import io.grpc.MethodDescriptor;
 import io.grpc.MethodDescriptor.MethodType;
@@ -85,24 +84,6 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
       unary("ClusterService/AwaitLeader", ClusterProto.AwaitLeaderRequest.getDefaultInstance(),
           ClusterProto.AwaitLeaderResponse.getDefaultInstance(),
           ClusterProto.AwaitLeaderResponse::getCluster);
-  public static final Method<ClusterProto.AddMemberRequest, ClusterProto.AddMemberResponse> ADD_MEMBER =
-      unary("ClusterService/AddMember", ClusterProto.AddMemberRequest.getDefaultInstance(),
-          ClusterProto.AddMemberResponse.getDefaultInstance(),
-          ClusterProto.AddMemberResponse::getCluster);
-  public static final Method<ClusterProto.PromoteMemberRequest, ClusterProto.PromoteMemberResponse>
-      PROMOTE_MEMBER =
-          unary("ClusterService/PromoteMember",
-              ClusterProto.PromoteMemberRequest.getDefaultInstance(),
-              ClusterProto.PromoteMemberResponse.getDefaultInstance(), Method::noClusterRef);
-  public static final Method<ClusterProto.RemoveMemberRequest, ClusterProto.RemoveMemberResponse>
-      REMOVE_MEMBER =
-          unary("ClusterService/RemoveMember", ClusterProto.RemoveMemberRequest.getDefaultInstance(),
-              ClusterProto.RemoveMemberResponse.getDefaultInstance(), Method::noClusterRef);
-  public static final Method<ClusterProto.TransferLeadershipRequest,
-      ClusterProto.TransferLeadershipResponse> TRANSFER_LEADERSHIP =
-          unary("ClusterService/TransferLeadership",
-              ClusterProto.TransferLeadershipRequest.getDefaultInstance(),
-              ClusterProto.TransferLeadershipResponse.getDefaultInstance(), Method::noClusterRef);
 
   public static final Method<AdminProto.RevokeGrantRequest, AdminProto.RevokeGrantResponse> REVOKE_GRANT =
       unary("AdminService/RevokeGrant", AdminProto.RevokeGrantRequest.getDefaultInstance(),
@@ -133,14 +114,6 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
           unary("AdminService/ListDeadlocks", AdminProto.ListDeadlocksRequest.getDefaultInstance(),
               AdminProto.ListDeadlocksResponse.getDefaultInstance(),
               AdminProto.ListDeadlocksResponse::getCluster);
-
-  public static final Method<StatsProto.GetStatsRequest, StatsProto.GetStatsResponse> GET_STATS =
-      unary("StatsService/GetStats", StatsProto.GetStatsRequest.getDefaultInstance(),
-          StatsProto.GetStatsResponse.getDefaultInstance(), StatsProto.GetStatsResponse::getCluster);
-
-  private static ClusterRef noClusterRef(Object response) {
-    return ClusterRef.getDefaultInstance();
-  }
 
   private static <Q extends Message, A extends Message> Method<Q, A> unary(
       String name, Q request, A response, Function<A, ClusterRef> cluster) {

@@ -1,11 +1,11 @@
 package dev.holdfast.internal.api;
 
-import static org.junit.jupiter.api.Assertions.assertEquals;
+import static dev.holdfast.TestServer.assertReason;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.Session;
@@ -103,7 +103,7 @@ class ClientCoreTest {
     PendingCall<Session> session = core.session();
     core.timers.execute(blocker.done::countDown); // runs after the open task has observed the close
     core.close(0, true);
-    assertEquals(ClosedException.class,
-        assertThrows(ExecutionException.class, session.outcome()::get).getCause().getClass());
+    assertReason(Reason.CLOSED,
+        assertThrows(ExecutionException.class, session.outcome()::get).getCause());
   }
 }

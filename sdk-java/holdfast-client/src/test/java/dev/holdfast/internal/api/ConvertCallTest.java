@@ -12,6 +12,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
@@ -48,7 +49,7 @@ import org.junit.jupiter.api.Test;
 
 /** Tests how conversions of one grant interleave with cancellation and re-entry. */
 class ConvertCallTest {
-  private static final AcquireOptions NONE = AcquireOptions.defaults();
+  private static final ConvertOptions NONE = ConvertOptions.defaults();
 
   private final SessionFixture env = new SessionFixture();
   private final Deque<Runnable> callbacks = new ArrayDeque<>(); // submitted to the executor but not yet run
@@ -222,7 +223,8 @@ class ConvertCallTest {
 
   /** Starts another acquire that the fake server attributes to the same owner. */
   private AcquireCall acquire() {
-    AcquireCall acquire = AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
+    AcquireCall acquire = AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)),
+        AcquireOptions.defaults(),
         AcquireSpan.NONE.trace());
     env.time.advance(10 * MS); // makes the first batch overdue, so that a second is sent
     return acquire;
@@ -274,7 +276,7 @@ class ConvertCallTest {
   @Test
   void acquireDuringUndoAndReleaseIsResubmitted() {
     startUndo();
-    AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)), NONE,
+    AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)), AcquireOptions.defaults(),
         AcquireSpan.NONE.trace());
     handle.releaseAsync();
     env.time.advance(10 * MS);
@@ -287,7 +289,7 @@ class ConvertCallTest {
   void acquireDuringDowngradeIsResubmitted() {
     upgrade();
     settle();
-    handle.downgradeAsync();
+    handle.convertAsync("a", Mode.SHARED, NONE);
     env.time.runDue();
     AcquireCall inner = acquire();
     respondToNewest();

@@ -1,15 +1,14 @@
 package dev.holdfast.internal.api;
 
+import static dev.holdfast.TestServer.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.AcquireOptions;
+import dev.holdfast.DetachedOptions;
 import dev.holdfast.errors.HoldfastException;
-import dev.holdfast.errors.NotHolderException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
@@ -70,8 +69,8 @@ class DetachedRetryTest {
   @Test
   void waitIsResubmittedAfterDisconnect() {
     respond(Method.ACQUIRE, BROKEN, outcome(Outcome.OUTCOME_CANCELLED), outcome(Outcome.OUTCOME_GRANTED));
-    AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ofMinutes(1));
-    assertEquals(7, client.acquireDetached(client.lock("a").with(options)).grant().id());
+    DetachedOptions options = DetachedOptions.defaults().waitLimit(Duration.ofMinutes(1));
+    assertEquals(7, client.acquireDetached(client.lock("a"), options).grant().id());
     List<AcquireRequest> requests = acquires();
     assertEquals(3, requests.size(), "the first, its retry and another request");
     assertEquals(requests.get(0).getNonce(), requests.get(1).getNonce());
@@ -83,17 +82,17 @@ class DetachedRetryTest {
   @Test
   void waitLimitBoundsResubmissions() {
     respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_WAIT_LIMIT_REACHED));
-    AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ofSeconds(1));
-    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a").with(options)));
+    DetachedOptions options = DetachedOptions.defaults().waitLimit(Duration.ofSeconds(1));
+    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a"), options));
     respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED)); // for every resubmission
-    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a").with(options)));
+    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a"), options));
   }
 
   @Test
   void callerNonceDisablesResubmission() {
     respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED));
-    AcquireOptions options = AcquireOptions.defaults().nonce("n-1");
-    assertThrows(WaitCancelledException.class, () -> client.acquireDetached(client.lock("a").with(options)));
+    DetachedOptions options = DetachedOptions.defaults().nonce("n-1");
+    assertFails(Reason.CANCELLED, () -> client.acquireDetached(client.lock("a"), options));
     assertEquals("n-1", acquires().get(0).getNonce());
     assertEquals(1, node.requests.size());
   }
@@ -109,7 +108,7 @@ class DetachedRetryTest {
     respond(Method.RELEASE, BROKEN, notHolder);
     assertEquals(0, client.releaseDetached("7-9"));
     respond(Method.RELEASE, notHolder);
-    assertThrows(NotHolderException.class, () -> client.releaseDetached("7-9"));
+    assertFails(Reason.NOT_HOLDER, () -> client.releaseDetached("7-9"));
   }
 
   /** HF-11.7: a missing grant is a success only if an earlier attempt may have removed it. */
@@ -141,9 +140,9 @@ class DetachedRetryTest {
     config.endpoints.add(node.url());
     config.callTimeout = Duration.ofMillis(200);
     try (ClientImpl impatient = new ClientImpl(config)) {
-      AcquireOptions options = AcquireOptions.defaults().waitLimit(Duration.ZERO);
+      DetachedOptions options = DetachedOptions.defaults().waitLimit(Duration.ZERO);
       assertEquals(Reason.OUTCOME_UNKNOWN,
-          reasonOf(() -> impatient.acquireDetached(impatient.lock("a").with(options))));
+          reasonOf(() -> impatient.acquireDetached(impatient.lock("a"), options)));
     }
   }
 

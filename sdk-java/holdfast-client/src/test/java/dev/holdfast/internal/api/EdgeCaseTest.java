@@ -1,5 +1,6 @@
 package dev.holdfast.internal.api;
 
+import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.internal.session.Fakes.MS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -11,7 +12,7 @@ import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.InvalidArgumentException;
-import dev.holdfast.errors.InvalidNameException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
@@ -64,7 +65,7 @@ class EdgeCaseTest {
     try (HoldfastClient client = Holdfast.connect("127.0.0.1:1")) {
       String half = "a" + Character.highSurrogate(0x1F600);
       AcquireOptions huge = AcquireOptions.defaults().metadata("x".repeat(1 << 20));
-      assertThrows(InvalidNameException.class, () -> client.lock(half).acquire());
+      assertFails(Reason.INVALID_NAME, () -> client.lock(half).acquire());
       assertThrows(InvalidArgumentException.class, () -> client.lock("a").acquire(huge));
     }
   }

@@ -1,10 +1,10 @@
 package dev.holdfast.internal.api;
 
+import static dev.holdfast.TestServer.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.NotHolderException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto;
@@ -69,7 +69,7 @@ class OutageTest {
       node.on(Method.REVOKE_GRANT, r -> FakeNode.rejection(node.requests.size() == 1
           ? ErrorReason.ERROR_REASON_OUTCOME_UNKNOWN : ErrorReason.ERROR_REASON_NOT_HOLDER, ""));
       client.admin().revokeGrant("7-1", "");
-      assertThrows(NotHolderException.class, () -> client.admin().revokeGrant("7-1", ""));
+      assertFails(Reason.NOT_HOLDER, () -> client.admin().revokeGrant("7-1", ""));
     }
   }
 }

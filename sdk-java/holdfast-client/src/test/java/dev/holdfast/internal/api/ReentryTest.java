@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.Mode;
 import dev.holdfast.internal.common.ProtoConv;
@@ -68,8 +69,8 @@ class ReentryTest {
     env.server.respondToBatch(r -> results(grant(1, 0, Mode.EXCLUSIVE, "a", "b")));
     Handle outer = acquiring.join();
     Handle inner = acquire(options, Mode.EXCLUSIVE, "a", "b").join();
-    assertTrue(inner.downgradeAsync().isDone());
-    assertTrue(inner.convertAsync("a", Mode.INTENTION_SHARED, AcquireOptions.defaults()).isDone());
+    inner.downgrade();
+    assertTrue(inner.convertAsync("a", Mode.INTENTION_SHARED, ConvertOptions.defaults()).isDone());
     assertTrue(inner.dropAsync("b").isDone());
     env.time.runDue();
     assertFalse(env.server.hasPending(Method.EXECUTE));
@@ -86,7 +87,7 @@ class ReentryTest {
     env.server.respondToBatch(r -> results(grant(1, 0, Mode.SHARED, "a")));
     acquiring.join();
     Handle inner = acquire(options, Mode.SHARED, "a").join();
-    inner.convertAsync("a", Mode.INTENTION_EXCLUSIVE, AcquireOptions.defaults());
+    inner.convertAsync("a", Mode.INTENTION_EXCLUSIVE, ConvertOptions.defaults());
     assertEquals(Mode.SHARED_INTENTION_EXCLUSIVE, ProtoConv.toMode(pendingBatch().get(0).getConvert().getMode()));
   }
 

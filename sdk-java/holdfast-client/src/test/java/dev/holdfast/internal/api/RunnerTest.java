@@ -1,5 +1,6 @@
 package dev.holdfast.internal.api;
 
+import static dev.holdfast.TestServer.assertReason;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -8,7 +9,6 @@ import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
-import dev.holdfast.errors.ClosedException;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
@@ -100,7 +100,7 @@ class RunnerTest {
     CompletableFuture<Object> run = new Runner(core).runAsync(
         owner -> CompletableFuture.failedFuture(Reason.DEADLOCK_VICTIM.exception("injected")));
     core.close(0, true);
-    assertEquals(ClosedException.class, assertThrows(ExecutionException.class,
-        () -> run.get(20, TimeUnit.SECONDS)).getCause().getClass());
+    assertReason(Reason.CLOSED, assertThrows(ExecutionException.class,
+        () -> run.get(20, TimeUnit.SECONDS)).getCause());
   }
 }

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.session;
 
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.internal.session.Fakes.MS;
 import static dev.holdfast.internal.session.Fakes.SECOND;
 import static dev.holdfast.internal.session.Fakes.error;
@@ -7,7 +8,6 @@ import static dev.holdfast.internal.session.Fakes.granted;
 import static dev.holdfast.internal.session.Fakes.queued;
 import static dev.holdfast.internal.session.Fakes.results;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -15,9 +15,7 @@ import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
-import dev.holdfast.errors.InvalidNameException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.internal.api.AcquireCall;
 import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
@@ -126,7 +124,7 @@ class BatcherTest {
     env.server.fail(Method.EXECUTE, rejection);
     assertEquals(List.of(1, 2, 1, 1), sizes(env));
     assertNotNull(ops.get(0).hold);
-    assertInstanceOf(InvalidNameException.class, ops.get(1).error);
+    assertReason(Reason.INVALID_NAME, ops.get(1).error);
     assertEquals("claims[0].name", ops.get(1).error.field());
     assertEquals("claims[0].name: empty segment", ops.get(1).error.getMessage());
   }
@@ -146,7 +144,7 @@ class BatcherTest {
     abandon(env, op);
     env.server.respondToBatch(r -> results(queued(3)));
     assertEquals(List.of(1), sizes(env));
-    assertInstanceOf(WaitCancelledException.class, op.error);
+    assertReason(Reason.CANCELLED, op.error);
   }
 
   /** HF-7.5. */

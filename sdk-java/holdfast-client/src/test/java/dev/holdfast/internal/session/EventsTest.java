@@ -1,5 +1,6 @@
 package dev.holdfast.internal.session;
 
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.internal.session.Fakes.SECOND;
 import static dev.holdfast.internal.session.Fakes.error;
 import static dev.holdfast.internal.session.Fakes.granted;
@@ -7,15 +8,13 @@ import static dev.holdfast.internal.session.Fakes.queued;
 import static dev.holdfast.internal.session.Fakes.results;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.AcquireOptions;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.WaitCancelledException;
 import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto.ConvertResponse;
@@ -67,7 +66,7 @@ class EventsTest {
   void conversionOfEndedGrantLosesHold() {
     SessionFixture env = new SessionFixture();
     Hold h = env.hold();
-    Op op = Op.convert(h, "a", Mode.SHARED, AcquireOptions.defaults(), Duration.ofHours(1), List.of());
+    Op op = Op.convert(h, "a", Mode.SHARED, ConvertOptions.defaults(), Duration.ofHours(1), List.of());
     env.session.batcher.submit(op);
     env.time.runDue();
     env.server.respondToBatch(r -> results(OperationResult.newBuilder().setConvert(ConvertResponse.newBuilder()
@@ -75,7 +74,7 @@ class EventsTest {
     env.event(EventsResponse.newBuilder().setKind(SessionEventKind.SESSION_EVENT_KIND_OUTCOME)
         .setRequestId(op.id).setOutcome(Outcome.OUTCOME_CANCELLED)
         .setEnded(EndReason.END_REASON_REVOKED));
-    assertInstanceOf(WaitCancelledException.class, op.error);
+    assertReason(Reason.CANCELLED, op.error);
     assertEquals(LostReason.REVOKED, h.lost.lostReason());
   }
 

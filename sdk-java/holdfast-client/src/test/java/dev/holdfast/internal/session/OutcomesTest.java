@@ -12,8 +12,8 @@ import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
+import dev.holdfast.ConvertOptions;
 import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.Reason;
@@ -79,7 +79,7 @@ class OutcomesTest {
   void olderResponseDoesNotOverwriteClaims() {
     Hold h = env.hold(grant(Mode.EXCLUSIVE, 0));
     submit(Op.renew(h));
-    submit(Op.convert(h, "a", Mode.SHARED, AcquireOptions.defaults(), Duration.ZERO, List.of()));
+    submit(Op.convert(h, "a", Mode.SHARED, ConvertOptions.defaults(), Duration.ZERO, List.of()));
     assertEquals(2, env.server.pending.size());
     env.server.pending.add(env.server.pending.poll());
     env.server.respondToBatch(r -> results(OperationResult.newBuilder().setConvert(ConvertResponse.newBuilder()

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.session;
 
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.internal.session.Fakes.CLUSTER;
 import static dev.holdfast.internal.session.Fakes.MS;
 import static dev.holdfast.internal.session.Fakes.SECOND;
@@ -7,14 +8,12 @@ import static dev.holdfast.internal.session.Fakes.queued;
 import static dev.holdfast.internal.session.Fakes.results;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.LostReason;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.SessionExpiredException;
 import dev.holdfast.internal.gen.SessionProto.CloseSessionRequest;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
 import dev.holdfast.internal.gen.SessionProto.RenewSessionRequest;
@@ -161,7 +160,7 @@ class SessionTest {
         .setEnded(ended).setDetail("why"));
     assertEquals(reason, h.lost.lostReason());
     assertEquals("why", h.lost.detail());
-    assertInstanceOf(SessionExpiredException.class, waiting.error);
+    assertReason(Reason.SESSION_EXPIRED, waiting.error);
     assertFalse(env.server.hasPending(Method.CLOSE_SESSION), "the server already ended the session");
   }
 

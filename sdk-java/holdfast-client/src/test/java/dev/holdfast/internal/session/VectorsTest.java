@@ -1,5 +1,6 @@
 package dev.holdfast.internal.session;
 
+import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.internal.common.Vectors.number;
 import static dev.holdfast.internal.common.Vectors.text;
 import static dev.holdfast.internal.session.Fakes.MS;
@@ -20,7 +21,6 @@ import dev.holdfast.Mode;
 import dev.holdfast.TestServer;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.InvalidArgumentException;
-import dev.holdfast.errors.InvalidNameException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.internal.api.AcquireCall;
@@ -155,7 +155,7 @@ class VectorsTest {
         if (c.get("valid").getAsBoolean()) {
           client.lock(name).tryAcquire().ifPresent(Handle::release);
         } else {
-          assertThrows(InvalidNameException.class, () -> client.lock(name).tryAcquire(), c::toString);
+          assertFails(Reason.INVALID_NAME, () -> client.lock(name).tryAcquire());
         }
       }
     }
@@ -181,7 +181,7 @@ class VectorsTest {
   @Test
   void unpairedSurrogateIsRejectedWithHintAndCanBeEscaped() {
     assertEquals("%ED%B0%80a%ED%A0%BD", Holdfast.escapeSegment("\udc00a\ud83d"));
-    assertTrue(assertThrows(InvalidNameException.class,
+    assertTrue(assertFails(Reason.INVALID_NAME,
         () -> AcquireCall.validate(List.of(new Claim("\ud83d", Mode.EXCLUSIVE)), AcquireOptions.defaults()))
         .getMessage().contains("escapeSegment"));
   }

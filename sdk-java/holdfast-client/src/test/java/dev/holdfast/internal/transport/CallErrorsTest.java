@@ -1,20 +1,22 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.assertReason;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.Any;
+import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
+import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
-import dev.holdfast.errors.InternalException;
 import dev.holdfast.errors.LostException;
-import dev.holdfast.errors.NoQuorumException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
+import dev.holdfast.info.Blocker;
+import dev.holdfast.info.CycleStep;
 import dev.holdfast.internal.api.Await;
 import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.ErrorsProto;
@@ -26,10 +28,13 @@ import io.grpc.StatusRuntimeException;
 import io.grpc.protobuf.StatusProto;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
+import java.io.IOException;
 import java.io.ObjectInputStream;
 import java.io.ObjectOutputStream;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.EnumSet;
+import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
@@ -42,13 +47,11 @@ class CallErrorsTest {
   @ParameterizedTest
   @EnumSource(value = ErrorsProto.ErrorReason.class, mode = EnumSource.Mode.EXCLUDE,
       names = {"ERROR_REASON_UNSPECIFIED", "UNRECOGNIZED"})
-  void everyReasonHasItsException(ErrorsProto.ErrorReason received) {
+  void everyReasonIsMapped(ErrorsProto.ErrorReason received) {
     Failure failure = CallErrors.fromProto(ErrorsProto.Error.newBuilder().setReason(received)
         .setMessage("m").setHint("h").setField("f").setLimit("l").build());
     HoldfastException e = failure.error();
     assertEquals("ERROR_REASON_" + e.reason().name(), received.name());
-    assertEquals(e.reason().name().replace("_", ""),
-        e.getClass().getSimpleName().replace("Exception", "").toUpperCase());
     assertEquals("m (hint: h)", e.getMessage());
     assertEquals("f l h", e.field() + " " + e.limit() + " " + e.hint());
   }
@@ -61,10 +64,7 @@ class CallErrorsTest {
   }
 
   @Test
-  void reasonsAreDistinctClasses() {
-    Set<Class<?>> classes = Arrays.stream(Reason.values())
-        .map(r -> r.exception("").getClass()).collect(Collectors.toSet());
-    assertEquals(Reason.values().length, classes.size());
+  void transientReasonsAreUnavailable() {
     Set<Reason> unavailable = Arrays.stream(Reason.values())
         .filter(r -> r.exception("") instanceof UnavailableException).collect(Collectors.toSet());
     assertEquals(EnumSet.of(Reason.UNAVAILABLE, Reason.NOT_LEADER, Reason.NO_QUORUM,
@@ -79,12 +79,12 @@ class CallErrorsTest {
             .addDetails(Any.pack(ErrorsProto.Error.newBuilder()
                 .setReason(ErrorsProto.ErrorReason.ERROR_REASON_NO_QUORUM).build())).build());
     Failure failure = CallErrors.of(received.getStatus(), received.getTrailers(), Fakes.NODE);
-    assertInstanceOf(NoQuorumException.class, failure.error());
+    assertReason(Reason.NO_QUORUM, failure.error());
     assertFalse(failure.networkError());
     Failure bare = CallErrors.of(Status.UNAVAILABLE, new Metadata(), Fakes.NODE);
     assertTrue(bare.networkError() && bare.retryable());
     Failure other = CallErrors.of(Status.UNIMPLEMENTED, new Metadata(), Fakes.NODE);
-    assertInstanceOf(InternalException.class, other.error());
+    assertReason(Reason.INTERNAL, other.error());
     assertFalse(other.retryable());
   }
 
@@ -103,14 +103,26 @@ class CallErrorsTest {
 
   @Test
   void exceptionsSurviveSerialization() throws Exception {
+    Blocker blocker = new Blocker(Blocker.Kind.HOLDER, "a", Mode.SHARED, 1, "o", 2, 3, "", Duration.ZERO);
+    CycleStep step = new CycleStep(1, "o", 3, new Claim("a", Mode.SHARED));
+    for (Reason reason : Reason.values()) {
+      HoldfastException e = copy(reason.exception(
+          new Details().message("m").hint("h").blockers(1, List.of(blocker), 1).cycle(List.of(step))));
+      assertEquals(List.of(reason, "h", List.of(blocker), List.of(step)),
+          List.of(e.reason(), e.hint(), e.blockers(), e.cycle()));
+    }
+    Status refused = Status.UNAVAILABLE.withCause(new IOException("refused"));
+    assertEquals("refused",
+        copy(CallErrors.of(refused, new Metadata(), Fakes.NODE).error()).getCause().getCause().getMessage());
+  }
+
+  private static HoldfastException copy(HoldfastException e) throws Exception {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     try (ObjectOutputStream out = new ObjectOutputStream(bytes)) {
-      out.writeObject(Reason.HELD.exception("m"));
+      out.writeObject(e);
     }
-    try (ObjectInputStream mapper =
-        new ObjectInputStream(new ByteArrayInputStream(bytes.toByteArray()))) {
-      HoldfastException e = (HoldfastException) mapper.readObject();
-      assertEquals("m HELD []", e.getMessage() + " " + e.reason() + " " + e.blockers());
+    try (ObjectInputStream in = new ObjectInputStream(new ByteArrayInputStream(bytes.toByteArray()))) {
+      return (HoldfastException) in.readObject();
     }
   }
 }

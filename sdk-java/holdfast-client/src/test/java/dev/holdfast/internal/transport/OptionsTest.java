@@ -1,5 +1,6 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -10,7 +11,6 @@ import dev.holdfast.Holdfast;
 import dev.holdfast.Mode;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.InvalidArgumentException;
-import dev.holdfast.errors.InvalidTtlException;
 import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.Arrays;
@@ -38,7 +38,7 @@ class OptionsTest {
   void builderValidatesOptions() {
     assertThrows(InvalidArgumentException.class, () -> Holdfast.builder().build());
     assertThrows(InvalidArgumentException.class, () -> Holdfast.connect("ftp://n1"));
-    assertThrows(InvalidTtlException.class,
+    assertFails(Reason.INVALID_TTL,
         () -> Holdfast.builder().endpoint("n1:1").ttl(Duration.ZERO).build());
     assertThrows(InvalidArgumentException.class, () -> Holdfast.builder().endpoint("n1:1")
         .ttl(Duration.ofSeconds(10)).safetyMargin(Duration.ofSeconds(5)).build());

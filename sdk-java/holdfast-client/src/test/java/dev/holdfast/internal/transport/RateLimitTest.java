@@ -1,13 +1,12 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.internal.session.Fakes.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.RateLimitedException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.api.ClientImpl;
 import dev.holdfast.internal.common.Config;
@@ -50,7 +49,7 @@ class RateLimitTest {
           transport.attempt(CallKind.WAIT, Method.GET_LOCK, GetLockRequest.getDefaultInstance(),
               (response, failure) -> ended.complete(failure));
           assertEquals(Reason.RATE_LIMITED, ended.get(20, TimeUnit.SECONDS).reason());
-          assertInstanceOf(RateLimitedException.class, transport.lastError());
+          assertReason(Reason.RATE_LIMITED, transport.lastError());
         }
         assertTrue(two.requests.isEmpty());
       }

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -8,11 +9,12 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import dev.holdfast.DetachedOptions;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.TestServer;
 import dev.holdfast.errors.InvalidArgumentException;
-import dev.holdfast.errors.SessionExpiredException;
+import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Vectors;
 import java.io.IOException;
@@ -61,7 +63,7 @@ class RouterTest {
     try (HoldfastClient client = builder.build(); HoldfastClient fresh = builder.build()) {
       final String clusterId = client.admin().status().clusterId();
       client.admin().freeze("a", "test");
-      final var waiting = client.acquireDetachedAsync(client.lock("a"));
+      final var waiting = client.acquireDetachedAsync(client.lock("a"), DetachedOptions.defaults());
       TestServer.eventually("the acquire is queued", () -> !client.getLock("a").waiters().isEmpty());
       assertEquals(0, holdfast("namespace move shop --to c2 --endpoints " + directory).waitFor());
       client.admin().thaw("a");
@@ -69,7 +71,7 @@ class RouterTest {
       client.releaseDetached(ref);
       assertEquals(clusterId, client.admin().status().clusterId());
       // A redirect is not an attempt that may have released the grant.
-      assertThrows(SessionExpiredException.class, () -> fresh.releaseDetached(ref));
+      assertFails(Reason.SESSION_EXPIRED, () -> fresh.releaseDetached(ref));
     } finally {
       dev.getOutputStream().close();
       dev.waitFor();

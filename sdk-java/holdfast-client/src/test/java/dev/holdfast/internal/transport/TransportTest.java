@@ -1,15 +1,14 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.assertFails;
+import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import dev.holdfast.errors.InternalException;
-import dev.holdfast.errors.NoQuorumException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.LockEvent;
@@ -207,11 +206,11 @@ class TransportTest {
     long started = 0; // start of the call that opens the breaker
     for (int i = 0; i < 5; i++) {
       started = System.nanoTime();
-      assertInstanceOf(NoQuorumException.class, attempt(c).error());
+      assertReason(Reason.NO_QUORUM, attempt(c).error());
     }
     Failure open = attempt(c);
     assertEquals(Reason.CIRCUIT_OPEN, open.reason());
-    assertInstanceOf(NoQuorumException.class, open.error().getCause());
+    assertReason(Reason.NO_QUORUM, open.error().getCause());
     assertEquals(5, one.requests.size());
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
     assertEquals("one", c.getLock("x").name()); // retries until the breaker is half-open
@@ -226,7 +225,7 @@ class TransportTest {
     one.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_INVALID_NAME, ""));
     ClientImpl c = client(one);
     for (int i = 0; i < 10; i++) {
-      assertThrows(dev.holdfast.errors.InvalidNameException.class, () -> c.getLock("a//b"));
+      assertFails(Reason.INVALID_NAME, () -> c.getLock("a//b"));
     }
     assertEquals(10, one.requests.size());
   }
@@ -344,9 +343,9 @@ class TransportTest {
 
   @Test
   void plainGrpcErrorsAreMapped() {
-    assertThrows(InternalException.class, () -> client(one).getLock("x"));
+    assertFails(Reason.INTERNAL, () -> client(one).getLock("x"));
     one.on(Method.GET_LOCK, r -> Status.UNAUTHENTICATED.asRuntimeException());
-    assertThrows(dev.holdfast.errors.UnauthenticatedException.class,
+    assertFails(Reason.UNAUTHENTICATED,
         () -> client(one).getLock("x"));
   }
 
@@ -441,7 +440,7 @@ class TransportTest {
         ? List.of(event(LockEventKind.LOCK_EVENT_KIND_PROGRESS, "p"))
         : FakeNode.rejection(ErrorReason.ERROR_REASON_COMPACTED, ""));
     try (var events = client(one).watch("x", "old")) {
-      assertThrows(dev.holdfast.errors.CompactedException.class, events::next);
+      assertFails(Reason.COMPACTED, events::next);
       assertEquals(LockEvent.Kind.PROGRESS, events.next(Duration.ofSeconds(20)).orElseThrow()
           .kind());
     }

@@ -2,6 +2,7 @@ package dev.holdfast.shedlock;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.HoldfastException;
 import java.time.Duration;
 import java.util.Optional;
@@ -44,7 +45,7 @@ final class JobLock extends AbstractSimpleLock {
   @Override
   protected void doUnlock() {
     try {
-      if (!renew(AcquireOptions.defaults().minHold(max(remaining(lockConfiguration.getLockAtLeastFor()), TICK)))) {
+      if (!renew(RenewOptions.defaults().minHold(max(remaining(lockConfiguration.getLockAtLeastFor()), TICK)))) {
         LOG.log(System.Logger.Level.WARNING, "lock was lost before the job ended: {0}", handle.name());
       }
       // Outlast the shortest minimum hold, so that the name is free on return. Unlike sleep, this ignores interrupts.
@@ -57,7 +58,9 @@ final class JobLock extends AbstractSimpleLock {
   @Override
   protected Optional<SimpleLock> doExtend(LockConfiguration extended) {
     long now = System.nanoTime();
-    if (remaining(lockConfiguration.getLockAtMostFor()).isNegative() || !renew(options(extended))) {
+    Duration atMost = max(extended.getLockAtMostFor(), MIN_LEASE);
+    if (remaining(lockConfiguration.getLockAtMostFor()).isNegative()
+        || !renew(RenewOptions.defaults().lease(atMost).minHold(atMost))) {
       release();
       return Optional.empty();
     }
@@ -65,7 +68,7 @@ final class JobLock extends AbstractSimpleLock {
   }
 
   /** Returns false if the lock was lost. It ignores interrupts, because an interrupted job must still unlock. */
-  private boolean renew(AcquireOptions options) {
+  private boolean renew(RenewOptions options) {
     try {
       handle.renewAsync(options).join();
       return true;

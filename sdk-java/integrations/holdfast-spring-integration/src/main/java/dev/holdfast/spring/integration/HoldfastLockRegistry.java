@@ -1,9 +1,9 @@
 package dev.holdfast.spring.integration;
 
-import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.LostException;
 import java.time.Duration;
 import java.util.Objects;
@@ -69,7 +69,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry {
    */
   @Override
   public void renewLock(Object lockKey) {
-    renew(lockKey, AcquireOptions.defaults());
+    renew(lockKey, RenewOptions.defaults());
   }
 
   /**
@@ -79,7 +79,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry {
    * @param ttl 100 ms to 30 d
    */
   public void renewLock(Object lockKey, Duration ttl) {
-    renew(lockKey, AcquireOptions.defaults().lease(ttl));
+    renew(lockKey, RenewOptions.defaults().lease(ttl));
   }
 
   // In Spring Integration 7, the interface has a type parameter, so this class implements its raw type. Without these
@@ -109,7 +109,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry {
     return RenewableLockRegistry.super.executeLocked(lockKey, wait, callable);
   }
 
-  private void renew(Object lockKey, AcquireOptions options) {
+  private void renew(Object lockKey, RenewOptions options) {
     Handle handle = obtain(lockKey).handle()
         .orElseThrow(() -> new IllegalMonitorStateException(lockKey + " is not held by this thread"));
     try {

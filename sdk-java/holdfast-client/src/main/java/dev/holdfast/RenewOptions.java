@@ -1,0 +1,53 @@
+package dev.holdfast;
+
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+
+/** Options for a renewal (HF-11.26). Immutable and thread-safe; each setter returns a copy. */
+public final class RenewOptions {
+  private static final RenewOptions DEFAULTS = new RenewOptions(null, null);
+
+  private final Duration lease;
+  private final Duration minHold;
+
+  private RenewOptions(Duration lease, Duration minHold) {
+    this.lease = lease;
+    this.minHold = minHold;
+  }
+
+  /** {@return the default options} */
+  public static RenewOptions defaults() {
+    return DEFAULTS;
+  }
+
+  /**
+   * Changes the duration of an existing lease. Its deadline never moves earlier.
+   *
+   * @param lease 100 ms to 30 d (default: unchanged)
+   * @return a copy with the option set
+   */
+  public RenewOptions lease(Duration lease) {
+    return new RenewOptions(Objects.requireNonNull(lease, "lease"), minHold);
+  }
+
+  /**
+   * Replaces the minimum hold with one that counts from now.
+   *
+   * @param minHold positive and up to 30 d (default: unchanged)
+   * @return a copy with the option set
+   */
+  public RenewOptions minHold(Duration minHold) {
+    return new RenewOptions(lease, Objects.requireNonNull(minHold, "minHold"));
+  }
+
+  /** {@return the new lease duration, if set} */
+  public Optional<Duration> lease() {
+    return Optional.ofNullable(lease);
+  }
+
+  /** {@return the new minimum hold, if set} */
+  public Optional<Duration> minHold() {
+    return Optional.ofNullable(minHold);
+  }
+}

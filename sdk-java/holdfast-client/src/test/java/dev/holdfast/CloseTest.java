@@ -1,0 +1,152 @@
+package dev.holdfast;
+
+import static dev.holdfast.BlockingTest.spawn;
+import static dev.holdfast.TestServer.assertFails;
+import static dev.holdfast.TestServer.assertReason;
+import static dev.holdfast.TestServer.eventually;
+import static dev.holdfast.TestServer.name;
+import static dev.holdfast.TestServer.url;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.Reason;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** HF-11.9: closing a client, and exiting the JVM, never release a lock whose work may be running. */
+@Timeout(120)
+class CloseTest {
+  private final HoldfastClient client = Holdfast.builder().endpoint(url()).closeTimeout(Duration.ofHours(1)).build();
+  private final HoldfastClient observer = Holdfast.connect(url());
+  private final String name = name();
+  private final HoldfastLock lock = client.lock(name);
+
+  @AfterEach
+  void close() {
+    client.closeNow();
+    observer.closeNow();
+  }
+
+  private boolean isHeld(String lockName) {
+    return observer.getLock(lockName).holdersTotal() > 0;
+  }
+
+  @Test
+  void closeWaitsForWorkAndRefusesNewWork() throws Exception {
+    Handle work = lock.acquire();
+    FutureTask<Handle> waiting = spawn(lock::acquire);
+    eventually("request is queued", () -> observer.getLock(name).waitersTotal() == 1);
+    FutureTask<Object> closing = spawn(Executors.callable(() -> client.close()));
+    assertReason(Reason.CLOSED, assertThrows(ExecutionException.class, waiting::get).getCause());
+    assertFails(Reason.CLOSED, () -> client.lock(name()).acquire(AcquireOptions.defaults().transferable()));
+    assertFails(Reason.CLOSED, () -> client.acquireDetached(client.lock(name()), DetachedOptions.defaults()));
+    client.lock(name()).acquire().close();
+    client.lock(name()).acquireAsync().get().close();
+    spawn(() -> lock.acquire(AcquireOptions.defaults().parent(work))).get().close();
+    assertFalse(closing.isDone());
+    work.close();
+    closing.get();
+    assertTrue(observer.listSessions().noneMatch(session -> session.id() == work.sessionId()));
+  }
+
+  @Test
+  void locksThatOutlastTheTimeoutAreLostButNotReleased() throws Exception {
+    Handle work = lock.acquireAsync().get();
+    Handle child = lock.acquire(AcquireOptions.defaults().parent(work));
+    client.close(Duration.ofMillis(20));
+    assertEquals(LostReason.CLOSED, work.lost().toCompletableFuture().get());
+    assertThrows(LostException.class, child::close);
+    assertEquals(2, observer.getLock(name).holdersTotal());
+  }
+
+  @Test
+  void closeDoesNotWaitForItsOwnThread() {
+    Handle own = lock.acquire();
+    client.close();
+    assertEquals(Optional.of(LostReason.CLOSED), own.lostReason());
+    assertTrue(isHeld(name));
+  }
+
+  /** Takes locks below the name {@code args[1]}, and then ends as {@code args[2]} says. */
+  static final class Program {
+    private Program() {}
+
+    public static void main(String[] args) throws Exception {
+      HoldfastClient client = Holdfast.builder().endpoint(args[0]).closeTimeout(Duration.ofHours(1)).build();
+      CountDownLatch exiting = new CountDownLatch(1);
+      Runtime.getRuntime().addShutdownHook(new Thread(exiting::countDown));
+      Handle main = client.lock(args[1] + "/main").acquire();
+      CountDownLatch started = new CountDownLatch(1);
+      Thread worker = new Thread(new FutureTask<>(() -> {
+        try (Handle work = client.lock(args[1] + "/worker").acquire()) {
+          started.countDown();
+          exiting.await();
+          System.out.println("exiting");
+          System.in.read();
+          client.lock(args[1] + "/late").acquire(AcquireOptions.defaults().transferable()).close();
+          return work.isHeld();
+        }
+      }));
+      worker.setDaemon(args[2].equals("return"));
+      worker.start();
+      started.await();
+      System.out.println("started");
+      if (args[2].equals("exit")) {
+        System.exit(0);
+      } else if (args[2].equals("signal")) {
+        worker.join();
+        main.close();
+      }
+    }
+  }
+
+  private Process start(String ending) throws IOException {
+    Process process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+        "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path"),
+        Program.class.getName(), url(), name, ending).redirectError(ProcessBuilder.Redirect.DISCARD).start();
+    process.onExit().orTimeout(100, TimeUnit.SECONDS).whenComplete((ended, e) -> process.destroyForcibly());
+    assertEquals("started", process.inputReader().readLine());
+    return process;
+  }
+
+  @Test
+  void finishedProgramReleasesItsLocksExceptThoseOfDaemons() throws Exception {
+    assertEquals(0, start("return").waitFor());
+    assertEquals(List.of(false, true), List.of(isHeld(name + "/main"), isHeld(name + "/worker")));
+  }
+
+  @Test
+  void exitReleasesTheLocksOfItsCallerAndWaitsForWorkers() throws Exception {
+    Process process = start("exit");
+    eventually("the caller's lock is released", () -> !isHeld(name + "/main"));
+    assertTrue(isHeld(name + "/worker"));
+    process.getOutputStream().close();
+    assertEquals(0, process.waitFor());
+    assertFalse(isHeld(name));
+  }
+
+  @Test
+  void signalWaitsForAllWork() throws Exception {
+    Process process = start("signal");
+    process.toHandle().destroy();
+    assertEquals("exiting", process.inputReader().readLine());
+    assertTrue(isHeld(name + "/main") && isHeld(name + "/worker"));
+    process.getOutputStream().close();
+    assertEquals(128 + 15, process.waitFor());
+    assertFalse(isHeld(name));
+  }
+}

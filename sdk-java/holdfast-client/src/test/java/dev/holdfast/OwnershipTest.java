@@ -1,0 +1,151 @@
+package dev.holdfast;
+
+import static dev.holdfast.BlockingTest.spawn;
+import static dev.holdfast.TestServer.assertFails;
+import static dev.holdfast.TestServer.assertReason;
+import static dev.holdfast.TestServer.eventually;
+import static dev.holdfast.TestServer.name;
+import static dev.holdfast.TestServer.url;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.holdfast.errors.DeadlockVictimException;
+import dev.holdfast.errors.Reason;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** HF-11.5: ordinary programs, none of which may have two tasks inside one exclusive lock. */
+@Timeout(60)
+class OwnershipTest {
+  private static final AcquireOptions DEFAULTS = AcquireOptions.defaults();
+
+  private final HoldfastClient client = Holdfast.connect(url());
+  private final ExecutorService pool = Executors.newSingleThreadExecutor();
+  private final String name = name();
+  private final HoldfastLock lock = client.lock(name);
+
+  @AfterEach
+  void close() {
+    client.closeNow();
+    pool.shutdownNow();
+  }
+
+  private static Throwable failure(Future<?> f) {
+    return assertThrows(ExecutionException.class, f::get).getCause();
+  }
+
+  private void assertWaitsFor(Handle first, Future<Handle> second) throws Exception {
+    eventually("the second task waits or enters", () -> second.isDone() || client.getLock(name).waitersTotal() == 1);
+    assertFalse(second.isDone(), "two tasks hold the lock");
+    first.close();
+    second.get().close();
+  }
+
+  @Test
+  void schedulerHandsTransferableHandleToWorker() throws Exception {
+    HoldfastLock report = lock.with(DEFAULTS.transferable());
+    Handle first = report.tryAcquire().orElseThrow();
+    assertTrue(report.tryAcquire().isEmpty() && lock.tryAcquire().isEmpty() && !lock.asLock().tryLock());
+    pool.submit(first::close).get();
+    assertTrue(report.tryAcquire().isPresent());
+  }
+
+  @Test
+  void workerCannotReleaseHandleOfAnotherThread() throws Exception {
+    Handle handle = lock.acquire();
+    for (Runnable release : List.<Runnable>of(handle::close, handle::release, handle::releaseAsync)) {
+      String message = assertInstanceOf(IllegalMonitorStateException.class, failure(pool.submit(release))).getMessage();
+      assertTrue(message.contains("transferable()") && message.contains("acquireAsync"), message);
+    }
+    assertTrue(handle.isHeld());
+    assertEquals(1, client.getLock(name).holdersTotal());
+    CompletableFuture<Void> listener = handle.lost().thenRunAsync(handle::release, pool).toCompletableFuture();
+    client.admin().revokeGrant(handle.ref(), "");
+    listener.get(); // any thread may clean up after a loss
+  }
+
+  @Test
+  void tasksOnOnePoolThreadExcludeEachOther() throws Exception {
+    for (Callable<Handle> task : List.<Callable<Handle>>of(() -> lock.acquire(DEFAULTS.transferable()),
+        () -> lock.acquireAsync().join(), () -> client.reentrantLock(name).acquireAsync().join())) {
+      assertWaitsFor(pool.submit(task).get(), pool.submit(task));
+    }
+  }
+
+  @Test
+  void loopInTaskReentersItsOwnLocks() throws Exception {
+    pool.submit(() -> {
+      List<Owner> owners = new ArrayList<>();
+      for (String suffix : List.of("", "", "/1")) {
+        owners.add(client.lock(name + suffix).acquire(Duration.ZERO).owner());
+      }
+      assertEquals(1, owners.stream().distinct().count());
+    }).get();
+  }
+
+  @Test
+  void backgroundTaskStartedUnderLockFailsOrWaits() throws Exception {
+    Handle held = lock.acquire();
+    String message = assertReason(Reason.SELF_DEADLOCK, failure(lock.acquireAsync())).getMessage();
+    assertTrue(Stream.of(name, "reentrantLock", "parent", "transferable()").allMatch(message::contains), message);
+    assertFails(Reason.SELF_DEADLOCK, () -> lock.acquire(DEFAULTS.owner(client.newOwner())));
+    assertTrue(lock.tryAcquireAsync().get().isEmpty());
+    assertWaitsFor(held, lock.acquireAsync(DEFAULTS.transferable()));
+  }
+
+  @Test
+  void siblingsUnderReentrantLockExcludeEachOther() throws Exception {
+    Handle outer = lock.acquire();
+    HoldfastLock reentrant = client.reentrantLock(name);
+    Handle first = reentrant.acquireAsync().get();
+    assertEquals(outer.token(), first.token());
+    assertWaitsFor(first, reentrant.acquireAsync());
+    assertReason(Reason.SELF_DEADLOCK, failure(client.lockAll(reentrant, client.lock(name())).acquireAsync()));
+    client.lockAll(reentrant, client.reentrantLock(name())).acquireAsync().get();
+  }
+
+  @Test
+  void whatEnclosedAParentRemainsEnclosing() throws Exception {
+    lock.acquire();
+    AcquireOptions child = DEFAULTS.parent(client.lock(name()).acquireAsync().get());
+    assertReason(Reason.SELF_DEADLOCK, failure(pool.submit(() -> lock.acquire(child))));
+    pool.submit(() -> client.reentrantLock(name).acquire(child)).get();
+  }
+
+  @Test
+  void oppositeTransfersHaveOneVictim() throws Exception {
+    HoldfastLock other = client.lock(name());
+    CyclicBarrier both = new CyclicBarrier(2);
+    FutureTask<Boolean> there = spawn(() -> transfer(lock, other, both));
+    FutureTask<Boolean> back = spawn(() -> transfer(other, lock, both));
+    assertNotEquals(there.get(), back.get());
+  }
+
+  private static boolean transfer(HoldfastLock from, HoldfastLock to, CyclicBarrier both) throws Exception {
+    try (Handle first = from.acquire()) {
+      both.await();
+      to.acquireAsync().get().close();
+      return first.isHeld();
+    } catch (ExecutionException e) {
+      assertInstanceOf(DeadlockVictimException.class, e.getCause());
+      return false;
+    }
+  }
+}
