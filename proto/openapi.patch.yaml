@@ -103,6 +103,8 @@ components:
     holdfast.v1.RevokeGrantResponse: {required: [stamp, cluster]}
     holdfast.v1.RevokeSessionResponse: {required: [stamp, cluster]}
     holdfast.v1.SessionInfo: {required: [sessionId, namespace, ttl]}
+    holdfast.v1.SuspectedDeadlock: {required: [sessions, age]}
+    holdfast.v1.SuspectedSession: {required: [held, wanted]}
     holdfast.v1.Waiter: {required: [sessionId, claims]}
     holdfast.v1.WaitStep: {required: [distance, blocker]}
     holdfast.v1.WhoAmIResponse: {required: [method]}

@@ -426,10 +426,9 @@ components:
             $ref: '#/components/schemas/holdfast.v1.GrantRef'
           title: parents
           description: |-
-            Grants of the scopes that enclose this request, at most 256 (HF-5.4). The request does not wait
-             for them, but still waits for every other holder, including other requests with the same
-             parents. List all enclosing grants, not only the innermost. Grants that are no longer held are
-             ignored.
+            Grants that this request enters, at most 256 (HF-5.4). The request does not wait for them, but
+             still waits for every other holder, including other requests with the same parents. List their
+             parents too. Grants that are no longer held are ignored.
         minHold:
           title: min_hold
           description: |-
@@ -443,6 +442,15 @@ components:
           description: |-
             If true, the holder gets a release request when another owner starts to wait for the grant, or
              is already waiting when it is made (HF-28.9). Re-entry ignores it. Default: false.
+        enclosing:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.GrantRef'
+          title: enclosing
+          description: |-
+            Grants that the caller keeps while it waits but does not enter (HF-5.5). They count in deadlock
+             detection as `parents` do. A request that would wait for one of them fails with SELF_DEADLOCK.
+             At most 256, together with `parents`. Grants that are no longer held are ignored.
       title: AcquireRequest
       additionalProperties: false
       description: AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
@@ -1620,6 +1628,7 @@ components:
         - ERROR_REASON_SESSION_NOT_FOUND
         - ERROR_REASON_LOCK_ORDER_VIOLATED
         - ERROR_REASON_DECLARATION_VIOLATED
+        - ERROR_REASON_SELF_DEADLOCK
         - ERROR_REASON_NOT_LEADER
         - ERROR_REASON_NO_QUORUM
         - ERROR_REASON_OUTCOME_UNKNOWN
@@ -2957,7 +2966,7 @@ components:
         pageSize:
           type: integer
           title: page_size
-          description: 'Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.'
+          description: 'Maximum number of resolved deadlocks, and of suspected ones, to return, from 1 to 1,000. Default: 100.'
         stale:
           type: boolean
           title: stale
@@ -2966,7 +2975,7 @@ components:
              works without a quorum. By default the read is linearizable (HF-9.1).
       title: ListDeadlocksRequest
       additionalProperties: false
-      description: ListDeadlocksRequest selects the resolved deadlocks to return.
+      description: ListDeadlocksRequest selects the deadlocks to return.
     holdfast.v1.ListDeadlocksResponse:
       type: object
       properties:
@@ -2975,7 +2984,7 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Deadlock'
           title: deadlocks
-          description: Deadlocks, newest first. Truncated to 1 MiB.
+          description: Resolved deadlocks, newest first. Truncated to 1 MiB.
         stamp:
           title: stamp
           description: Log position and cluster time of the state that was read.
@@ -2984,9 +2993,19 @@ components:
           title: cluster
           description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        suspected:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.SuspectedDeadlock'
+          title: suspected
+          description: 'Current suspected deadlocks: those of several sessions first, then oldest first. Truncated to 1 MiB.'
+        suspectedIncomplete:
+          type: boolean
+          title: suspected_incomplete
+          description: True if `suspected` may omit some, because it was truncated or the search reached its limit.
       title: ListDeadlocksResponse
       additionalProperties: false
-      description: ListDeadlocksResponse lists resolved deadlocks.
+      description: ListDeadlocksResponse lists resolved and suspected deadlocks.
       required: [stamp, cluster]
     holdfast.v1.ListFreezesRequest:
       type: object
@@ -5247,6 +5266,78 @@ components:
       title: StatsInterval
       additionalProperties: false
       description: StatsInterval is one point of a time series.
+    holdfast.v1.SuspectedDeadlock:
+      type: object
+      properties:
+        sessions:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.SuspectedSession'
+          title: sessions
+          description: |-
+            The first 100 sessions of the cycle. Each waits for the grant of the next, and the last for that of
+             the first. A single session waits for its own grant, which also happens when one of its tasks is slow.
+        age:
+          title: age
+          description: Cluster time for which the whole cycle has existed.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: SuspectedDeadlock
+      additionalProperties: false
+      description: |-
+        SuspectedDeadlock is a cycle of sessions that have waited for each other's grants for at least 10
+         seconds (HF-8.8). The server aborts nothing, because it cannot tell whether the task that holds a grant
+         is the one that waits.
+      required: [sessions, age]
+    holdfast.v1.SuspectedSession:
+      type: object
+      properties:
+        sessionId:
+          type: string
+          title: session_id
+          format: int64
+          description: ID of the session.
+          pattern: ^[0-9]{1,20}$
+        principal:
+          type: string
+          title: principal
+          description: Principal that owns the session. Empty if authentication is disabled.
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the session.
+        held:
+          title: held
+          description: The claim of its grant that blocks the previous session. It may be implied by a claim on a descendant.
+          $ref: '#/components/schemas/holdfast.v1.Claim'
+        grantId:
+          type: string
+          title: grant_id
+          format: int64
+          description: ID of that grant.
+          pattern: ^[0-9]{1,20}$
+        heldFor:
+          title: held_for
+          description: Cluster time for which that grant has been held.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        wanted:
+          title: wanted
+          description: The claim of its request that is blocked. It may be implied by a claim on a descendant.
+          $ref: '#/components/schemas/holdfast.v1.Claim'
+        waited:
+          title: waited
+          description: Cluster time for which that request has waited.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        behindWaiter:
+          type: boolean
+          title: behind_waiter
+          description: True if the next session's grant blocks a request ahead in the queue, and not this request itself.
+      title: SuspectedSession
+      additionalProperties: false
+      description: |-
+        SuspectedSession is one session of a suspected deadlock. A name that the caller may not read is
+         `$redacted`, and the fields that describe its grant or request are unset. If both names are, so are the
+         fields that describe the session (HF-15.8).
+      required: [held, wanted]
     holdfast.v1.ThawRequest:
       type: object
       properties:
@@ -5721,8 +5812,8 @@ paths:
         - AdminService
       summary: ListDeadlocks
       description: |-
-        ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
-         1,000 (HF-8.5).
+        ListDeadlocks returns recently resolved deadlocks, of which the server retains the last 1,000
+         (HF-8.5), and the deadlocks that it currently suspects (HF-8.8).
       operationId: AdminService_ListDeadlocks
       parameters:
         - name: Connect-Protocol-Version
@@ -7731,7 +7822,7 @@ paths:
                 $ref: '#/components/schemas/holdfast.v1.ListInversionsResponse'
 tags:
   - name: AdminService
-    description: AdminService lets operators revoke grants and sessions, freeze locks and inspect resolved deadlocks.
+    description: AdminService lets operators revoke grants and sessions, freeze locks and inspect deadlocks.
   - name: AuditService
     description: |-
       AuditService reads the audit log of the node that receives the call (HF-17). Its methods require

@@ -55,7 +55,7 @@ test("an unused namespace has empty states", async ({ page, signIn }) => {
     Locks: "No locks here",
     Sessions: "No sessions",
     "Wait-for graph": "No request is waiting",
-    Deadlocks: "No deadlocks",
+    Deadlocks: "No resolved deadlocks",
   };
   for (const [name, text] of Object.entries(pages)) {
     await navigate(page, name);

@@ -82,11 +82,32 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 				resp.Deadlocks = append(resp.Deadlocks, protoconv.Deadlock(&d, t.Time()))
 			}
 		}
+		resp.Suspected, resp.SuspectedIncomplete = t.suspectedDeadlocks(size)
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {
 		return nil, err
 	}
+	suspected := protoconv.TruncatePage(resp.Suspected)
+	resp.Suspected, resp.SuspectedIncomplete = suspected, resp.SuspectedIncomplete || len(suspected) < len(resp.Suspected)
 	resp.Deadlocks, resp.Cluster = protoconv.TruncatePage(resp.Deadlocks), s.router.ClusterRef()
 	return resp, nil
+}
+
+// suspectedDeadlocks returns up to limit of the suspected deadlocks that have a visible name.
+func (t *tableView) suspectedDeadlocks(limit int) (page []*v1.SuspectedDeadlock, incomplete bool) {
+	found, complete := t.SuspectedDeadlocks(t.filter.Namespace)
+	visible := func(s locktable.SuspectedSession) bool {
+		return t.filter.Visible(s.Held.Name) || t.filter.Visible(s.Wanted.Name)
+	}
+	for _, d := range found {
+		if !slices.ContainsFunc(d.Sessions, visible) {
+			continue
+		}
+		if len(page) == limit {
+			return page, true
+		}
+		page = append(page, protoconv.SuspectedDeadlock(d, t.Time()))
+	}
+	return page, !complete
 }

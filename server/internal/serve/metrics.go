@@ -25,6 +25,27 @@ func (s *Server) sampleResources(out *metrics.State) {
 	out.MemoryUsage = s.config.MemoryInUse()
 }
 
+// sampleSuspectedDeadlocks counts the suspected deadlocks if out is the state of the leader (HF-8.8). It reads
+// each namespace in a separate view, so that Apply waits for at most one bounded search.
+func sampleSuspectedDeadlocks(view func(func(*locktable.Table)), out *metrics.State) {
+	if !out.Leader {
+		return
+	}
+	var namespaces []string
+	view(func(t *locktable.Table) { namespaces = t.NamespacesWithWaiters() })
+	for _, namespace := range namespaces {
+		var found []locktable.SuspectedDeadlock
+		view(func(t *locktable.Table) { found, _ = t.SuspectedDeadlocks(namespace) })
+		for _, d := range found {
+			if len(d.Sessions) == 1 {
+				out.SuspectedInOneSession++
+			} else {
+				out.SuspectedBetweenSessions++
+			}
+		}
+	}
+}
+
 // metricsState samples the node's state for a metrics scrape.
 func (s *Server) metricsState() metrics.State {
 	if s.node == nil {
@@ -51,6 +72,7 @@ func (s *Server) metricsState() metrics.State {
 	out.CommitIndex, _ = s.node.LogIndexes()
 	s.members.Sample(&out)
 	s.sampleResources(&out)
+	sampleSuspectedDeadlocks(s.node.View, &out)
 	out.DataKeys, out.DataKeyAge = s.rotator.DataKeys()
 	s.node.View(func(t *locktable.Table) {
 		status := t.Status()

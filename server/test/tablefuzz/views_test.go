@@ -56,6 +56,10 @@ func (w *world) readLocks(namespace string) {
 	for _, d := range w.table.Deadlocks(namespace, pageSize) {
 		checkRedacted(&v1.ListDeadlocksResponse{Deadlocks: []*v1.Deadlock{protoconv.Deadlock(&d, now)}})
 	}
+	suspected, _ := w.table.SuspectedDeadlocks(namespace)
+	for _, d := range suspected {
+		checkRedacted(&v1.ListDeadlocksResponse{Suspected: []*v1.SuspectedDeadlock{protoconv.SuspectedDeadlock(d, now)}})
+	}
 }
 
 func (w *world) browse(namespace string) {

@@ -8,6 +8,14 @@ groups:
           summary: '{{ $value | printf "%.0f" }} requests were aborted in 15 minutes to break deadlocks.'
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastdeadlocks
 
+      - alert: HoldfastSuspectedDeadlock
+        expr: sum by (cluster) (holdfast_suspected_deadlocks{sessions="several"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Sessions have been waiting for each other's locks for 5 minutes."
+          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastsuspecteddeadlock
+
       - alert: HoldfastPrefixFrozen
         expr: max by (cluster) (holdfast_freezes) > 0
         for: 1h

@@ -13,6 +13,18 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: '{cluster="failing"}', value: 1}]
 
+  - name: HoldfastSuspectedDeadlock
+    interval: 1m
+    input_series: # The leader of the failing cluster changes.
+      - {series: 'holdfast_suspected_deadlocks{cluster="failing", instance="n1", sessions="several"}', values: 1x2 0x2}
+      - {series: 'holdfast_suspected_deadlocks{cluster="failing", instance="n2", sessions="several"}', values: 0x2 1x2}
+      - {series: 'holdfast_suspected_deadlocks{cluster="healthy", instance="n1", sessions="several"}', values: 0 1x4}
+      - {series: 'holdfast_suspected_deadlocks{cluster="healthy", instance="n1", sessions="one"}', values: 1x5}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastSuspectedDeadlock", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
   - name: HoldfastPrefixFrozen
     interval: 1m
     input_series:

@@ -1,8 +1,10 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,9 +20,14 @@ func newDeadlocksCommand(env *cmdutil.Env) *cobra.Command {
 	request := &holdfastv1.ListDeadlocksRequest{}
 	cmd := &cobra.Command{
 		Use:   "deadlocks",
-		Short: "List recently resolved deadlocks",
+		Short: "List suspected and recently resolved deadlocks",
 		Long: `List the deadlocks that the cluster has resolved, newest first. In a cycle, each owner
 waited for the next, and the last for the first. The cluster keeps the last 1,000.
+
+Suspected deadlocks come first. These are sessions that have waited for each other's
+grants, or for their own, for at least 10s. The cluster does not resolve them, because
+it cannot tell whether the task that holds a lock is the one that waits.
+
 Use 'holdfast inversions' to find the deadlocks that have not happened yet.`,
 		Example: `  holdfast deadlocks
   holdfast deadlocks --limit 1 --output json`,
@@ -39,7 +46,7 @@ Use 'holdfast inversions' to find the deadlocks that have not happened yet.`,
 			return printDeadlocks(env, res)
 		},
 	}
-	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of deadlocks to list")
+	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of deadlocks of each kind to list")
 	cmdutil.AddStaleFlag(cmd, &request.Stale)
 	return cmd
 }
@@ -48,8 +55,16 @@ func printDeadlocks(env *cmdutil.Env, res *holdfastv1.ListDeadlocksResponse) err
 	if env.Format == output.JSON {
 		return output.PrintJSON(env.Stdout, res)
 	}
+	if res.GetSuspectedIncomplete() {
+		fmt.Fprintln(env.Stderr, "there may be more suspected deadlocks: the list or the search reached its limit")
+	}
+	for _, d := range res.GetSuspected() {
+		fmt.Fprintln(env.Stdout, formatSuspected(d))
+	}
 	if len(res.GetDeadlocks()) == 0 {
-		fmt.Fprintln(env.Stderr, "no deadlocks", env.InNamespace())
+		if len(res.GetSuspected()) == 0 {
+			fmt.Fprintln(env.Stderr, "no deadlocks", env.InNamespace())
+		}
 		return nil
 	}
 	t := output.NewTable(env.Stdout, "AGE", "RESOLUTION", "CYCLE")
@@ -63,6 +78,37 @@ func printDeadlocks(env *cmdutil.Env, res *holdfastv1.ListDeadlocksResponse) err
 		t.Row(output.Duration(d.GetAge()), resolution, output.Cycle(d.GetCycle()))
 	}
 	return t.Flush()
+}
+
+func formatSuspected(d *holdfastv1.SuspectedDeadlock) string {
+	cycle, advice := "each session waits for the next, and the last for the first",
+		"If they are stuck, stop one client or run 'holdfast revoke grant GRANT'."
+	if len(d.GetSessions()) == 1 {
+		cycle, advice = "a session waits for its own grant",
+			"This is harmless if another task of the client holds the lock and is only slow.\n"+
+				"  If it is stuck, stop the client or run 'holdfast revoke grant GRANT'."
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "Suspected deadlock for %s: %s\n", output.Duration(d.GetAge()), cycle)
+	for _, s := range d.GetSessions() {
+		who := cmp.Or(output.OwnerName(s.GetSessionId(), ""), "another session")
+		if details := output.JoinDetails(s.GetPrincipal(), s.GetSessionMetadata()); details != "" {
+			who += " [" + output.Printable(details) + "]"
+		}
+		held, wanted := output.Claims([]*holdfastv1.Claim{s.GetHeld()}), output.Claims([]*holdfastv1.Claim{s.GetWanted()})
+		if s.GetHeldFor() != nil {
+			held += fmt.Sprintf(" for %s, grant %s", output.Duration(s.GetHeldFor()), output.GrantRef(s.GetGrantId(), s.GetSessionId()))
+		}
+		if s.GetWaited() != nil {
+			wanted += " for " + output.Duration(s.GetWaited())
+		}
+		if s.GetBehindWaiter() {
+			wanted += ", behind a blocked request"
+		}
+		fmt.Fprintf(&text, "  %s\n    holds %s\n    wants %s\n", who, held, wanted)
+	}
+	fmt.Fprintf(&text, "  %s\n  To prevent it, acquire the locks in one request or in a fixed order.\n", advice)
+	return text.String()
 }
 
 func newInversionsCommand(env *cmdutil.Env) *cobra.Command {

@@ -143,3 +143,18 @@ func Deadlock(d *locktable.DeadlockView, now locktable.Millis) *v1.Deadlock {
 	}
 	return out
 }
+
+// SuspectedDeadlock converts a suspected deadlock that was read at cluster time now.
+func SuspectedDeadlock(d locktable.SuspectedDeadlock, now locktable.Millis) *v1.SuspectedDeadlock {
+	out := &v1.SuspectedDeadlock{Age: toDuration(now - d.Since)}
+	for i := range d.Sessions {
+		s := &d.Sessions[i]
+		claims := toClaims([]locktable.Claim{s.Held, s.Wanted})
+		out.Sessions = append(out.Sessions, &v1.SuspectedSession{
+			SessionId: uint64(s.ID), Principal: s.Principal, SessionMetadata: s.Metadata,
+			Held: claims[0], GrantId: int64(s.Grant), HeldFor: toDuration(now - s.GrantedAt),
+			Wanted: claims[1], Waited: toDuration(now - s.ArrivedAt), BehindWaiter: s.BehindWaiter,
+		})
+	}
+	return out
+}

@@ -67,6 +67,11 @@ func (f Filter) Response(response proto.Message) {
 			f.cycle(deadlock.GetCycle())
 			f.step(deadlock.GetVictim())
 		}
+		for _, suspected := range r.GetSuspected() {
+			for _, session := range suspected.GetSessions() {
+				f.suspectedSession(session)
+			}
+		}
 	case *v1.WatchLocksResponse:
 		f.lockEvent(r)
 	case *v1.EventsResponse:
@@ -185,6 +190,20 @@ func (f Filter) cycle(cycle *v1.Cycle) {
 func (f Filter) step(step *v1.CycleStep) {
 	if step != nil && !f.Visible(step.GetName()) {
 		*step = v1.CycleStep{Name: Name, Mode: step.GetMode()}
+	}
+}
+
+// suspectedSession keeps what the caller could also learn by reading the visible locks.
+func (f Filter) suspectedSession(s *v1.SuspectedSession) {
+	heldHidden, wantedHidden := f.claims([]*v1.Claim{s.GetHeld()}) > 0, f.claims([]*v1.Claim{s.GetWanted()}) > 0
+	if heldHidden {
+		s.GrantId, s.HeldFor = 0, nil
+	}
+	if wantedHidden {
+		s.Waited, s.BehindWaiter = nil, false
+	}
+	if heldHidden && wantedHidden {
+		s.SessionId, s.Principal, s.SessionMetadata = 0, "", ""
 	}
 }
 

@@ -32,6 +32,9 @@ type State struct {
 	DataKeys                  int
 	DataKeyAge                time.Duration
 
+	// Suspected deadlocks by their number of sessions. Only the leader counts them.
+	SuspectedInOneSession, SuspectedBetweenSessions int
+
 	ProposerQueued      int // commands
 	ProposerQueuedBytes int
 	ProposerInFlight    int // entries

@@ -23,6 +23,7 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 	m.Parked(-1)
 	m.Applied(&journal.Entry{Commands: make([]locktable.Command, 7)})
 	state.Waiting, state.Freezes = 4, 5
+	state.SuspectedInOneSession, state.SuspectedBetweenSessions = 6, 7
 
 	recorder := httptest.NewRecorder()
 	m.Handler().ServeHTTP(recorder, httptest.NewRequest("GET", "/metrics", nil))
@@ -41,6 +42,8 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 		`holdfast_grants 3`,
 		`holdfast_waiters 4`,
 		`holdfast_freezes 5`,
+		`holdfast_suspected_deadlocks{sessions="one"} 6`,
+		`holdfast_suspected_deadlocks{sessions="several"} 7`,
 		`holdfast_leader 1`,
 		`holdfast_has_leader 0`,
 		`holdfast_cluster_time_seconds 1.5`,

@@ -9,6 +9,8 @@ var (
 		"Whether another member responded to this node's last poll (1 or 0).", []string{"peer"}, nil)
 	replicationLag = prometheus.NewDesc("holdfast_replication_lag_entries",
 		"Number of entries in the leader's log that another member has not acknowledged.", []string{"peer"}, nil)
+	suspectedDeadlocks = prometheus.NewDesc("holdfast_suspected_deadlocks",
+		"Number of long-lived cycles of one or several sessions that wait for each other's grants. 0 on followers.", []string{"sessions"}, nil)
 )
 
 // stateCollector exports the node's State, which it reads once per scrape.
@@ -112,6 +114,7 @@ func (c *stateCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- clusterInfo
 	out <- peerReachable
 	out <- replicationLag
+	out <- suspectedDeadlocks
 	for _, m := range c.metrics {
 		out <- m.desc
 	}
@@ -121,6 +124,8 @@ func (c *stateCollector) Describe(out chan<- *prometheus.Desc) {
 func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	state := c.state()
 	out <- prometheus.MustNewConstMetric(clusterInfo, prometheus.GaugeValue, 1, state.ClusterID)
+	out <- prometheus.MustNewConstMetric(suspectedDeadlocks, prometheus.GaugeValue, float64(state.SuspectedInOneSession), "one")
+	out <- prometheus.MustNewConstMetric(suspectedDeadlocks, prometheus.GaugeValue, float64(state.SuspectedBetweenSessions), "several")
 	for _, p := range state.Peers {
 		out <- prometheus.MustNewConstMetric(peerReachable, prometheus.GaugeValue, boolToFloat(p.Reachable), p.ID)
 		if p.Lag != nil {

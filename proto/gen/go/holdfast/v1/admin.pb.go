@@ -886,12 +886,12 @@ func (x *ListFreezesResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
-// ListDeadlocksRequest selects the resolved deadlocks to return.
+// ListDeadlocksRequest selects the deadlocks to return.
 type ListDeadlocksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Namespace to read from. Default: `default`.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.
+	// Maximum number of resolved deadlocks, and of suspected ones, to return, from 1 to 1,000. Default: 100.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// If true, the node responds immediately from its local state, which may be out of date. This
 	// works without a quorum. By default the read is linearizable (HF-9.1).
@@ -951,17 +951,21 @@ func (x *ListDeadlocksRequest) GetStale() bool {
 	return false
 }
 
-// ListDeadlocksResponse lists resolved deadlocks.
+// ListDeadlocksResponse lists resolved and suspected deadlocks.
 type ListDeadlocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Deadlocks, newest first. Truncated to 1 MiB.
+	// Resolved deadlocks, newest first. Truncated to 1 MiB.
 	Deadlocks []*Deadlock `protobuf:"bytes,1,rep,name=deadlocks,proto3" json:"deadlocks,omitempty"`
 	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Identity and epoch of the cluster that produced this message.
-	Cluster       *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cluster *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Current suspected deadlocks: those of several sessions first, then oldest first. Truncated to 1 MiB.
+	Suspected []*SuspectedDeadlock `protobuf:"bytes,4,rep,name=suspected,proto3" json:"suspected,omitempty"`
+	// True if `suspected` may omit some, because it was truncated or the search reached its limit.
+	SuspectedIncomplete bool `protobuf:"varint,5,opt,name=suspected_incomplete,json=suspectedIncomplete,proto3" json:"suspected_incomplete,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ListDeadlocksResponse) Reset() {
@@ -1015,6 +1019,198 @@ func (x *ListDeadlocksResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
+func (x *ListDeadlocksResponse) GetSuspected() []*SuspectedDeadlock {
+	if x != nil {
+		return x.Suspected
+	}
+	return nil
+}
+
+func (x *ListDeadlocksResponse) GetSuspectedIncomplete() bool {
+	if x != nil {
+		return x.SuspectedIncomplete
+	}
+	return false
+}
+
+// SuspectedDeadlock is a cycle of sessions that have waited for each other's grants for at least 10
+// seconds (HF-8.8). The server aborts nothing, because it cannot tell whether the task that holds a grant
+// is the one that waits.
+type SuspectedDeadlock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first 100 sessions of the cycle. Each waits for the grant of the next, and the last for that of
+	// the first. A single session waits for its own grant, which also happens when one of its tasks is slow.
+	Sessions []*SuspectedSession `protobuf:"bytes,1,rep,name=sessions,proto3" json:"sessions,omitempty"`
+	// Cluster time for which the whole cycle has existed.
+	Age           *durationpb.Duration `protobuf:"bytes,2,opt,name=age,proto3" json:"age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SuspectedDeadlock) Reset() {
+	*x = SuspectedDeadlock{}
+	mi := &file_holdfast_v1_admin_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SuspectedDeadlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SuspectedDeadlock) ProtoMessage() {}
+
+func (x *SuspectedDeadlock) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_admin_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SuspectedDeadlock.ProtoReflect.Descriptor instead.
+func (*SuspectedDeadlock) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_admin_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *SuspectedDeadlock) GetSessions() []*SuspectedSession {
+	if x != nil {
+		return x.Sessions
+	}
+	return nil
+}
+
+func (x *SuspectedDeadlock) GetAge() *durationpb.Duration {
+	if x != nil {
+		return x.Age
+	}
+	return nil
+}
+
+// SuspectedSession is one session of a suspected deadlock. A name that the caller may not read is
+// `$redacted`, and the fields that describe its grant or request are unset. If both names are, so are the
+// fields that describe the session (HF-15.8).
+type SuspectedSession struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the session.
+	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// Principal that owns the session. Empty if authentication is disabled.
+	Principal string `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Metadata of the session.
+	SessionMetadata string `protobuf:"bytes,3,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
+	// The claim of its grant that blocks the previous session. It may be implied by a claim on a descendant.
+	Held *Claim `protobuf:"bytes,4,opt,name=held,proto3" json:"held,omitempty"`
+	// ID of that grant.
+	GrantId int64 `protobuf:"varint,5,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
+	// Cluster time for which that grant has been held.
+	HeldFor *durationpb.Duration `protobuf:"bytes,6,opt,name=held_for,json=heldFor,proto3" json:"held_for,omitempty"`
+	// The claim of its request that is blocked. It may be implied by a claim on a descendant.
+	Wanted *Claim `protobuf:"bytes,7,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	// Cluster time for which that request has waited.
+	Waited *durationpb.Duration `protobuf:"bytes,8,opt,name=waited,proto3" json:"waited,omitempty"`
+	// True if the next session's grant blocks a request ahead in the queue, and not this request itself.
+	BehindWaiter  bool `protobuf:"varint,9,opt,name=behind_waiter,json=behindWaiter,proto3" json:"behind_waiter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SuspectedSession) Reset() {
+	*x = SuspectedSession{}
+	mi := &file_holdfast_v1_admin_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SuspectedSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SuspectedSession) ProtoMessage() {}
+
+func (x *SuspectedSession) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_admin_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SuspectedSession.ProtoReflect.Descriptor instead.
+func (*SuspectedSession) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_admin_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SuspectedSession) GetSessionId() uint64 {
+	if x != nil {
+		return x.SessionId
+	}
+	return 0
+}
+
+func (x *SuspectedSession) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *SuspectedSession) GetSessionMetadata() string {
+	if x != nil {
+		return x.SessionMetadata
+	}
+	return ""
+}
+
+func (x *SuspectedSession) GetHeld() *Claim {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *SuspectedSession) GetGrantId() int64 {
+	if x != nil {
+		return x.GrantId
+	}
+	return 0
+}
+
+func (x *SuspectedSession) GetHeldFor() *durationpb.Duration {
+	if x != nil {
+		return x.HeldFor
+	}
+	return nil
+}
+
+func (x *SuspectedSession) GetWanted() *Claim {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *SuspectedSession) GetWaited() *durationpb.Duration {
+	if x != nil {
+		return x.Waited
+	}
+	return nil
+}
+
+func (x *SuspectedSession) GetBehindWaiter() bool {
+	if x != nil {
+		return x.BehindWaiter
+	}
+	return false
+}
+
 // Deadlock describes a resolved deadlock.
 type Deadlock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1032,7 +1228,7 @@ type Deadlock struct {
 
 func (x *Deadlock) Reset() {
 	*x = Deadlock{}
-	mi := &file_holdfast_v1_admin_proto_msgTypes[16]
+	mi := &file_holdfast_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1240,7 @@ func (x *Deadlock) String() string {
 func (*Deadlock) ProtoMessage() {}
 
 func (x *Deadlock) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_admin_proto_msgTypes[16]
+	mi := &file_holdfast_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1253,7 @@ func (x *Deadlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deadlock.ProtoReflect.Descriptor instead.
 func (*Deadlock) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Deadlock) GetCycle() *Cycle {
@@ -1151,11 +1347,27 @@ const file_holdfast_v1_admin_proto_rawDesc = "" +
 	"\x14ListDeadlocksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x14\n" +
-	"\x05stale\x18\x03 \x01(\bR\x05stale\"\xa9\x01\n" +
+	"\x05stale\x18\x03 \x01(\bR\x05stale\"\x9a\x02\n" +
 	"\x15ListDeadlocksResponse\x123\n" +
 	"\tdeadlocks\x18\x01 \x03(\v2\x15.holdfast.v1.DeadlockR\tdeadlocks\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x03 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xbb\x01\n" +
+	"\acluster\x18\x03 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12<\n" +
+	"\tsuspected\x18\x04 \x03(\v2\x1e.holdfast.v1.SuspectedDeadlockR\tsuspected\x121\n" +
+	"\x14suspected_incomplete\x18\x05 \x01(\bR\x13suspectedIncomplete\"{\n" +
+	"\x11SuspectedDeadlock\x129\n" +
+	"\bsessions\x18\x01 \x03(\v2\x1d.holdfast.v1.SuspectedSessionR\bsessions\x12+\n" +
+	"\x03age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03age\"\xf7\x02\n" +
+	"\x10SuspectedSession\x12\x1d\n" +
+	"\n" +
+	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12)\n" +
+	"\x10session_metadata\x18\x03 \x01(\tR\x0fsessionMetadata\x12&\n" +
+	"\x04held\x18\x04 \x01(\v2\x12.holdfast.v1.ClaimR\x04held\x12\x19\n" +
+	"\bgrant_id\x18\x05 \x01(\x03R\agrantId\x124\n" +
+	"\bheld_for\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\aheldFor\x12*\n" +
+	"\x06wanted\x18\a \x01(\v2\x12.holdfast.v1.ClaimR\x06wanted\x121\n" +
+	"\x06waited\x18\b \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12#\n" +
+	"\rbehind_waiter\x18\t \x01(\bR\fbehindWaiter\"\xbb\x01\n" +
 	"\bDeadlock\x12(\n" +
 	"\x05cycle\x18\x01 \x01(\v2\x12.holdfast.v1.CycleR\x05cycle\x12.\n" +
 	"\x06victim\x18\x02 \x01(\v2\x16.holdfast.v1.CycleStepR\x06victim\x12(\n" +
@@ -1183,7 +1395,7 @@ func file_holdfast_v1_admin_proto_rawDescGZIP() []byte {
 	return file_holdfast_v1_admin_proto_rawDescData
 }
 
-var file_holdfast_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_holdfast_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_holdfast_v1_admin_proto_goTypes = []any{
 	(*RevokeGrantRequest)(nil),     // 0: holdfast.v1.RevokeGrantRequest
 	(*RevokeGrantResponse)(nil),    // 1: holdfast.v1.RevokeGrantResponse
@@ -1201,61 +1413,71 @@ var file_holdfast_v1_admin_proto_goTypes = []any{
 	(*ListFreezesResponse)(nil),    // 13: holdfast.v1.ListFreezesResponse
 	(*ListDeadlocksRequest)(nil),   // 14: holdfast.v1.ListDeadlocksRequest
 	(*ListDeadlocksResponse)(nil),  // 15: holdfast.v1.ListDeadlocksResponse
-	(*Deadlock)(nil),               // 16: holdfast.v1.Deadlock
-	(*Stamp)(nil),                  // 17: holdfast.v1.Stamp
-	(*ClusterRef)(nil),             // 18: holdfast.v1.ClusterRef
-	(*durationpb.Duration)(nil),    // 19: google.protobuf.Duration
-	(*Grant)(nil),                  // 20: holdfast.v1.Grant
-	(*Freeze)(nil),                 // 21: holdfast.v1.Freeze
-	(*Cycle)(nil),                  // 22: holdfast.v1.Cycle
-	(*CycleStep)(nil),              // 23: holdfast.v1.CycleStep
+	(*SuspectedDeadlock)(nil),      // 16: holdfast.v1.SuspectedDeadlock
+	(*SuspectedSession)(nil),       // 17: holdfast.v1.SuspectedSession
+	(*Deadlock)(nil),               // 18: holdfast.v1.Deadlock
+	(*Stamp)(nil),                  // 19: holdfast.v1.Stamp
+	(*ClusterRef)(nil),             // 20: holdfast.v1.ClusterRef
+	(*durationpb.Duration)(nil),    // 21: google.protobuf.Duration
+	(*Grant)(nil),                  // 22: holdfast.v1.Grant
+	(*Freeze)(nil),                 // 23: holdfast.v1.Freeze
+	(*Claim)(nil),                  // 24: holdfast.v1.Claim
+	(*Cycle)(nil),                  // 25: holdfast.v1.Cycle
+	(*CycleStep)(nil),              // 26: holdfast.v1.CycleStep
 }
 var file_holdfast_v1_admin_proto_depIdxs = []int32{
-	17, // 0: holdfast.v1.RevokeGrantResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 1: holdfast.v1.RevokeGrantResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	17, // 2: holdfast.v1.RevokeSessionResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 3: holdfast.v1.RevokeSessionResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	19, // 4: holdfast.v1.RequestReleaseRequest.revoke_after:type_name -> google.protobuf.Duration
-	17, // 5: holdfast.v1.RequestReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 6: holdfast.v1.RequestReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	20, // 7: holdfast.v1.RequestReleaseResponse.grant:type_name -> holdfast.v1.Grant
-	17, // 8: holdfast.v1.ClearTombstoneResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 9: holdfast.v1.ClearTombstoneResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	17, // 10: holdfast.v1.FreezeResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 11: holdfast.v1.FreezeResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	17, // 12: holdfast.v1.ThawResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 13: holdfast.v1.ThawResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21, // 14: holdfast.v1.ListFreezesResponse.freezes:type_name -> holdfast.v1.Freeze
-	17, // 15: holdfast.v1.ListFreezesResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 16: holdfast.v1.ListFreezesResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	16, // 17: holdfast.v1.ListDeadlocksResponse.deadlocks:type_name -> holdfast.v1.Deadlock
-	17, // 18: holdfast.v1.ListDeadlocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	18, // 19: holdfast.v1.ListDeadlocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	22, // 20: holdfast.v1.Deadlock.cycle:type_name -> holdfast.v1.Cycle
-	23, // 21: holdfast.v1.Deadlock.victim:type_name -> holdfast.v1.CycleStep
-	17, // 22: holdfast.v1.Deadlock.stamp:type_name -> holdfast.v1.Stamp
-	19, // 23: holdfast.v1.Deadlock.age:type_name -> google.protobuf.Duration
-	0,  // 24: holdfast.v1.AdminService.RevokeGrant:input_type -> holdfast.v1.RevokeGrantRequest
-	2,  // 25: holdfast.v1.AdminService.RevokeSession:input_type -> holdfast.v1.RevokeSessionRequest
-	4,  // 26: holdfast.v1.AdminService.RequestRelease:input_type -> holdfast.v1.RequestReleaseRequest
-	6,  // 27: holdfast.v1.AdminService.ClearTombstone:input_type -> holdfast.v1.ClearTombstoneRequest
-	8,  // 28: holdfast.v1.AdminService.Freeze:input_type -> holdfast.v1.FreezeRequest
-	10, // 29: holdfast.v1.AdminService.Thaw:input_type -> holdfast.v1.ThawRequest
-	12, // 30: holdfast.v1.AdminService.ListFreezes:input_type -> holdfast.v1.ListFreezesRequest
-	14, // 31: holdfast.v1.AdminService.ListDeadlocks:input_type -> holdfast.v1.ListDeadlocksRequest
-	1,  // 32: holdfast.v1.AdminService.RevokeGrant:output_type -> holdfast.v1.RevokeGrantResponse
-	3,  // 33: holdfast.v1.AdminService.RevokeSession:output_type -> holdfast.v1.RevokeSessionResponse
-	5,  // 34: holdfast.v1.AdminService.RequestRelease:output_type -> holdfast.v1.RequestReleaseResponse
-	7,  // 35: holdfast.v1.AdminService.ClearTombstone:output_type -> holdfast.v1.ClearTombstoneResponse
-	9,  // 36: holdfast.v1.AdminService.Freeze:output_type -> holdfast.v1.FreezeResponse
-	11, // 37: holdfast.v1.AdminService.Thaw:output_type -> holdfast.v1.ThawResponse
-	13, // 38: holdfast.v1.AdminService.ListFreezes:output_type -> holdfast.v1.ListFreezesResponse
-	15, // 39: holdfast.v1.AdminService.ListDeadlocks:output_type -> holdfast.v1.ListDeadlocksResponse
-	32, // [32:40] is the sub-list for method output_type
-	24, // [24:32] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	19, // 0: holdfast.v1.RevokeGrantResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 1: holdfast.v1.RevokeGrantResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	19, // 2: holdfast.v1.RevokeSessionResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 3: holdfast.v1.RevokeSessionResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21, // 4: holdfast.v1.RequestReleaseRequest.revoke_after:type_name -> google.protobuf.Duration
+	19, // 5: holdfast.v1.RequestReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 6: holdfast.v1.RequestReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	22, // 7: holdfast.v1.RequestReleaseResponse.grant:type_name -> holdfast.v1.Grant
+	19, // 8: holdfast.v1.ClearTombstoneResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 9: holdfast.v1.ClearTombstoneResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	19, // 10: holdfast.v1.FreezeResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 11: holdfast.v1.FreezeResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	19, // 12: holdfast.v1.ThawResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 13: holdfast.v1.ThawResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	23, // 14: holdfast.v1.ListFreezesResponse.freezes:type_name -> holdfast.v1.Freeze
+	19, // 15: holdfast.v1.ListFreezesResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 16: holdfast.v1.ListFreezesResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	18, // 17: holdfast.v1.ListDeadlocksResponse.deadlocks:type_name -> holdfast.v1.Deadlock
+	19, // 18: holdfast.v1.ListDeadlocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	20, // 19: holdfast.v1.ListDeadlocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	16, // 20: holdfast.v1.ListDeadlocksResponse.suspected:type_name -> holdfast.v1.SuspectedDeadlock
+	17, // 21: holdfast.v1.SuspectedDeadlock.sessions:type_name -> holdfast.v1.SuspectedSession
+	21, // 22: holdfast.v1.SuspectedDeadlock.age:type_name -> google.protobuf.Duration
+	24, // 23: holdfast.v1.SuspectedSession.held:type_name -> holdfast.v1.Claim
+	21, // 24: holdfast.v1.SuspectedSession.held_for:type_name -> google.protobuf.Duration
+	24, // 25: holdfast.v1.SuspectedSession.wanted:type_name -> holdfast.v1.Claim
+	21, // 26: holdfast.v1.SuspectedSession.waited:type_name -> google.protobuf.Duration
+	25, // 27: holdfast.v1.Deadlock.cycle:type_name -> holdfast.v1.Cycle
+	26, // 28: holdfast.v1.Deadlock.victim:type_name -> holdfast.v1.CycleStep
+	19, // 29: holdfast.v1.Deadlock.stamp:type_name -> holdfast.v1.Stamp
+	21, // 30: holdfast.v1.Deadlock.age:type_name -> google.protobuf.Duration
+	0,  // 31: holdfast.v1.AdminService.RevokeGrant:input_type -> holdfast.v1.RevokeGrantRequest
+	2,  // 32: holdfast.v1.AdminService.RevokeSession:input_type -> holdfast.v1.RevokeSessionRequest
+	4,  // 33: holdfast.v1.AdminService.RequestRelease:input_type -> holdfast.v1.RequestReleaseRequest
+	6,  // 34: holdfast.v1.AdminService.ClearTombstone:input_type -> holdfast.v1.ClearTombstoneRequest
+	8,  // 35: holdfast.v1.AdminService.Freeze:input_type -> holdfast.v1.FreezeRequest
+	10, // 36: holdfast.v1.AdminService.Thaw:input_type -> holdfast.v1.ThawRequest
+	12, // 37: holdfast.v1.AdminService.ListFreezes:input_type -> holdfast.v1.ListFreezesRequest
+	14, // 38: holdfast.v1.AdminService.ListDeadlocks:input_type -> holdfast.v1.ListDeadlocksRequest
+	1,  // 39: holdfast.v1.AdminService.RevokeGrant:output_type -> holdfast.v1.RevokeGrantResponse
+	3,  // 40: holdfast.v1.AdminService.RevokeSession:output_type -> holdfast.v1.RevokeSessionResponse
+	5,  // 41: holdfast.v1.AdminService.RequestRelease:output_type -> holdfast.v1.RequestReleaseResponse
+	7,  // 42: holdfast.v1.AdminService.ClearTombstone:output_type -> holdfast.v1.ClearTombstoneResponse
+	9,  // 43: holdfast.v1.AdminService.Freeze:output_type -> holdfast.v1.FreezeResponse
+	11, // 44: holdfast.v1.AdminService.Thaw:output_type -> holdfast.v1.ThawResponse
+	13, // 45: holdfast.v1.AdminService.ListFreezes:output_type -> holdfast.v1.ListFreezesResponse
+	15, // 46: holdfast.v1.AdminService.ListDeadlocks:output_type -> holdfast.v1.ListDeadlocksResponse
+	39, // [39:47] is the sub-list for method output_type
+	31, // [31:39] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_admin_proto_init() }
@@ -1270,7 +1492,7 @@ func file_holdfast_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_admin_proto_rawDesc), len(file_holdfast_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

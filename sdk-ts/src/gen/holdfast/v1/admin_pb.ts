@@ -6,7 +6,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration } from "@bufbuild/protobuf/wkt";
-import type { ClusterRef, Cycle, CycleStep, Freeze, Grant, Stamp } from "./types_pb.js";
+import type { Claim, ClusterRef, Cycle, CycleStep, Freeze, Grant, Stamp } from "./types_pb.js";
 import { file_holdfast_v1_types } from "./types_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/admin.proto.
  */
 export const file_holdfast_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("Chdob2xkZmFzdC92MS9hZG1pbi5wcm90bxILaG9sZGZhc3QudjEiXQoSUmV2b2tlR3JhbnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEg4KBnJlYXNvbhgCIAEoCRISCgpzZXNzaW9uX2lkGAMgASgEEhEKCW5hbWVzcGFjZRgEIAEoCSJiChNSZXZva2VHcmFudFJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiTQoUUmV2b2tlU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJImQKFVJldm9rZVNlc3Npb25SZXNwb25zZRIhCgVzdGFtcBgBIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIpEBChVSZXF1ZXN0UmVsZWFzZVJlcXVlc3QSEAoIZ3JhbnRfaWQYASABKAMSEgoKc2Vzc2lvbl9pZBgCIAEoBBIRCgluYW1lc3BhY2UYAyABKAkSDgoGcmVhc29uGAQgASgJEi8KDHJldm9rZV9hZnRlchgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiKIAQoWUmVxdWVzdFJlbGVhc2VSZXNwb25zZRIhCgVzdGFtcBgBIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmEiEKBWdyYW50GAMgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQiSgoVQ2xlYXJUb21ic3RvbmVSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJImUKFkNsZWFyVG9tYnN0b25lUmVzcG9uc2USIQoFc3RhbXAYASABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAIgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJCCg1GcmVlemVSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDgoGcmVhc29uGAMgASgJIl0KDkZyZWV6ZVJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiMAoLVGhhd1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCSJbCgxUaGF3UmVzcG9uc2USIQoFc3RhbXAYASABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAIgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiI2ChJMaXN0RnJlZXplc1JlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEg0KBXN0YWxlGAIgASgIIogBChNMaXN0RnJlZXplc1Jlc3BvbnNlEiQKB2ZyZWV6ZXMYASADKAsyEy5ob2xkZmFzdC52MS5GcmVlemUSIQoFc3RhbXAYAiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJLChRMaXN0RGVhZGxvY2tzUmVxdWVzdBIRCgluYW1lc3BhY2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgNEg0KBXN0YWxlGAMgASgIIo4BChVMaXN0RGVhZGxvY2tzUmVzcG9uc2USKAoJZGVhZGxvY2tzGAEgAygLMhUuaG9sZGZhc3QudjEuRGVhZGxvY2sSIQoFc3RhbXAYAiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiKgAQoIRGVhZGxvY2sSIQoFY3ljbGUYASABKAsyEi5ob2xkZmFzdC52MS5DeWNsZRImCgZ2aWN0aW0YAiABKAsyFi5ob2xkZmFzdC52MS5DeWNsZVN0ZXASIQoFc3RhbXAYAyABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBImCgNhZ2UYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24ymAUKDEFkbWluU2VydmljZRJQCgtSZXZva2VHcmFudBIfLmhvbGRmYXN0LnYxLlJldm9rZUdyYW50UmVxdWVzdBogLmhvbGRmYXN0LnYxLlJldm9rZUdyYW50UmVzcG9uc2USVgoNUmV2b2tlU2Vzc2lvbhIhLmhvbGRmYXN0LnYxLlJldm9rZVNlc3Npb25SZXF1ZXN0GiIuaG9sZGZhc3QudjEuUmV2b2tlU2Vzc2lvblJlc3BvbnNlElkKDlJlcXVlc3RSZWxlYXNlEiIuaG9sZGZhc3QudjEuUmVxdWVzdFJlbGVhc2VSZXF1ZXN0GiMuaG9sZGZhc3QudjEuUmVxdWVzdFJlbGVhc2VSZXNwb25zZRJZCg5DbGVhclRvbWJzdG9uZRIiLmhvbGRmYXN0LnYxLkNsZWFyVG9tYnN0b25lUmVxdWVzdBojLmhvbGRmYXN0LnYxLkNsZWFyVG9tYnN0b25lUmVzcG9uc2USQQoGRnJlZXplEhouaG9sZGZhc3QudjEuRnJlZXplUmVxdWVzdBobLmhvbGRmYXN0LnYxLkZyZWV6ZVJlc3BvbnNlEjsKBFRoYXcSGC5ob2xkZmFzdC52MS5UaGF3UmVxdWVzdBoZLmhvbGRmYXN0LnYxLlRoYXdSZXNwb25zZRJQCgtMaXN0RnJlZXplcxIfLmhvbGRmYXN0LnYxLkxpc3RGcmVlemVzUmVxdWVzdBogLmhvbGRmYXN0LnYxLkxpc3RGcmVlemVzUmVzcG9uc2USVgoNTGlzdERlYWRsb2NrcxIhLmhvbGRmYXN0LnYxLkxpc3REZWFkbG9ja3NSZXF1ZXN0GiIuaG9sZGZhc3QudjEuTGlzdERlYWRsb2Nrc1Jlc3BvbnNlQkZaRGdpdGh1Yi5jb20vaG9sZGZhc3QtZGV2L2hvbGRmYXN0L3Byb3RvL2dlbi9nby9ob2xkZmFzdC92MTtob2xkZmFzdHYxYgZwcm90bzM", [file_google_protobuf_duration, file_holdfast_v1_types]);
+  fileDesc("Chdob2xkZmFzdC92MS9hZG1pbi5wcm90bxILaG9sZGZhc3QudjEiXQoSUmV2b2tlR3JhbnRSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEg4KBnJlYXNvbhgCIAEoCRISCgpzZXNzaW9uX2lkGAMgASgEEhEKCW5hbWVzcGFjZRgEIAEoCSJiChNSZXZva2VHcmFudFJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiTQoUUmV2b2tlU2Vzc2lvblJlcXVlc3QSEgoKc2Vzc2lvbl9pZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJImQKFVJldm9rZVNlc3Npb25SZXNwb25zZRIhCgVzdGFtcBgBIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIpEBChVSZXF1ZXN0UmVsZWFzZVJlcXVlc3QSEAoIZ3JhbnRfaWQYASABKAMSEgoKc2Vzc2lvbl9pZBgCIAEoBBIRCgluYW1lc3BhY2UYAyABKAkSDgoGcmVhc29uGAQgASgJEi8KDHJldm9rZV9hZnRlchgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiKIAQoWUmVxdWVzdFJlbGVhc2VSZXNwb25zZRIhCgVzdGFtcBgBIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEigKB2NsdXN0ZXIYAiABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmEiEKBWdyYW50GAMgASgLMhIuaG9sZGZhc3QudjEuR3JhbnQiSgoVQ2xlYXJUb21ic3RvbmVSZXF1ZXN0EhAKCGdyYW50X2lkGAEgASgDEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJImUKFkNsZWFyVG9tYnN0b25lUmVzcG9uc2USIQoFc3RhbXAYASABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAIgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJCCg1GcmVlemVSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDgoGcmVhc29uGAMgASgJIl0KDkZyZWV6ZVJlc3BvbnNlEiEKBXN0YW1wGAEgASgLMhIuaG9sZGZhc3QudjEuU3RhbXASKAoHY2x1c3RlchgCIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiMAoLVGhhd1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCSJbCgxUaGF3UmVzcG9uc2USIQoFc3RhbXAYASABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAIgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiI2ChJMaXN0RnJlZXplc1JlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEg0KBXN0YWxlGAIgASgIIogBChNMaXN0RnJlZXplc1Jlc3BvbnNlEiQKB2ZyZWV6ZXMYASADKAsyEy5ob2xkZmFzdC52MS5GcmVlemUSIQoFc3RhbXAYAiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiJLChRMaXN0RGVhZGxvY2tzUmVxdWVzdBIRCgluYW1lc3BhY2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgNEg0KBXN0YWxlGAMgASgIIt8BChVMaXN0RGVhZGxvY2tzUmVzcG9uc2USKAoJZGVhZGxvY2tzGAEgAygLMhUuaG9sZGZhc3QudjEuRGVhZGxvY2sSIQoFc3RhbXAYAiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBIoCgdjbHVzdGVyGAMgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIxCglzdXNwZWN0ZWQYBCADKAsyHi5ob2xkZmFzdC52MS5TdXNwZWN0ZWREZWFkbG9jaxIcChRzdXNwZWN0ZWRfaW5jb21wbGV0ZRgFIAEoCCJsChFTdXNwZWN0ZWREZWFkbG9jaxIvCghzZXNzaW9ucxgBIAMoCzIdLmhvbGRmYXN0LnYxLlN1c3BlY3RlZFNlc3Npb24SJgoDYWdlGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIpoCChBTdXNwZWN0ZWRTZXNzaW9uEhIKCnNlc3Npb25faWQYASABKAQSEQoJcHJpbmNpcGFsGAIgASgJEhgKEHNlc3Npb25fbWV0YWRhdGEYAyABKAkSIAoEaGVsZBgEIAEoCzISLmhvbGRmYXN0LnYxLkNsYWltEhAKCGdyYW50X2lkGAUgASgDEisKCGhlbGRfZm9yGAYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiIKBndhbnRlZBgHIAEoCzISLmhvbGRmYXN0LnYxLkNsYWltEikKBndhaXRlZBgIIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIVCg1iZWhpbmRfd2FpdGVyGAkgASgIIqABCghEZWFkbG9jaxIhCgVjeWNsZRgBIAEoCzISLmhvbGRmYXN0LnYxLkN5Y2xlEiYKBnZpY3RpbRgCIAEoCzIWLmhvbGRmYXN0LnYxLkN5Y2xlU3RlcBIhCgVzdGFtcBgDIAEoCzISLmhvbGRmYXN0LnYxLlN0YW1wEiYKA2FnZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbjKYBQoMQWRtaW5TZXJ2aWNlElAKC1Jldm9rZUdyYW50Eh8uaG9sZGZhc3QudjEuUmV2b2tlR3JhbnRSZXF1ZXN0GiAuaG9sZGZhc3QudjEuUmV2b2tlR3JhbnRSZXNwb25zZRJWCg1SZXZva2VTZXNzaW9uEiEuaG9sZGZhc3QudjEuUmV2b2tlU2Vzc2lvblJlcXVlc3QaIi5ob2xkZmFzdC52MS5SZXZva2VTZXNzaW9uUmVzcG9uc2USWQoOUmVxdWVzdFJlbGVhc2USIi5ob2xkZmFzdC52MS5SZXF1ZXN0UmVsZWFzZVJlcXVlc3QaIy5ob2xkZmFzdC52MS5SZXF1ZXN0UmVsZWFzZVJlc3BvbnNlElkKDkNsZWFyVG9tYnN0b25lEiIuaG9sZGZhc3QudjEuQ2xlYXJUb21ic3RvbmVSZXF1ZXN0GiMuaG9sZGZhc3QudjEuQ2xlYXJUb21ic3RvbmVSZXNwb25zZRJBCgZGcmVlemUSGi5ob2xkZmFzdC52MS5GcmVlemVSZXF1ZXN0GhsuaG9sZGZhc3QudjEuRnJlZXplUmVzcG9uc2USOwoEVGhhdxIYLmhvbGRmYXN0LnYxLlRoYXdSZXF1ZXN0GhkuaG9sZGZhc3QudjEuVGhhd1Jlc3BvbnNlElAKC0xpc3RGcmVlemVzEh8uaG9sZGZhc3QudjEuTGlzdEZyZWV6ZXNSZXF1ZXN0GiAuaG9sZGZhc3QudjEuTGlzdEZyZWV6ZXNSZXNwb25zZRJWCg1MaXN0RGVhZGxvY2tzEiEuaG9sZGZhc3QudjEuTGlzdERlYWRsb2Nrc1JlcXVlc3QaIi5ob2xkZmFzdC52MS5MaXN0RGVhZGxvY2tzUmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_holdfast_v1_types]);
 
 /**
  * RevokeGrantRequest identifies the grant to revoke.
@@ -483,7 +483,7 @@ export const ListFreezesResponseSchema: GenMessage<ListFreezesResponse> = /*@__P
   messageDesc(file_holdfast_v1_admin, 13);
 
 /**
- * ListDeadlocksRequest selects the resolved deadlocks to return.
+ * ListDeadlocksRequest selects the deadlocks to return.
  *
  * @generated from message holdfast.v1.ListDeadlocksRequest
  */
@@ -496,7 +496,7 @@ export type ListDeadlocksRequest = Message<"holdfast.v1.ListDeadlocksRequest"> &
   namespace: string;
 
   /**
-   * Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.
+   * Maximum number of resolved deadlocks, and of suspected ones, to return, from 1 to 1,000. Default: 100.
    *
    * @generated from field: uint32 page_size = 2;
    */
@@ -519,13 +519,13 @@ export const ListDeadlocksRequestSchema: GenMessage<ListDeadlocksRequest> = /*@_
   messageDesc(file_holdfast_v1_admin, 14);
 
 /**
- * ListDeadlocksResponse lists resolved deadlocks.
+ * ListDeadlocksResponse lists resolved and suspected deadlocks.
  *
  * @generated from message holdfast.v1.ListDeadlocksResponse
  */
 export type ListDeadlocksResponse = Message<"holdfast.v1.ListDeadlocksResponse"> & {
   /**
-   * Deadlocks, newest first. Truncated to 1 MiB.
+   * Resolved deadlocks, newest first. Truncated to 1 MiB.
    *
    * @generated from field: repeated holdfast.v1.Deadlock deadlocks = 1;
    */
@@ -544,6 +544,20 @@ export type ListDeadlocksResponse = Message<"holdfast.v1.ListDeadlocksResponse">
    * @generated from field: holdfast.v1.ClusterRef cluster = 3;
    */
   cluster?: ClusterRef | undefined;
+
+  /**
+   * Current suspected deadlocks: those of several sessions first, then oldest first. Truncated to 1 MiB.
+   *
+   * @generated from field: repeated holdfast.v1.SuspectedDeadlock suspected = 4;
+   */
+  suspected: SuspectedDeadlock[];
+
+  /**
+   * True if `suspected` may omit some, because it was truncated or the search reached its limit.
+   *
+   * @generated from field: bool suspected_incomplete = 5;
+   */
+  suspectedIncomplete: boolean;
 };
 
 /**
@@ -552,6 +566,116 @@ export type ListDeadlocksResponse = Message<"holdfast.v1.ListDeadlocksResponse">
  */
 export const ListDeadlocksResponseSchema: GenMessage<ListDeadlocksResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_admin, 15);
+
+/**
+ * SuspectedDeadlock is a cycle of sessions that have waited for each other's grants for at least 10
+ * seconds (HF-8.8). The server aborts nothing, because it cannot tell whether the task that holds a grant
+ * is the one that waits.
+ *
+ * @generated from message holdfast.v1.SuspectedDeadlock
+ */
+export type SuspectedDeadlock = Message<"holdfast.v1.SuspectedDeadlock"> & {
+  /**
+   * The first 100 sessions of the cycle. Each waits for the grant of the next, and the last for that of
+   * the first. A single session waits for its own grant, which also happens when one of its tasks is slow.
+   *
+   * @generated from field: repeated holdfast.v1.SuspectedSession sessions = 1;
+   */
+  sessions: SuspectedSession[];
+
+  /**
+   * Cluster time for which the whole cycle has existed.
+   *
+   * @generated from field: google.protobuf.Duration age = 2;
+   */
+  age?: Duration | undefined;
+};
+
+/**
+ * Describes the message holdfast.v1.SuspectedDeadlock.
+ * Use `create(SuspectedDeadlockSchema)` to create a new message.
+ */
+export const SuspectedDeadlockSchema: GenMessage<SuspectedDeadlock> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_admin, 16);
+
+/**
+ * SuspectedSession is one session of a suspected deadlock. A name that the caller may not read is
+ * `$redacted`, and the fields that describe its grant or request are unset. If both names are, so are the
+ * fields that describe the session (HF-15.8).
+ *
+ * @generated from message holdfast.v1.SuspectedSession
+ */
+export type SuspectedSession = Message<"holdfast.v1.SuspectedSession"> & {
+  /**
+   * ID of the session.
+   *
+   * @generated from field: uint64 session_id = 1;
+   */
+  sessionId: bigint;
+
+  /**
+   * Principal that owns the session. Empty if authentication is disabled.
+   *
+   * @generated from field: string principal = 2;
+   */
+  principal: string;
+
+  /**
+   * Metadata of the session.
+   *
+   * @generated from field: string session_metadata = 3;
+   */
+  sessionMetadata: string;
+
+  /**
+   * The claim of its grant that blocks the previous session. It may be implied by a claim on a descendant.
+   *
+   * @generated from field: holdfast.v1.Claim held = 4;
+   */
+  held?: Claim | undefined;
+
+  /**
+   * ID of that grant.
+   *
+   * @generated from field: int64 grant_id = 5;
+   */
+  grantId: bigint;
+
+  /**
+   * Cluster time for which that grant has been held.
+   *
+   * @generated from field: google.protobuf.Duration held_for = 6;
+   */
+  heldFor?: Duration | undefined;
+
+  /**
+   * The claim of its request that is blocked. It may be implied by a claim on a descendant.
+   *
+   * @generated from field: holdfast.v1.Claim wanted = 7;
+   */
+  wanted?: Claim | undefined;
+
+  /**
+   * Cluster time for which that request has waited.
+   *
+   * @generated from field: google.protobuf.Duration waited = 8;
+   */
+  waited?: Duration | undefined;
+
+  /**
+   * True if the next session's grant blocks a request ahead in the queue, and not this request itself.
+   *
+   * @generated from field: bool behind_waiter = 9;
+   */
+  behindWaiter: boolean;
+};
+
+/**
+ * Describes the message holdfast.v1.SuspectedSession.
+ * Use `create(SuspectedSessionSchema)` to create a new message.
+ */
+export const SuspectedSessionSchema: GenMessage<SuspectedSession> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_admin, 17);
 
 /**
  * Deadlock describes a resolved deadlock.
@@ -593,10 +717,10 @@ export type Deadlock = Message<"holdfast.v1.Deadlock"> & {
  * Use `create(DeadlockSchema)` to create a new message.
  */
 export const DeadlockSchema: GenMessage<Deadlock> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_admin, 16);
+  messageDesc(file_holdfast_v1_admin, 18);
 
 /**
- * AdminService lets operators revoke grants and sessions, freeze locks and inspect resolved deadlocks.
+ * AdminService lets operators revoke grants and sessions, freeze locks and inspect deadlocks.
  *
  * @generated from service holdfast.v1.AdminService
  */
@@ -680,8 +804,8 @@ export const AdminService: GenService<{
     output: typeof ListFreezesResponseSchema;
   },
   /**
-   * ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
-   * 1,000 (HF-8.5).
+   * ListDeadlocks returns recently resolved deadlocks, of which the server retains the last 1,000
+   * (HF-8.5), and the deadlocks that it currently suspects (HF-8.8).
    *
    * @generated from rpc holdfast.v1.AdminService.ListDeadlocks
    */

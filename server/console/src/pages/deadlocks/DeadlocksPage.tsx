@@ -12,6 +12,7 @@ import { formatDuration, printable } from "@/lib/format";
 import { useLinks, useNamespace, useParam } from "@/lib/location";
 import { ownerKey } from "@/lib/waits";
 import { Inversions } from "./Inversions";
+import { Suspected } from "./Suspected";
 
 // One command can resolve several deadlocks, so its stamp alone is not unique.
 const deadlockId = ({ stamp, victim }: Deadlock) =>
@@ -22,19 +23,23 @@ export function DeadlocksPage() {
   const [id] = useParam("id");
   const read = useRead(AdminService.method.listDeadlocks, { namespace: useNamespace(), pageSize: 200 }, Refresh.medium);
   return (
-    <Page title="Deadlocks" description="The cluster breaks each cycle of waits itself. These are already resolved.">
+    <Page
+      title="Deadlocks"
+      description="The cluster breaks each deadlock that it can prove, and reports those it suspects."
+    >
       <Loaded read={read}>
-        {({ deadlocks }) => {
+        {({ deadlocks, suspected, suspectedIncomplete }) => {
           const selected = id ? deadlocks.find((deadlock) => deadlockId(deadlock) === id) : deadlocks[0];
           return (
             <>
+              <Suspected suspected={suspected} incomplete={suspectedIncomplete} />
               {selected && <Cycle deadlock={selected} />}
               {id && !selected && <Notice tone="warning" title="That deadlock is no longer among the most recent" />}
-              <Panel title="Recent deadlocks" description="Up to 200, newest first">
+              <Panel title="Recent deadlocks" description="Already resolved. Up to 200, newest first">
                 <DataTable
                   rows={deadlocks}
                   maxHeight="30rem"
-                  empty={<Empty title="No deadlocks">None was recorded in this namespace.</Empty>}
+                  empty={<Empty title="No resolved deadlocks">None was recorded in this namespace.</Empty>}
                   columns={[
                     {
                       title: "Resolved",

@@ -81,8 +81,8 @@ type AdminServiceClient interface {
 	Thaw(context.Context, *v1.ThawRequest) (*v1.ThawResponse, error)
 	// ListFreezes returns the frozen prefixes of a namespace.
 	ListFreezes(context.Context, *v1.ListFreezesRequest) (*v1.ListFreezesResponse, error)
-	// ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
-	// 1,000 (HF-8.5).
+	// ListDeadlocks returns recently resolved deadlocks, of which the server retains the last 1,000
+	// (HF-8.5), and the deadlocks that it currently suspects (HF-8.8).
 	ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error)
 }
 
@@ -256,8 +256,8 @@ type AdminServiceHandler interface {
 	Thaw(context.Context, *v1.ThawRequest) (*v1.ThawResponse, error)
 	// ListFreezes returns the frozen prefixes of a namespace.
 	ListFreezes(context.Context, *v1.ListFreezesRequest) (*v1.ListFreezesResponse, error)
-	// ListDeadlocks returns recently resolved deadlocks, newest first. The server retains the last
-	// 1,000 (HF-8.5).
+	// ListDeadlocks returns recently resolved deadlocks, of which the server retains the last 1,000
+	// (HF-8.5), and the deadlocks that it currently suspects (HF-8.8).
 	ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error)
 }
 

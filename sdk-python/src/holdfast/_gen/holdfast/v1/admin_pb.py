@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from protobuf import DescFile
     from protobuf.wkt.google.protobuf.duration_pb import Duration
 
-    from .types_pb import ClusterRef, Cycle, CycleStep, Freeze, Grant, Stamp
+    from .types_pb import Claim, ClusterRef, Cycle, CycleStep, Freeze, Grant, Stamp
 
 
 _RevokeGrantRequestFields: TypeAlias = Literal["grant_id", "reason", "session_id", "namespace"]
@@ -672,7 +672,7 @@ _ListDeadlocksRequestFields: TypeAlias = Literal["namespace", "page_size", "stal
 
 class ListDeadlocksRequest(Message[_ListDeadlocksRequestFields]):
     """
-    ListDeadlocksRequest selects the resolved deadlocks to return.
+    ListDeadlocksRequest selects the deadlocks to return.
 
     ```proto
     message holdfast.v1.ListDeadlocksRequest
@@ -686,7 +686,7 @@ class ListDeadlocksRequest(Message[_ListDeadlocksRequestFields]):
             string namespace = 1;
             ```
         page_size:
-            Maximum number of deadlocks to return, from 1 to 1,000. Default: 100.
+            Maximum number of resolved deadlocks, and of suspected ones, to return, from 1 to 1,000. Default: 100.
 
             ```proto
             uint32 page_size = 2;
@@ -717,11 +717,11 @@ class ListDeadlocksRequest(Message[_ListDeadlocksRequestFields]):
         page_size: int
         stale: bool
 
-_ListDeadlocksResponseFields: TypeAlias = Literal["deadlocks", "stamp", "cluster"]
+_ListDeadlocksResponseFields: TypeAlias = Literal["deadlocks", "stamp", "cluster", "suspected", "suspected_incomplete"]
 
 class ListDeadlocksResponse(Message[_ListDeadlocksResponseFields]):
     """
-    ListDeadlocksResponse lists resolved deadlocks.
+    ListDeadlocksResponse lists resolved and suspected deadlocks.
 
     ```proto
     message holdfast.v1.ListDeadlocksResponse
@@ -729,7 +729,7 @@ class ListDeadlocksResponse(Message[_ListDeadlocksResponseFields]):
 
     Attributes:
         deadlocks:
-            Deadlocks, newest first. Truncated to 1 MiB.
+            Resolved deadlocks, newest first. Truncated to 1 MiB.
 
             ```proto
             repeated holdfast.v1.Deadlock deadlocks = 1;
@@ -746,9 +746,21 @@ class ListDeadlocksResponse(Message[_ListDeadlocksResponseFields]):
             ```proto
             optional holdfast.v1.ClusterRef cluster = 3;
             ```
+        suspected:
+            Current suspected deadlocks: those of several sessions first, then oldest first. Truncated to 1 MiB.
+
+            ```proto
+            repeated holdfast.v1.SuspectedDeadlock suspected = 4;
+            ```
+        suspected_incomplete:
+            True if `suspected` may omit some, because it was truncated or the search reached its limit.
+
+            ```proto
+            bool suspected_incomplete = 5;
+            ```
     """
 
-    __slots__ = ("deadlocks", "stamp", "cluster")
+    __slots__ = ("deadlocks", "stamp", "cluster", "suspected", "suspected_incomplete")
 
     if TYPE_CHECKING:
 
@@ -758,12 +770,157 @@ class ListDeadlocksResponse(Message[_ListDeadlocksResponseFields]):
             deadlocks: list[Deadlock] | None = None,
             stamp: Stamp | None = None,
             cluster: ClusterRef | None = None,
+            suspected: list[SuspectedDeadlock] | None = None,
+            suspected_incomplete: bool = False,
         ) -> None:
             pass
 
         deadlocks: list[Deadlock]
         stamp: Stamp | None
         cluster: ClusterRef | None
+        suspected: list[SuspectedDeadlock]
+        suspected_incomplete: bool
+
+_SuspectedDeadlockFields: TypeAlias = Literal["sessions", "age"]
+
+class SuspectedDeadlock(Message[_SuspectedDeadlockFields]):
+    """
+    SuspectedDeadlock is a cycle of sessions that have waited for each other's grants for at least 10
+    seconds (HF-8.8). The server aborts nothing, because it cannot tell whether the task that holds a grant
+    is the one that waits.
+
+    ```proto
+    message holdfast.v1.SuspectedDeadlock
+    ```
+
+    Attributes:
+        sessions:
+            The first 100 sessions of the cycle. Each waits for the grant of the next, and the last for that of
+            the first. A single session waits for its own grant, which also happens when one of its tasks is slow.
+
+            ```proto
+            repeated holdfast.v1.SuspectedSession sessions = 1;
+            ```
+        age:
+            Cluster time for which the whole cycle has existed.
+
+            ```proto
+            optional google.protobuf.Duration age = 2;
+            ```
+    """
+
+    __slots__ = ("sessions", "age")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            sessions: list[SuspectedSession] | None = None,
+            age: Duration | None = None,
+        ) -> None:
+            pass
+
+        sessions: list[SuspectedSession]
+        age: Duration | None
+
+_SuspectedSessionFields: TypeAlias = Literal["session_id", "principal", "session_metadata", "held", "grant_id", "held_for", "wanted", "waited", "behind_waiter"]
+
+class SuspectedSession(Message[_SuspectedSessionFields]):
+    """
+    SuspectedSession is one session of a suspected deadlock. A name that the caller may not read is
+    `$redacted`, and the fields that describe its grant or request are unset. If both names are, so are the
+    fields that describe the session (HF-15.8).
+
+    ```proto
+    message holdfast.v1.SuspectedSession
+    ```
+
+    Attributes:
+        session_id:
+            ID of the session.
+
+            ```proto
+            uint64 session_id = 1;
+            ```
+        principal:
+            Principal that owns the session. Empty if authentication is disabled.
+
+            ```proto
+            string principal = 2;
+            ```
+        session_metadata:
+            Metadata of the session.
+
+            ```proto
+            string session_metadata = 3;
+            ```
+        held:
+            The claim of its grant that blocks the previous session. It may be implied by a claim on a descendant.
+
+            ```proto
+            optional holdfast.v1.Claim held = 4;
+            ```
+        grant_id:
+            ID of that grant.
+
+            ```proto
+            int64 grant_id = 5;
+            ```
+        held_for:
+            Cluster time for which that grant has been held.
+
+            ```proto
+            optional google.protobuf.Duration held_for = 6;
+            ```
+        wanted:
+            The claim of its request that is blocked. It may be implied by a claim on a descendant.
+
+            ```proto
+            optional holdfast.v1.Claim wanted = 7;
+            ```
+        waited:
+            Cluster time for which that request has waited.
+
+            ```proto
+            optional google.protobuf.Duration waited = 8;
+            ```
+        behind_waiter:
+            True if the next session's grant blocks a request ahead in the queue, and not this request itself.
+
+            ```proto
+            bool behind_waiter = 9;
+            ```
+    """
+
+    __slots__ = ("session_id", "principal", "session_metadata", "held", "grant_id", "held_for", "wanted", "waited", "behind_waiter")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            session_id: int = 0,
+            principal: str = "",
+            session_metadata: str = "",
+            held: Claim | None = None,
+            grant_id: int = 0,
+            held_for: Duration | None = None,
+            wanted: Claim | None = None,
+            waited: Duration | None = None,
+            behind_waiter: bool = False,
+        ) -> None:
+            pass
+
+        session_id: int
+        principal: str
+        session_metadata: str
+        held: Claim | None
+        grant_id: int
+        held_for: Duration | None
+        wanted: Claim | None
+        waited: Duration | None
+        behind_waiter: bool
 
 _DeadlockFields: TypeAlias = Literal["cycle", "victim", "stamp", "age"]
 
@@ -823,7 +980,7 @@ class Deadlock(Message[_DeadlockFields]):
 
 
 _DESC = file_desc(
-    b'\n\x17holdfast/v1/admin.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x84\x01\n\x12RevokeGrantRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace"r\n\x13RevokeGrantResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"k\n\x14RevokeSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace"t\n\x15RevokeSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xc5\x01\n\x15RequestReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x16\n\x06reason\x18\x04 \x01(\tR\x06reason\x12<\n\x0crevoke_after\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x0brevokeAfter"\x9f\x01\n\x16RequestReleaseResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant"d\n\x15ClearTombstoneRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace"u\n\x16ClearTombstoneResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"]\n\rFreezeRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06reason\x18\x03 \x01(\tR\x06reason"m\n\x0eFreezeResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"C\n\x0bThawRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace"k\n\x0cThawResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"H\n\x12ListFreezesRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x02 \x01(\x08R\x05stale"\xa1\x01\n\x13ListFreezesResponse\x12-\n\x07freezes\x18\x01 \x03(\x0b2\x13.holdfast.v1.FreezeR\x07freezes\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"g\n\x14ListDeadlocksRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\xa9\x01\n\x15ListDeadlocksResponse\x123\n\tdeadlocks\x18\x01 \x03(\x0b2\x15.holdfast.v1.DeadlockR\tdeadlocks\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xbb\x01\n\x08Deadlock\x12(\n\x05cycle\x18\x01 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12.\n\x06victim\x18\x02 \x01(\x0b2\x16.holdfast.v1.CycleStepR\x06victim\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age2\x98\x05\n\x0cAdminService\x12P\n\x0bRevokeGrant\x12\x1f.holdfast.v1.RevokeGrantRequest\x1a .holdfast.v1.RevokeGrantResponse\x12V\n\rRevokeSession\x12!.holdfast.v1.RevokeSessionRequest\x1a".holdfast.v1.RevokeSessionResponse\x12Y\n\x0eRequestRelease\x12".holdfast.v1.RequestReleaseRequest\x1a#.holdfast.v1.RequestReleaseResponse\x12Y\n\x0eClearTombstone\x12".holdfast.v1.ClearTombstoneRequest\x1a#.holdfast.v1.ClearTombstoneResponse\x12A\n\x06Freeze\x12\x1a.holdfast.v1.FreezeRequest\x1a\x1b.holdfast.v1.FreezeResponse\x12;\n\x04Thaw\x12\x18.holdfast.v1.ThawRequest\x1a\x19.holdfast.v1.ThawResponse\x12P\n\x0bListFreezes\x12\x1f.holdfast.v1.ListFreezesRequest\x1a .holdfast.v1.ListFreezesResponse\x12V\n\rListDeadlocks\x12!.holdfast.v1.ListDeadlocksRequest\x1a".holdfast.v1.ListDeadlocksResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x17holdfast/v1/admin.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x84\x01\n\x12RevokeGrantRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace"r\n\x13RevokeGrantResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"k\n\x14RevokeSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace"t\n\x15RevokeSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xc5\x01\n\x15RequestReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x16\n\x06reason\x18\x04 \x01(\tR\x06reason\x12<\n\x0crevoke_after\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x0brevokeAfter"\x9f\x01\n\x16RequestReleaseResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant"d\n\x15ClearTombstoneRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x03 \x01(\tR\tnamespace"u\n\x16ClearTombstoneResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"]\n\rFreezeRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06reason\x18\x03 \x01(\tR\x06reason"m\n\x0eFreezeResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"C\n\x0bThawRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace"k\n\x0cThawResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"H\n\x12ListFreezesRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x02 \x01(\x08R\x05stale"\xa1\x01\n\x13ListFreezesResponse\x12-\n\x07freezes\x18\x01 \x03(\x0b2\x13.holdfast.v1.FreezeR\x07freezes\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"g\n\x14ListDeadlocksRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x9a\x02\n\x15ListDeadlocksResponse\x123\n\tdeadlocks\x18\x01 \x03(\x0b2\x15.holdfast.v1.DeadlockR\tdeadlocks\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12<\n\tsuspected\x18\x04 \x03(\x0b2\x1e.holdfast.v1.SuspectedDeadlockR\tsuspected\x121\n\x14suspected_incomplete\x18\x05 \x01(\x08R\x13suspectedIncomplete"{\n\x11SuspectedDeadlock\x129\n\x08sessions\x18\x01 \x03(\x0b2\x1d.holdfast.v1.SuspectedSessionR\x08sessions\x12+\n\x03age\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03age"\xf7\x02\n\x10SuspectedSession\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n\tprincipal\x18\x02 \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\x03 \x01(\tR\x0fsessionMetadata\x12&\n\x04held\x18\x04 \x01(\x0b2\x12.holdfast.v1.ClaimR\x04held\x12\x19\n\x08grant_id\x18\x05 \x01(\x03R\x07grantId\x124\n\x08held_for\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x07heldFor\x12*\n\x06wanted\x18\x07 \x01(\x0b2\x12.holdfast.v1.ClaimR\x06wanted\x121\n\x06waited\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x06waited\x12#\n\rbehind_waiter\x18\t \x01(\x08R\x0cbehindWaiter"\xbb\x01\n\x08Deadlock\x12(\n\x05cycle\x18\x01 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12.\n\x06victim\x18\x02 \x01(\x0b2\x16.holdfast.v1.CycleStepR\x06victim\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age2\x98\x05\n\x0cAdminService\x12P\n\x0bRevokeGrant\x12\x1f.holdfast.v1.RevokeGrantRequest\x1a .holdfast.v1.RevokeGrantResponse\x12V\n\rRevokeSession\x12!.holdfast.v1.RevokeSessionRequest\x1a".holdfast.v1.RevokeSessionResponse\x12Y\n\x0eRequestRelease\x12".holdfast.v1.RequestReleaseRequest\x1a#.holdfast.v1.RequestReleaseResponse\x12Y\n\x0eClearTombstone\x12".holdfast.v1.ClearTombstoneRequest\x1a#.holdfast.v1.ClearTombstoneResponse\x12A\n\x06Freeze\x12\x1a.holdfast.v1.FreezeRequest\x1a\x1b.holdfast.v1.FreezeResponse\x12;\n\x04Thaw\x12\x18.holdfast.v1.ThawRequest\x1a\x19.holdfast.v1.ThawResponse\x12P\n\x0bListFreezes\x12\x1f.holdfast.v1.ListFreezesRequest\x1a .holdfast.v1.ListFreezesResponse\x12V\n\rListDeadlocks\x12!.holdfast.v1.ListDeadlocksRequest\x1a".holdfast.v1.ListDeadlocksResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         types_pb.desc(),
@@ -845,6 +1002,8 @@ _DESC = file_desc(
         "ListFreezesResponse": ListFreezesResponse,
         "ListDeadlocksRequest": ListDeadlocksRequest,
         "ListDeadlocksResponse": ListDeadlocksResponse,
+        "SuspectedDeadlock": SuspectedDeadlock,
+        "SuspectedSession": SuspectedSession,
         "Deadlock": Deadlock,
     },
 )
