@@ -10,30 +10,23 @@ import io.grpc.LoadBalancerProvider;
 import io.grpc.LoadBalancerRegistry;
 import io.grpc.ManagedChannelBuilder;
 import io.grpc.MethodDescriptor;
-import io.grpc.NameResolver;
-import java.net.URI;
+import io.grpc.NameResolverRegistry;
+import java.net.InetAddress;
 
 /** Creates gRPC channels for endpoints (HF-11.34). */
 final class Channels {
-  private static final String SCHEME = "holdfast";
+  private static final HostResolver.Provider RESOLVER =
+      new HostResolver.Provider("holdfast", InetAddress::getAllByName);
+
+  static {
+    NameResolverRegistry.getDefaultRegistry().register(RESOLVER);
+  }
 
   private Channels() {}
 
   /** Returns a builder for a channel that connects to the endpoint, and puts its prefix before the path of calls. */
-  @SuppressWarnings("deprecation") // the alternative is to register the resolver for the whole JVM
-  static ManagedChannelBuilder<?> builder(Endpoint endpoint, ChannelCredentials tls, HostResolver.Lookup lookup) {
-    ManagedChannelBuilder<?> builder = Grpc.newChannelBuilder(SCHEME + ":///node", tls)
-        .nameResolverFactory(new NameResolver.Factory() {
-          @Override
-          public NameResolver newNameResolver(URI target, NameResolver.Args args) {
-            return new HostResolver(endpoint, lookup, args);
-          }
-
-          @Override
-          public String getDefaultScheme() {
-            return SCHEME;
-          }
-        });
+  static ManagedChannelBuilder<?> builder(Endpoint endpoint, ChannelCredentials tls) {
+    ManagedChannelBuilder<?> builder = Grpc.newChannelBuilder(RESOLVER.target(endpoint), tls);
     return endpoint.prefix().isEmpty() ? builder : builder.intercept(new PathPrefix(endpoint.prefix()));
   }
 

@@ -2,7 +2,6 @@ package dev.holdfast.internal.transport;
 
 import io.grpc.InsecureChannelCredentials;
 import java.lang.module.ModuleDescriptor;
-import java.net.InetAddress;
 import java.util.Map;
 import java.util.Optional;
 import java.util.ServiceConfigurationError;
@@ -35,8 +34,7 @@ public final class GrpcVersions {
     }
     try { // a merged jar has lost the versions, so also check that the classes link
       Channels.registerLoadBalancer();
-      Channels.builder(Endpoint.parse("localhost"), InsecureChannelCredentials.create(), InetAddress::getAllByName)
-          .build().shutdownNow();
+      Channels.builder(Endpoint.parse("localhost"), InsecureChannelCredentials.create()).build().shutdownNow();
     } catch (ReflectiveOperationException | RuntimeException e) {
       throw new IllegalStateException("cannot load gRPC (" + e + "); a single-jar build must keep gRPC's classes and"
           + " merge the files in META-INF/services, for example with the shade plugin's ServicesResourceTransformer", e);

@@ -2,12 +2,16 @@ package dev.holdfast.internal.transport;
 
 import io.grpc.EquivalentAddressGroup;
 import io.grpc.NameResolver;
+import io.grpc.NameResolverProvider;
 import io.grpc.Status;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
+import java.net.URI;
+import java.net.URLEncoder;
 import java.net.UnknownHostException;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -24,13 +28,50 @@ final class HostResolver extends NameResolver {
     InetAddress[] addresses(String host) throws UnknownHostException;
   }
 
+  /** Creates the resolvers for the targets of one URI scheme. */
+  static final class Provider extends NameResolverProvider {
+    private final String scheme;
+    private final Lookup lookup;
+
+    Provider(String scheme, Lookup lookup) {
+      this.scheme = scheme;
+      this.lookup = lookup;
+    }
+
+    String target(Endpoint endpoint) {
+      return scheme + ":///" + URLEncoder.encode(endpoint.toString(), StandardCharsets.UTF_8);
+    }
+
+    @Override
+    public NameResolver newNameResolver(URI target, Args args) {
+      return scheme.equals(target.getScheme())
+          ? new HostResolver(Endpoint.parse(target.getPath().substring(1)), lookup, args) : null;
+    }
+
+    @Override
+    public String getDefaultScheme() {
+      return scheme;
+    }
+
+    @Override
+    protected boolean isAvailable() {
+      return true;
+    }
+
+    /** The lowest priority, so that the application's other channels keep their default resolver. */
+    @Override
+    protected int priority() {
+      return 0;
+    }
+  }
+
   private final Endpoint endpoint;
   private final Lookup lookup;
   private final Args args;
   private Listener2 listener; // null before the start and after the shutdown
   private boolean resolving;
 
-  HostResolver(Endpoint endpoint, Lookup lookup, Args args) {
+  private HostResolver(Endpoint endpoint, Lookup lookup, Args args) {
     this.endpoint = endpoint;
     this.lookup = lookup;
     this.args = args;

@@ -4,7 +4,6 @@ import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
-import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -111,9 +110,8 @@ public final class Node {
    */
   private ManagedChannel dial(ChannelCredentials tls, boolean shuffle) {
     Map<String, ?> order = Map.of("pick_first", Map.of("shuffleAddressList", shuffle));
-    ChannelCredentials security = endpoint.secure() ? tls : InsecureChannelCredentials.create();
     // Call callbacks never block, so they can run on gRPC's event loop.
-    return Channels.builder(endpoint, security, InetAddress::getAllByName)
+    return Channels.builder(endpoint, endpoint.secure() ? tls : InsecureChannelCredentials.create())
         .directExecutor()
         .disableRetry()
         .defaultServiceConfig(Map.of("loadBalancingConfig", List.of(order)))

@@ -22,14 +22,17 @@ import dev.holdfast.internal.gen.LockProto.LockEventKind;
 import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
+import io.grpc.NameResolverRegistry;
 import io.grpc.Status;
 import io.grpc.TlsChannelCredentials;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -86,7 +89,7 @@ class EndpointTest {
   @Test
   void certificateIsVerifiedAgainstHostWithoutPort() {
     ManagedChannel channel = Channels.builder(Endpoint.parse("https://holdfast.1.9xk2m4q7:7480"),
-        TlsChannelCredentials.create(), InetAddress::getAllByName).build();
+        TlsChannelCredentials.create()).build();
     assertEquals("holdfast.1.9xk2m4q7", channel.authority());
     channel.shutdownNow();
   }
@@ -117,7 +120,10 @@ class EndpointTest {
   }
 
   private static Status call(String endpoint, HostResolver.Lookup lookup) throws Exception {
-    ManagedChannel channel = Channels.builder(Endpoint.parse(endpoint), InsecureChannelCredentials.create(), lookup)
+    var resolver = new HostResolver.Provider("test-" + UUID.randomUUID(), lookup);
+    NameResolverRegistry.getDefaultRegistry().register(resolver);
+    String target = resolver.target(Endpoint.parse(endpoint));
+    ManagedChannel channel = Grpc.newChannelBuilder(target, InsecureChannelCredentials.create())
         .proxyDetector(address -> null).build();
     try {
       CompletableFuture<Status> closed = new CompletableFuture<>();
@@ -134,6 +140,7 @@ class EndpointTest {
       return closed.get(20, TimeUnit.SECONDS);
     } finally {
       channel.shutdownNow();
+      NameResolverRegistry.getDefaultRegistry().deregister(resolver);
     }
   }
 }

@@ -27,7 +27,7 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
   @AutoClose private static final Server SERVER = Server.start();
   private static int tests;
 
-  @AutoClose private final HoldfastClient client = Holdfast.connect(SERVER.url());
+  @AutoClose("closeNow") private final HoldfastClient client = Holdfast.connect(SERVER.url());
   /** The suites use the same names in every test, and leave some of them locked. */
   private final String prefix = "test-" + ++tests;
   private final HoldfastLockProvider provider = new HoldfastLockProvider(client, prefix);
@@ -57,10 +57,9 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
 
   @Test
   void lockOutlivesItsSession() {
-    SimpleLock lock;
-    try (HoldfastClient other = Holdfast.connect(SERVER.url())) {
-      lock = new HoldfastLockProvider(other, prefix).lock(lockConfig("job")).orElseThrow();
-    }
+    HoldfastClient other = Holdfast.connect(SERVER.url());
+    SimpleLock lock = new HoldfastLockProvider(other, prefix).lock(lockConfig("job")).orElseThrow();
+    other.closeNow();
     assertThat(provider.lock(lockConfig("job"))).isEmpty();
     assertThat(lock.extend(HOUR, Duration.ZERO)).isEmpty();
   }

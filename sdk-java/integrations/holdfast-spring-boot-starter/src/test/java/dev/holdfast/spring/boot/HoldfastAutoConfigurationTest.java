@@ -15,6 +15,7 @@ import java.time.Instant;
 import java.util.Optional;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.core.SimpleLock;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -38,10 +39,12 @@ class HoldfastAutoConfigurationTest {
       runner.withPropertyValues("holdfast.namespace=billing", "holdfast.ttl=2m", "holdfast.metadata=app",
           "holdfast.shedlock.prefix=jobs", "holdfast.lock-registry.prefix=keys").run(context -> {
             context.getBean(HoldfastLockRegistry.class).obtain("a").lock();
-            context.getBean(LockProvider.class)
-                .lock(new LockConfiguration(Instant.now(), "b", Duration.ofHours(1), Duration.ZERO));
+            SimpleLock job = context.getBean(LockProvider.class)
+                .lock(new LockConfiguration(Instant.now(), "b", Duration.ofHours(1), Duration.ZERO)).orElseThrow();
             assertThat(observer.listLocks("").map(LockInfo::name)).contains("keys/a", "jobs/b");
             assertThat(observer.listSessions().map(s -> s.metadata() + " " + s.ttl())).containsExactly("app PT2M");
+            job.unlock();
+            context.getBean(HoldfastLockRegistry.class).obtain("a").unlock();
           });
       assertThat(observer.listSessions()).isEmpty();
     }

@@ -25,8 +25,8 @@ import org.springframework.integration.support.leader.LockRegistryLeaderInitiato
 class HoldfastLockRegistryTest {
   @AutoClose private static final Server SERVER = Server.start();
 
-  @AutoClose private final HoldfastClient client = Holdfast.connect(SERVER.url());
-  @AutoClose private final HoldfastClient otherClient = Holdfast.connect(SERVER.url());
+  @AutoClose("closeNow") private final HoldfastClient client = Holdfast.connect(SERVER.url());
+  @AutoClose("closeNow") private final HoldfastClient otherClient = Holdfast.connect(SERVER.url());
   private final HoldfastLockRegistry registry = new HoldfastLockRegistry(client);
   private final HoldfastLockRegistry other = new HoldfastLockRegistry(otherClient);
 
@@ -78,6 +78,7 @@ class HoldfastLockRegistryTest {
       assertThat(handle.remaining()).isLessThan(Duration.ofMinutes(1));
       locks.renewLock("a", Duration.ofHours(1));
       assertThat(handle.remaining()).isBetween(Duration.ofMinutes(50), Duration.ofHours(1));
+      locks.obtain("a").unlock();
     }
   }
 
