@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast import Client
+from holdfast import Client, HoldfastError, Reason
 from holdfast.testing import Server
 from nodes import FakeNode, TransportHarness
 
@@ -40,8 +40,9 @@ def url(server: Server) -> str:
 
 @pytest.fixture
 def client(url: str) -> Iterator[Client]:
-    with Client(url) as c:
-        yield c
+    c = Client(url)
+    yield c
+    c.close(release=True)
 
 
 _count = 0
@@ -61,6 +62,13 @@ def eventually(condition: Callable[[], object], timeout: float = 20.0) -> None:
     while not condition():
         assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.005)
+
+
+@contextlib.contextmanager
+def fails_with(reason: Reason, match: str | None = None) -> Iterator[pytest.ExceptionInfo]:
+    with pytest.raises(HoldfastError, match=match) as raised:
+        yield raised
+    assert raised.value.reason is reason, raised.value
 
 
 def run_python(program: str, *arguments: str) -> None:
@@ -86,8 +94,9 @@ def open_sockets() -> int:
 
 @pytest.fixture
 def other(url: str) -> Iterator[Client]:
-    with Client(url) as client:
-        yield client
+    c = Client(url)
+    yield c
+    c.close(release=True)
 
 
 def in_thread(f):

@@ -12,19 +12,22 @@ import pytest
 import pytest_asyncio
 
 import holdfast
-from holdfast import AsyncClient
+from conftest import fails_with
+from holdfast import AsyncClient, Reason
 
 
 @pytest_asyncio.fixture
 async def client(url: str) -> AsyncIterator[AsyncClient]:
-    async with AsyncClient(url) as c:
-        yield c
+    c = AsyncClient(url)
+    yield c
+    await c.close(release=True)
 
 
 @pytest_asyncio.fixture
 async def other(url: str) -> AsyncIterator[AsyncClient]:
-    async with AsyncClient(url) as client:
-        yield client
+    c = AsyncClient(url)
+    yield c
+    await c.close(release=True)
 
 
 async def until(condition: Callable[[], Awaitable[object]], timeout: float = 20.0) -> None:
@@ -52,12 +55,12 @@ async def wait_until_free(client: AsyncClient, name: str) -> None:
 
 
 async def test_hold_and_release(client: AsyncClient, other: AsyncClient, name: str) -> None:
-    async with client.lock(name).hold(wait=5) as handle:
+    async with client.lock(name, wait=5) as handle:
         assert handle.held
         assert await other.lock(name).try_acquire() is None
-        async with client.lock(name).hold() as again:  # the same task
+        async with client.lock(name) as again:  # the same task
             assert again.token == handle.token
-        with pytest.raises(holdfast.WaitLimitError):
+        with fails_with(Reason.WAIT_LIMIT_REACHED):
             await other.lock(name).acquire(wait=0.1)
     taken = await other.lock(name).try_acquire()
     assert taken is not None
@@ -68,22 +71,22 @@ async def test_hold_and_release(client: AsyncClient, other: AsyncClient, name: s
 async def test_downgrade_is_skipped_while_grant_is_shared(
     client: AsyncClient, other: AsyncClient, name: str
 ) -> None:
-    async with client.lock(name).hold() as outer:
-        async with client.lock(name).hold() as inner:
+    async with client.lock(name) as outer:
+        async with client.lock(name) as inner:
             await inner.downgrade()
             assert await other.lock(name).shared().try_acquire() is None
         await outer.downgrade()
-        async with other.lock(name).shared().hold(wait=0):
+        async with other.lock(name, wait=0).shared():
             pass
 
 
 async def test_reacquire_after_loss_while_holding_another_lock(
     client: AsyncClient, name: str
 ) -> None:
-    async with client.lock(f"{name}/other").hold():
+    async with client.lock(f"{name}/other"):
         handle = await client.lock(f"{name}/lost").acquire(lease=1.0)
         assert await handle.lost.wait(20)
-        async with client.lock(f"{name}/lost").hold(wait=20) as again:
+        async with client.lock(f"{name}/lost", wait=20) as again:
             assert again.grant_id != handle.grant_id
             again.check()
 
@@ -96,7 +99,7 @@ async def test_tasks_are_distinct_owners(client: AsyncClient, name: str) -> None
 async def test_asyncio_timeout_cancels_wait(
     client: AsyncClient, other: AsyncClient, name: str
 ) -> None:
-    async with client.lock(name).hold():
+    async with client.lock(name):
         with pytest.raises(asyncio.TimeoutError):
             await asyncio.wait_for(other.lock(name).acquire(), 0.1)
         await wait_for_waiters(client, name, 0)
@@ -113,7 +116,7 @@ async def test_task_group_failure_cancels_wait(
 ) -> None:
     if sys.version_info < (3, 11):
         return
-    async with client.lock(name).hold():
+    async with client.lock(name):
 
         async def fail() -> None:
             await wait_for_waiters(client, name)
@@ -167,7 +170,7 @@ async def test_release_in_a_cancelled_task(client: AsyncClient, name: str) -> No
     held = asyncio.Event()
 
     async def work() -> None:
-        async with client.lock(name).hold():
+        async with client.lock(name):
             held.set()
             await asyncio.sleep(3600)
 
@@ -181,7 +184,7 @@ async def test_release_in_a_cancelled_task(client: AsyncClient, name: str) -> No
 
 async def test_cancel_on_loss(client: AsyncClient, name: str) -> None:
     with pytest.raises(holdfast.LostError) as lost:
-        async with client.lock(name).hold(cancel_on_loss=True) as handle:
+        async with client.lock(name, cancel_on_loss=True) as handle:
             await client.admin.revoke_grant(handle.ref)
             await asyncio.sleep(3600)
     assert lost.value.lost_reason is holdfast.LostReason.REVOKED
@@ -207,7 +210,7 @@ async def test_locked_and_run(client: AsyncClient, other: AsyncClient, name: str
         return x
 
     assert await work(1) == 1
-    async with other.lock(f"{name}/1").hold():
+    async with other.lock(f"{name}/1"):
         assert await work(1) is None
 
     async def leave_open() -> str:
@@ -263,6 +266,7 @@ async def test_renewals_continue_with_500_waiters_and_blocked_loop(url: str, nam
         handles = await asyncio.gather(*tasks)
         assert len({handle.grant_id for handle in handles}) == 500
         assert all(handle.held for handle in handles)
+        await client.close(release=True)
 
 
 async def test_concurrent_tasks_share_batches(client: AsyncClient, name: str) -> None:
@@ -279,7 +283,7 @@ async def test_concurrent_tasks_share_batches(client: AsyncClient, name: str) ->
 
     async def loop(i: int) -> None:
         for _ in range(10):
-            async with client.lock(f"{name}/{i}").hold():
+            async with client.lock(f"{name}/{i}"):
                 pass
 
     await asyncio.gather(*(loop(i) for i in range(64)))
@@ -291,7 +295,7 @@ def test_one_client_serves_several_loops(url: str, name: str) -> None:
     client = AsyncClient(url)
 
     async def work() -> int:
-        async with client.lock(name).hold() as handle:
+        async with client.lock(name) as handle:
             return handle.session_id
 
     assert asyncio.run(work()) == asyncio.run(work())
@@ -313,6 +317,6 @@ def test_closing_event_loop_cancels_wait(url: str, name: str) -> None:
     async def finish() -> None:
         await wait_for_waiters(clients[0], name, 0)
         for client in clients:
-            await client.close()
+            await client.close(release=True)
 
     asyncio.run(finish())

@@ -8,6 +8,7 @@ import pytest
 from protobuf.wkt.google.protobuf.duration_pb import Duration
 
 import holdfast
+from conftest import fails_with
 from fakes import (
     SessionHarness,
     acquire_as_owner,
@@ -20,7 +21,7 @@ from fakes import (
     run_ready_tasks,
     upgrade,
 )
-from holdfast._errors import Reason, error
+from holdfast._errors import Reason, error, has_reason
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
 from holdfast._session.batch import REQUEST_ID_WINDOW
 from holdfast._session.state import HandleState
@@ -122,7 +123,7 @@ async def test_only_malformed_operation_is_rejected() -> None:
     env.transport.respond(lambda r: single_error)
     await run_ready_tasks()
     assert ops[0].hold is not None
-    assert isinstance(ops[1].error, holdfast.InvalidNameError)
+    assert has_reason(ops[1].error, Reason.INVALID_NAME)
     assert ops[1].error.field == "claims[0].name"
     assert ops[1].error.message == "claims[0].name: empty segment"
 
@@ -133,7 +134,7 @@ async def test_abandoned_unsent_operation_is_dropped() -> None:
     env.session.batcher.abandon(op)
     await run_ready_tasks()
     assert env.transport.batches == []
-    assert isinstance(op.error, holdfast.WaitCancelledError)
+    assert has_reason(op.error, Reason.CANCELLED)
 
 
 async def test_retry_after_is_respected(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -214,7 +215,7 @@ async def test_rejected_release_does_not_delay_other_operations() -> None:
     for _ in range(3):  # The release may be retried in between.
         env.transport.respond(lambda r: error(Reason.PERMISSION_DENIED, "403"))
     await run_ready_tasks()
-    assert isinstance(op.error, holdfast.PermissionDeniedError)
+    assert has_reason(op.error, Reason.PERMISSION_DENIED)
 
 
 @pytest.mark.parametrize("kind", ["acquire", "convert"])
@@ -228,7 +229,7 @@ async def test_rejection_after_lost_response_sends_cancel(
     hold.claims = (holdfast.Claim("a", holdfast.Mode.SHARED),)
     env.transport.respond(lambda r: error(Reason.UNAVAILABLE, "response lost"))
     env.transport.respond(lambda r: error(Reason.PERMISSION_DENIED, "403"))
-    with pytest.raises(holdfast.PermissionDeniedError):
+    with fails_with(Reason.PERMISSION_DENIED):
         await (upgrade(hold) if kind == "convert" else acquire_as_owner(hold, HandleState()))
     await run_ready_tasks()
     assert last_batch_kinds(env) == ["cancel"]

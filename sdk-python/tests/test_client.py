@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 import holdfast
-from conftest import eventually, in_thread, waiters
-from holdfast import Client
+from conftest import eventually, fails_with, in_thread, waiters
+from holdfast import Client, Reason
 from holdfast._runtime.engine import Job
 
 
@@ -23,13 +23,13 @@ async def test_blocking_wait_for_task_on_same_loop_raises(
 
     async def task() -> None:
         assert client.lock(name).try_acquire() is None
-        with pytest.raises(holdfast.WaitLimitError):
+        with fails_with(Reason.WAIT_LIMIT_REACHED):
             client.lock(name).acquire(wait=0.1)
         with pytest.raises(RuntimeError, match="held by a task of this event loop"):
             client.lock(name).acquire()
 
     unrelated = asyncio.create_task(task())
-    with client.lock(name).hold(), client.lock(name).hold():
+    with client.lock(name), client.lock(name):
         await unrelated
         eventually(lambda: waiters(other, name) == 0)
 
@@ -56,32 +56,32 @@ def test_revoked_session_is_replaced(url: str, name: str) -> None:
         client.admin.revoke_session(before, "gone")
         assert handle.lost.wait(10)
         assert handle.lost_reason is holdfast.LostReason.REVOKED
-        with client.lock(name).hold() as again:
+        with client.lock(name) as again:
             assert again.session_id != before
 
 
-def test_close_releases_locks(client: Client, url: str, name: str) -> None:
+def test_close_with_release_frees_locks(client: Client, url: str, name: str) -> None:
     c = Client(url)
     handle = c.lock(name).acquire()
     waiting = in_thread(lambda: client.lock(name).acquire(wait=20))
     eventually(lambda: waiters(client, name) == 1)
-    c.close()
+    c.close(release=True)
     c.close()
     assert handle.lost_reason is holdfast.LostReason.CLOSED
     waiting().release()
-    with pytest.raises(holdfast.ClosedError):
+    with fails_with(Reason.CLOSED):
         c.lock(name).acquire()
-    with pytest.raises(holdfast.ClosedError):
+    with fails_with(Reason.CLOSED):
         c.get_lock(name)
 
 
 def test_close_ends_waits(client: Client, url: str, name: str) -> None:
     c = Client(url)
-    with client.lock(name).hold():
+    with client.lock(name):
         waiting = in_thread(lambda: c.lock(name).acquire())
         eventually(lambda: waiters(client, name) == 1)
         c.close()
-        with pytest.raises(holdfast.ClosedError):
+        with fails_with(Reason.CLOSED):
             waiting()
         assert waiters(client, name) == 0
 
@@ -98,7 +98,7 @@ def test_unreachable_endpoint_raises_unavailable() -> None:
 
 
 def test_session_open_timeout_raises_unavailable(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The engine may cancel the job before the caller inspects it. That is not a ClosedError."""
+    """The engine may cancel the job before the caller inspects it. That is not CLOSED."""
     cancel = Job.cancel
 
     def cancel_and_wait(job: Job[Any]) -> None:
@@ -121,11 +121,11 @@ def test_non_holdfast_endpoint_raises_internal_error(server) -> None:
     admin = f"{client}:{int(port) + 2}"
     with (
         Client(admin, call_timeout=5) as c,
-        pytest.raises(holdfast.InternalError, match="compatible Holdfast server"),
+        fails_with(Reason.INTERNAL, match="compatible Holdfast server"),
     ):
         c.get_lock("a")
 
 
 def test_namespaces_are_isolated(client: Client, url: str, name: str) -> None:
-    with Client(url, namespace="elsewhere") as c, client.lock(name).hold(), c.lock(name).hold():
+    with Client(url, namespace="elsewhere") as c, client.lock(name), c.lock(name):
         assert c.get_lock(name).holders_total == 1

@@ -7,16 +7,16 @@ import re
 
 import pytest
 
-from conftest import eventually
-from holdfast import Client, ForkedError
+from conftest import eventually, fails_with
+from holdfast import Client, HoldfastError, Reason
 from holdfast.testing import Server
 
 
 def test_the_error_names_endpoints_and_clusters(caplog: pytest.LogCaptureFixture) -> None:
     with Server() as a, Server() as b, Client(a.url, b.url) as client:
-        with contextlib.suppress(ForkedError):  # on a busy machine the second response may be late
+        with contextlib.suppress(HoldfastError):  # on a busy machine the second response may be late
             client.acquire_detached("first")
         eventually(lambda: "endpoints belong to different clusters" in caplog.text)
         for server in (a, b):
-            with pytest.raises(ForkedError, match=re.escape(server.url) + r" is in c-\w+"):
+            with fails_with(Reason.FORKED, match=re.escape(server.url) + r" is in c-\w+"):
                 client.acquire_detached("a")

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 import holdfast
-from holdfast import AsyncClient, Client
+from conftest import fails_with
+from holdfast import AsyncClient, Client, Reason
 
 
 def namespace() -> str:
@@ -21,7 +22,7 @@ def namespace() -> str:
 def test_operator_drains_and_reopens_a_prefix(url: str) -> None:
     with Client(url, namespace=namespace()) as client:
         admin, lock = client.admin, client.lock("jobs/report")
-        with lock.hold(min_hold=timedelta(hours=1)) as handle:
+        with lock.acquire(min_hold=timedelta(hours=1)) as handle:
             admin.freeze("jobs", "migration")
             assert [(f.prefix, f.reason) for f in admin.freezes()] == [("jobs", "migration")]
             admin.request_release(handle.ref, "drain", revoke_after=3600)
@@ -30,12 +31,12 @@ def test_operator_drains_and_reopens_a_prefix(url: str) -> None:
             assert request is not None
             assert request.reason == "drain"
             assert request.revoke_in == pytest.approx(3500, abs=100)
-            with lock as reentered:
+            with client.lock(handle.name, owner=handle.owner) as reentered:
                 assert reentered.release_requested
         admin.thaw("jobs")
         assert lock.try_acquire() is None
         admin.clear_tombstone(handle.name, handle.grant_id)
-        assert lock.try_acquire() is not None
+        lock.acquire(wait=0).release()
 
 
 async def test_task_cancelled_after_its_grant_waives_the_minimum_hold(url: str) -> None:
@@ -47,7 +48,7 @@ async def test_task_cancelled_after_its_grant_waives_the_minimum_hold(url: str) 
             await asyncio.sleep(0.01)
         block_loop_until_handover(holder)
         task.cancel()
-        assert (await lock.acquire(wait=30)).held
+        await (await lock.acquire(wait=30)).release()
 
 
 def block_loop_until_handover(holder: holdfast.AsyncHandle) -> None:
@@ -69,7 +70,8 @@ def test_invalid_permit_count_names_its_field(counts: dict[str, Any]) -> None:
 async def test_outer_declaration_applies_to_tasks_until_it_ends(url: str) -> None:
     async with AsyncClient(url, namespace=namespace()) as client:
         with client.declare("outer"), client.declare("inner"):
-            with pytest.raises(holdfast.DeclarationViolatedError):
+            with fails_with(Reason.DECLARATION_VIOLATED):
                 await asyncio.create_task(client.lock("inner").acquire())
             outliving = asyncio.create_task(client.lock("other").acquire())
         assert (await outliving).held
+        await client.close(release=True)

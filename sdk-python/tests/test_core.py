@@ -16,11 +16,11 @@ import pytest
 
 import holdfast
 from conftest import eventually, open_sockets
-from holdfast import AsyncClient, Client
+from holdfast import AsyncClient, Client, Reason
 from holdfast._api import core as core_module
+from holdfast._errors import has_reason
 from holdfast._runtime.engine import BlockingWait, Engine, run_blocking
 from holdfast._session.session import Session
-from holdfast._transport.transport import Transport
 
 
 def engine_threads() -> int:
@@ -30,7 +30,7 @@ def engine_threads() -> int:
 def test_collected_client_without_locks_shuts_down(url: str, other: Client, name: str) -> None:
     before = engine_threads()
     client = Client(url)
-    with client.lock(name).hold() as handle:
+    with client.lock(name) as handle:
         session_id = handle.session_id
     del handle
     with pytest.warns(ResourceWarning, match="unclosed client"):
@@ -58,7 +58,7 @@ def test_handle_keeps_client_alive(url: str, name: str) -> None:
     gc.collect()
     handle.check()
     handle.release()
-    run_blocking(handle._core.close(BlockingWait()))
+    run_blocking(handle._core.close(BlockingWait(), 0, False, ()))
 
 
 def test_close_does_not_wait_for_dns(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -88,12 +88,12 @@ async def test_async_close_does_not_block_event_loop(url: str, name: str) -> Non
     job = client._core._start_shutdown
     unblock = threading.Event()
 
-    def slow(engine: Engine, transport: Transport):
+    def slow(engine: Engine, *args: Any):
         engine.call_soon(unblock.wait, 60)
-        return job(engine, transport)
+        return job(engine, *args)
 
     client._core._start_shutdown = slow
-    closing = asyncio.create_task(client.close())
+    closing = asyncio.create_task(client.close(release=True))
     for _ in range(100):
         await asyncio.sleep(0)
     assert not closing.done()
@@ -103,14 +103,14 @@ async def test_async_close_does_not_block_event_loop(url: str, name: str) -> Non
 
 async def test_close_gives_each_waiter_its_own_error(url: str, name: str) -> None:
     client = AsyncClient(url)
-    async with AsyncClient(url) as holder, holder.lock(name).hold():
+    async with AsyncClient(url) as holder, holder.lock(name):
         waits = [asyncio.create_task(client.lock(name).acquire()) for _ in range(5)]
         deadline = time.monotonic() + 20
         while (await holder.get_lock(name)).waiters_total < 5:
             assert time.monotonic() < deadline
         await client.close()
         ended = await asyncio.gather(*waits, return_exceptions=True)
-    assert all(isinstance(e, holdfast.ClosedError) for e in ended)
+    assert all(has_reason(e, Reason.CLOSED) for e in ended)
     assert len({id(e) for e in ended}) == 5
 
 
@@ -140,15 +140,16 @@ def test_close_leaks_no_threads_or_sockets(url: str, name: str, kind: str) -> No
     threads, sockets = threading.active_count(), open_sockets()
 
     def blocking() -> None:
-        with Client(url) as client, client.lock(name).hold():
+        with Client(url) as client, client.lock(name):
             events = client.watch(name)
             next(events)
 
     async def asynchronous() -> None:
-        async with AsyncClient(url) as client, client.lock(name).hold():
+        async with AsyncClient(url) as client, client.lock(name):
             events = client.watch(name)
             await events.__anext__()
-            waits = [asyncio.create_task(client.lock(name).acquire()) for _ in range(5)]
+            lock = client.lock(name, background=True)
+            waits = [asyncio.create_task(lock.acquire()) for _ in range(5)]
             await asyncio.sleep(0)
             for env in waits:
                 env.cancel()
@@ -179,8 +180,8 @@ def test_close_races_with_session_open(
         acquire = pool.submit(client.lock(name).acquire, wait=1)
         session = opened.result(20)
         client.close()
-        assert isinstance(session.ended, holdfast.ClosedError)
-        assert isinstance(acquire.exception(20), holdfast.ClosedError)
+        assert has_reason(session.ended, Reason.CLOSED)
+        assert has_reason(acquire.exception(20), Reason.CLOSED)
 
 
 async def test_concurrent_close_waits_for_release(
@@ -196,7 +197,7 @@ async def test_concurrent_close_waits_for_release(
     monkeypatch.setattr(Session, "close_at_server", slow_close)
     c = AsyncClient(url)
     handle = await c.lock(name).acquire()
-    first = asyncio.ensure_future(c.close())
+    first = asyncio.ensure_future(c.close(release=True))
     assert await handle.lost.wait(20)
     await c.close()
     assert not client.get_lock(name).holders

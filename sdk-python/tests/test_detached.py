@@ -8,7 +8,8 @@ from collections.abc import AsyncIterator, Callable
 import pytest
 
 import holdfast
-from holdfast import AsyncClient, Client
+from conftest import fails_with
+from holdfast import AsyncClient, Client, Reason
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
 from nodes import FakeNode, Handler, drop, proto, reject_with
 
@@ -29,7 +30,7 @@ def test_grant_outlives_client(url: str, name: str) -> None:
         assert client.renew_detached(grant.ref).token == grant.token
         assert client.release_detached(grant.ref) == 0
         assert client.get_lock(name).holders == ()
-        with pytest.raises(holdfast.SessionExpiredError):
+        with fails_with(Reason.SESSION_EXPIRED):
             client.release_detached(grant.ref)
 
 
@@ -49,13 +50,13 @@ def test_wrong_reference_does_not_reach_a_grant(url: str, name: str) -> None:
                 with pytest.raises(holdfast.HoldfastError) as raised:
                     call(ref)
                 assert raised.value.reason == holdfast.Reason(reason)
-        with pytest.raises(holdfast.NotHolderError):
+        with fails_with(Reason.NOT_HOLDER):
             b.admin.revoke_grant(theirs.ref)
         with pytest.raises(holdfast.InvalidArgumentError):
             a.admin.revoke_grant(str(theirs.id))
-        with pytest.raises(holdfast.NotHolderError):
+        with fails_with(Reason.NOT_HOLDER):
             a.admin.revoke_grant(f"{theirs.id}-{mine.session_id}")
-        with pytest.raises(holdfast.SessionNotFoundError):
+        with fails_with(Reason.SESSION_NOT_FOUND):
             b.admin.revoke_session(theirs.session_id)
         a.admin.revoke_grant(theirs.ref)
         assert a.release_detached(mine.ref) == 0
@@ -74,23 +75,23 @@ def test_nonce_deduplicates_acquires(url: str, name: str) -> None:
         grant = client.acquire_detached(name, nonce=f"n/{name}")
         assert client.acquire_detached(name, nonce=f"n/{name}") == grant
         client.release_detached(grant.ref)
-        with pytest.raises(
-            holdfast.NotHolderError, match="this nonce has already ended"
+        with fails_with(
+            Reason.NOT_HOLDER, match="this nonce has already ended"
         ) as not_holder:
             client.acquire_detached(name, nonce=f"n/{name}")
         assert not_holder.value.ended == "RELEASED"
 
 
 def test_busy_lock_timeout_and_cancellation(url: str, name: str) -> None:
-    with Client(url) as client, client.lock(name).hold() as handle:
-        with pytest.raises(holdfast.HeldError) as held:
+    with Client(url) as client, client.lock(name) as handle:
+        with fails_with(Reason.HELD) as held:
             client.acquire_detached(name, wait=0)
         assert held.value.blockers[0].session_id == handle.session_id
-        with pytest.raises(holdfast.WaitLimitError):
+        with fails_with(Reason.WAIT_LIMIT_REACHED):
             client.acquire_detached(name, wait=0.1)
         cancel = holdfast.Cancel()
         cancel.cancel()
-        with pytest.raises(holdfast.WaitCancelledError):
+        with fails_with(Reason.CANCELLED):
             client.acquire_detached(name, cancel=cancel)
 
 
@@ -144,7 +145,7 @@ async def test_wait_is_requeued_after_connection_loss(node: tuple[FakeNode, str]
 async def test_wait_with_caller_nonce_is_not_requeued(node: tuple[FakeNode, str]) -> None:
     node[0].handler = outcome(types_pb.Outcome.CANCELLED)
     async with AsyncClient(node[1]) as client:
-        with pytest.raises(holdfast.WaitCancelledError):
+        with fails_with(Reason.CANCELLED):
             await client.acquire_detached("a", nonce="n-1")
     assert node[0].calls == 1
 
@@ -165,5 +166,5 @@ async def test_release_retry_is_idempotent(node: tuple[FakeNode, str]) -> None:
     async with AsyncClient(node[1]) as client:
         assert await client.release_detached("5-9") == 0
         assert requests[0] == requests[1]
-        with pytest.raises(holdfast.NotHolderError):
+        with fails_with(Reason.NOT_HOLDER):
             await client.release_detached("5-9")

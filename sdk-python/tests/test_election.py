@@ -36,6 +36,7 @@ def test_observer_survives_outage(url: str, name: str, monkeypatch: pytest.Monke
     with Client(url) as client:
         election = client.election(name)
         assert asyncio.run(first()).value == "one"
+        election.resign()
 
 
 def test_observer_skips_reads_for_earlier_leaders(
@@ -61,6 +62,7 @@ def test_observer_skips_reads_for_earlier_leaders(
         with pytest.raises(EndOfStream):
             run_blocking(observer.next(BlockingWait(), cancel))
         observer.close()
+        election.resign()
 
 
 def test_campaign_resign_and_observe(client: Client, other: Client, name: str) -> None:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import re
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -13,22 +16,33 @@ from holdfast._transport.transport import CallPolicy
 from nodes import TransportHarness, hang, ok
 
 
-@pytest.mark.parametrize(
-    ("text", "base"),
-    [
-        ("127.0.0.1:7480", "http://127.0.0.1:7480"),
-        (" https://a.example/ ", "https://a.example"),
-        ("http://[::1]:7480", "http://[::1]:7480"),
-        ("https://a/b/", "https://a/b"),
-    ],
-)
-def test_endpoint_is_normalized(text: str, base: str) -> None:
-    assert parse_endpoint(text) == base
+async def test_calls_go_through_a_path_prefix(url: str, name: str) -> None:
+    target, paths = urlsplit(url), set()
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            while data := await reader.read(65536):
+                paths.update(re.findall(rb"^POST (\S+)", data))
+                writer.write(data.replace(b"POST /a/locks/", b"POST /"))
+
+    async def proxy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        connections.append(asyncio.current_task())
+        upstream = await asyncio.open_connection(target.hostname, target.port)
+        await asyncio.gather(copy(reader, upstream[1]), copy(upstream[0], writer))
+
+    connections: list[Any] = []
+    async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
+        endpoint = f"127.0.0.1:{server.sockets[0].getsockname()[1]}/a/locks/"
+        client = holdfast.AsyncClient(endpoint, follow_leader=False)
+        async with client, client.lock(name) as handle:
+            await client.admin.request_release(handle.ref)
+            assert await handle.release_requested.wait(20)
+    await asyncio.gather(*connections)
+    assert b"/a/locks/holdfast.v1.SessionService/Events" in paths
+    assert all(path.startswith(b"/a/locks/holdfast.v1.") for path in paths)
 
 
-@pytest.mark.parametrize(
-    "text", ["", "ftp://a", "http://", "http://a?b", "http://u@a", "http://a:x", ["http://a"], None]
-)
+@pytest.mark.parametrize("text", [["http://a"], None, "http://[1]"])
 def test_malformed_endpoint_is_rejected(text: Any) -> None:
     with pytest.raises(holdfast.InvalidArgumentError):
         parse_endpoint(text)

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-import holdfast
 from fakes import (
     CLUSTER,
     STALE,
@@ -25,7 +24,7 @@ from fakes import (
     results,
     run_ready_tasks,
 )
-from holdfast._errors import LostReason, Reason, error
+from holdfast._errors import LostReason, Reason, error, has_reason
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, session_pb, types_pb
 
 
@@ -150,7 +149,7 @@ async def test_stale_wait_continues_unless_stream_restarted(restarted: bool) -> 
     env.transport.respond(lambda r: results(STALE))
     await run_ready_tasks()
     assert len(env.transport.batches) == 2
-    assert isinstance(op.error, holdfast.StaleRequestError) is op.final is restarted
+    assert has_reason(op.error, Reason.STALE_REQUEST) is op.final is restarted
     deliver_outcome(op, granted(1, index=21))
     await run_ready_tasks()
     assert released_grants(env) == [1] * restarted

@@ -50,22 +50,17 @@ CASES = {
         ["main"],
     ),
     "atexit handler": ("import atexit; atexit.register(work)", []),
-    "unrelated daemon": ("daemon(lambda: None)", []),
-    "waiting daemon": ("daemon_waiting_for_main()", []),
-    "daemon in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon"]),
-    "daemon using a handle": ("daemon(main.check)", ["main"]),
-    "daemon in a child scope": (
-        "daemon(client.lock(name + '/daemon', parent=main).acquire)",
-        ["daemon", "main"],
-    ),
+    "daemon that may use the handle": ("daemon(lambda: None)", ["main"]),
+    "waiting daemon": ("daemon_waiting_for_main()", ["main"]),
+    "daemon in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon", "main"]),
     "forked child": (
         "import warnings; warnings.simplefilter('ignore')\n"
         "if os.fork(): os._exit(os.waitstatus_to_exitcode(os.wait()[1]))\n"
         "client.lock(name + '/child').acquire()",
         ["main"],
     ),
-    "gevent: non-daemon thread": ("threading.Thread(target=work).start()", []),
-    "gevent: greenlet in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon"]),
+    "gevent: non-daemon thread": ("threading.Thread(target=work).start()", ["main"]),
+    "gevent: greenlet in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon", "main"]),
 }
 
 
@@ -111,7 +106,7 @@ asyncio.run(main())
     "an error": """
 import sys, holdfast
 c = holdfast.Client(sys.argv[1])
-with c.lock(sys.argv[2]).hold():
+with c.lock(sys.argv[2]):
     raise SystemExit(0)
 """,
 }

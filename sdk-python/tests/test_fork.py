@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 
 import holdfast
-from conftest import eventually
-from holdfast import AsyncClient, Client, LostReason
+from conftest import eventually, fails_with, run_python
+from holdfast import AsyncClient, Client, LostReason, Reason
 from holdfast.testing import Server
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
@@ -44,7 +44,7 @@ def in_child(f: Callable[[], object]) -> str:
 
 
 def test_child_does_not_inherit_locks(url: str, name: str) -> None:
-    with Client(url) as client, client.lock(name).hold() as handle:
+    with Client(url) as client, client.lock(name) as handle:
 
         def child() -> None:
             assert threading.active_count() == 1  # no engine thread
@@ -69,7 +69,7 @@ def test_child_reports_its_own_pid(client: Client, name: str) -> None:
     """HF-11.19."""
 
     def check() -> None:
-        with client.lock(name).hold():
+        with client.lock(name):
             holder = client.get_lock(name).holders[0]
             assert holder.session_metadata.endswith(f", pid {os.getpid()}")
 
@@ -78,7 +78,7 @@ def test_child_reports_its_own_pid(client: Client, name: str) -> None:
 
 
 def test_parent_keeps_renewing_while_children_use_new_clients(url: str, name: str) -> None:
-    with Client(url, ttl=2.0) as client, client.lock(name).hold() as handle:
+    with Client(url, ttl=2.0) as client, client.lock(name) as handle:
         for i in range(20):
             client.lock(f"other/{name}/{i}").acquire().release()
             assert in_child(lambda: lock_with_new_client(url, f"forked/{name}")) == "ok"
@@ -92,7 +92,7 @@ def test_parent_keeps_renewing_while_children_use_new_clients(url: str, name: st
 
 
 def lock_with_new_client(url: str, name: str) -> None:
-    with Client(url) as own, own.lock(name).hold() as mine:
+    with Client(url) as own, own.lock(name) as mine:
         assert mine.held
 
 
@@ -103,7 +103,7 @@ def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
 
         def work(i: int) -> None:
             while not stop.is_set():
-                with client.lock(f"{name}/{i}").hold() as handle:
+                with client.lock(f"{name}/{i}") as handle:
                     handle.check()
 
         threads = [threading.Thread(target=work, args=(i,)) for i in range(4)]
@@ -113,7 +113,7 @@ def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
             for _ in range(20):
 
                 def child() -> None:
-                    with client.lock(f"{name}/child").hold():
+                    with client.lock(f"{name}/child"):
                         pass
                     client.close()
 
@@ -122,7 +122,7 @@ def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
             stop.set()
             for t in threads:
                 t.join()
-        with client.lock(name).hold():
+        with client.lock(name):
             pass
 
 
@@ -144,13 +144,13 @@ def test_normal_child_exit_does_not_affect_parent(url: str, name: str) -> None:
     """The child's destructors must not touch the file descriptors shared with the parent."""
     program = """
 import os, sys, time, holdfast
-with holdfast.Client(sys.argv[1], ttl=2.0) as c, c.lock(sys.argv[2]).hold() as h:
+with holdfast.Client(sys.argv[1], ttl=2.0) as c, c.lock(sys.argv[2]) as h:
     for _ in range(5):
         pid = os.fork()
         if pid == 0:
             raise SystemExit(0)
         assert os.waitpid(pid, 0)[1] == 0
-        with c.lock(sys.argv[2] + "/x").hold():
+        with c.lock(sys.argv[2] + "/x"):
             h.check()
     session = c._core._session_attempt.job.outcome()
     renewed = session.renewed_at
@@ -181,7 +181,7 @@ def worker(rounds):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     assert not boot.held
     for _ in range(rounds):
-        with client.lock(name + "/count").hold():
+        with client.lock(name + "/count"):
             with open(path) as f:
                 n = int(f.read())
             with open(path, "w") as f:
@@ -228,12 +228,12 @@ def test_prefork_server(url: str, name: str, tmp_path: Path) -> None:
 
 
 def test_fork_in_a_thread(url: str, name: str) -> None:
-    with Client(url) as client, client.lock(name).hold() as handle:
+    with Client(url) as client, client.lock(name) as handle:
         output: list[str] = []
 
         def child() -> None:
             assert not handle.held
-            with client.lock(f"child/{name}").hold():
+            with client.lock(f"child/{name}"):
                 pass
             client.close()
 
@@ -250,7 +250,7 @@ def test_watch_is_closed_in_child(url: str, name: str) -> None:
         assert next(events).kind == "PROGRESS"
 
         def child() -> None:
-            with pytest.raises(holdfast.ClosedError):
+            with fails_with(Reason.CLOSED):
                 next(events)
 
         assert in_child(child) == "ok"
@@ -259,7 +259,7 @@ def test_watch_is_closed_in_child(url: str, name: str) -> None:
 
 def mp_child(pipe: Connection, url: str, name: str) -> None:
     async def main() -> int:
-        async with AsyncClient(url) as client, client.lock(name).hold() as handle:
+        async with AsyncClient(url) as client, client.lock(name) as handle:
             return handle.token
 
     pipe.send(asyncio.run(main()))
@@ -268,7 +268,7 @@ def mp_child(pipe: Connection, url: str, name: str) -> None:
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_multiprocessing(url: str, name: str, method: str) -> None:
     async def main() -> None:
-        async with AsyncClient(url) as client, client.lock(f"{name}/parent").hold() as handle:
+        async with AsyncClient(url) as client, client.lock(f"{name}/parent") as handle:
             context = multiprocessing.get_context(method)
             ours, theirs = context.Pipe()
             process = context.Process(target=mp_child, args=(theirs, url, f"{name}/child"))
@@ -282,28 +282,49 @@ def test_multiprocessing(url: str, name: str, method: str) -> None:
     asyncio.run(main())
 
 
-def test_fork_without_hooks_is_detected_by_pid(url: str, name: str, monkeypatch) -> None:
-    """A C extension can fork without running Python's hooks."""
-    with Client(url) as client:
-        handle = client.lock(name).acquire()
-        real = os.getpid()
-        monkeypatch.setattr(os, "getpid", lambda: real + 1)
-        engine = client._core._engine
-        assert not handle.held
-        assert handle.lost_reason is LostReason.FORKED
-        monkeypatch.undo()
-        client._core._pid = os.getpid()
-        assert engine is not None
-        engine._disabled = False  # There was no real fork, so stop the engine.
-        engine.stop()
-        engine.join()
+WITHOUT_HOOKS = """
+import ctypes, os, sys, threading, time, holdfast
+from holdfast._api.core import Core
+url, name = sys.argv[1:]
+client = holdfast.Client(url, call_timeout=20)
+handle = client.lock(name).acquire()
+parked, resume = threading.Event(), threading.Event()
+client._core._engine.call_soon(lambda: (parked.set(), resume.wait()))  # must not wait for the GIL
+parked.wait()
+time.sleep(0.05)
+if pid := ctypes.PyDLL(None).fork():
+    resume.set()
+    sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+
+def slow_reset(core, reset=Core._reset):
+    time.sleep(0.05)
+    reset(core)
+
+def request(n):
+    with client.lock(f"{name}-{n}") as own:
+        sessions.append(own.session_id)
+
+Core._reset, sessions = slow_reset, []
+threads = [threading.Thread(target=request, args=(n,)) for n in range(4)]
+[thread.start() for thread in threads]
+[thread.join() for thread in threads]
+assert sessions == [client.session_id()] * 4 and client.session_id() != handle.session_id
+assert handle.lost_reason is holdfast.LostReason.FORKED
+client.close()
+os._exit(0)
+"""
+
+
+def test_threads_detect_a_fork_without_hooks_together(url: str, name: str) -> None:
+    """uWSGI forks without running Python's hooks, and then starts several threads."""
+    run_python(WITHOUT_HOOKS, url, name)
 
 
 def test_unused_client_works_in_child(url: str, name: str) -> None:
     client = Client(url)
 
     def child() -> None:
-        with client.lock(name).hold():
+        with client.lock(name):
             pass
         client.close()
 
@@ -316,7 +337,7 @@ def test_handle_cannot_be_pickled(url: str, name: str) -> None:
 
     with (
         Client(url) as client,
-        client.lock(name).hold() as handle,
+        client.lock(name) as handle,
         pytest.raises(TypeError, match="belongs to"),
     ):
         pickle.dumps(handle)
@@ -325,5 +346,5 @@ def test_handle_cannot_be_pickled(url: str, name: str) -> None:
 def test_server_stop_does_nothing_in_child() -> None:
     with Server() as server:
         assert in_child(server.stop) == "ok"
-        with Client(server.url) as client, client.lock("a").hold() as handle:
+        with Client(server.url) as client, client.lock("a") as handle:
             handle.check()

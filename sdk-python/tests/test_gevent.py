@@ -28,9 +28,9 @@ assert count == 10, count
 PROGRAMS = {
     "several clients": """
 def use_another():
-    with holdfast.Client(url, namespace="other") as other, other.lock(name).hold():
+    with holdfast.Client(url, namespace="other") as other, other.lock(name):
         pass
-with lock.hold():
+with lock:
     use_another()
     before = len(os.listdir("/dev/fd"))
     for _ in range(10):
@@ -45,26 +45,36 @@ warnings.simplefilter("ignore")
 handle = lock.acquire()
 if (pid := os.fork()) == 0:
     assert not handle.held and lock.try_acquire() is None
-    client.lock(name + "-child").acquire(wait=20)
-    sys.exit()
+    with client.lock(name + "-child", wait=20):
+        sys.exit()
 assert os.waitpid(pid, 0)[1] == 0
 assert client.get_lock(name).holders and not client.get_lock(name + "-child").holders
 """,
     "renewal while a greenlet blocks": """
-with lock.hold() as handle:
+with lock as handle:
     renewed = handle._state.hold.session.renewed_at
     while handle._state.hold.session.renewed_at == renewed:
         monkey.get_original("time", "sleep")(0.01)
         handle.check()
 """,
     "kill cancels a wait": """
-with lock.hold():
-    waiter = gevent.spawn(lock.acquire)
+with lock:
+    waiter = gevent.spawn(lock.acquire, background=True)
     while not client.get_lock(name).waiters:
         assert not waiter.dead
     waiter.kill()
     while client.get_lock(name).waiters:
         pass
+""",
+    "a timeout cancels a wait": """
+handle = lock.acquire()
+with gevent.Timeout(0.1, False):
+    lock.acquire()
+    raise AssertionError
+while client.get_lock(name).waiters:
+    pass
+handle.release()
+lock.acquire(wait=20).release()
 """,
     "on_lost can kill a greenlet": """
 handle, worker = lock.acquire(), gevent.spawn(time.sleep, 60)

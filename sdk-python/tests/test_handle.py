@@ -9,8 +9,8 @@ from collections.abc import Iterator
 import pytest
 
 import holdfast
-from conftest import eventually
-from holdfast import AsyncClient, Client, Mode
+from conftest import eventually, fails_with
+from holdfast import AsyncClient, Client, Mode, Reason
 
 
 def revoked(client: Client, handle: holdfast.Handle) -> holdfast.Handle:
@@ -24,7 +24,7 @@ def test_entering_lost_or_released_handle_raises(client: Client, name: str) -> N
     handle = revoked(client, client.lock(name).acquire())
     with pytest.raises(holdfast.LostError), handle:
         pytest.fail("the block must not be entered")
-    with pytest.raises(holdfast.ReleasedError), handle:
+    with fails_with(Reason.RELEASED), handle:
         pytest.fail("the block must not be entered")
 
 
@@ -58,7 +58,7 @@ def test_no_op_conversion_of_lost_handle_raises(client: Client, name: str) -> No
 def test_released_handle_is_not_notified_of_later_loss(client: Client, name: str) -> None:
     seen: list[str] = []
     outer = client.lock(name).acquire()
-    with client.lock(name).hold() as inner:
+    with client.lock(name, owner=outer.owner) as inner:
         inner.on_lost(lambda _: seen.append("inner"))
     outer.on_lost(lambda _: seen.append("outer"))
     revoked(client, outer)
@@ -78,14 +78,14 @@ def test_system_exit_in_callback_does_not_stop_engine(
 
 
 def test_convert(client: Client, other: Client, name: str) -> None:
-    with client.lock(name).shared().hold() as handle:
+    with client.lock(name).shared() as handle:
         token = handle.token
         handle.upgrade()
         assert handle.token > token
         assert other.lock(name).shared().try_acquire() is None
         handle.downgrade()
-        with other.lock(name).shared().hold():
-            with pytest.raises(holdfast.WaitLimitError):
+        with other.lock(name).shared():
+            with fails_with(Reason.WAIT_LIMIT_REACHED):
                 handle.upgrade(wait=0.1)
             assert handle.claims[0].mode is Mode.SHARED
         handle.convert(name, Mode.EXCLUSIVE)
@@ -94,7 +94,7 @@ def test_convert(client: Client, other: Client, name: str) -> None:
 
 def test_drop_releases_one_name(client: Client, other: Client, name: str) -> None:
     a, b = f"{name}/a", f"{name}/b"
-    with client.lock_all(client.lock(a), client.lock(b).shared()).hold() as handle:
+    with client.lock_all(client.lock(a), client.lock(b).shared()) as handle:
         assert {c.name for c in handle.claims} == {a, b}
         assert other.lock(a).try_acquire() is None
         handle.drop(a)
@@ -108,15 +108,15 @@ def test_downgrade_and_drop_are_skipped_while_grant_is_shared(
     client: Client, other: Client, name: str
 ) -> None:
     a, b = client.lock(f"{name}/a"), client.lock(f"{name}/b")
-    with client.lock_all(a, b).hold() as outer:
-        with client.lock_all(a, b).hold() as inner:
+    with client.lock_all(a, b) as outer:
+        with client.lock_all(a, b, owner=outer.owner) as inner:
             inner.downgrade()
             inner.drop(f"{name}/b")
             assert other.lock(f"{name}/a").shared().try_acquire() is None
             assert other.lock(f"{name}/b").try_acquire() is None
         assert outer.claims == (holdfast.Claim(f"{name}/a"), holdfast.Claim(f"{name}/b"))
         outer.drop(f"{name}/b")
-        with other.lock(f"{name}/b").hold(wait=0):
+        with other.lock(f"{name}/b", wait=0):
             pass
 
 
@@ -130,13 +130,13 @@ def test_lease_expires_unless_renewed(client: Client, name: str) -> None:
         handle.check()
     handle.release()
     eventually(lambda: client.get_lock(name).holders_total == 0)  # The server expires it later.
-    with client.lock(name).hold() as again:
+    with client.lock(name) as again:
         assert again.session_id == handle.session_id
 
 
 def test_with_block_raises_after_loss(client: Client, name: str) -> None:
     seen: list[holdfast.LostReason] = []
-    with pytest.raises(holdfast.LostError) as lost, client.lock(name).hold() as handle:
+    with pytest.raises(holdfast.LostError) as lost, client.lock(name) as handle:
         handle.on_lost(seen.append)
         client.admin.revoke_grant(handle.ref, "maintenance")
         assert handle.lost.wait(10)
@@ -147,7 +147,7 @@ def test_with_block_raises_after_loss(client: Client, name: str) -> None:
 
 
 def test_block_exception_takes_precedence_over_loss(client: Client, name: str) -> None:
-    with pytest.raises(KeyError), client.lock(name).hold() as handle:
+    with pytest.raises(KeyError), client.lock(name) as handle:
         client.admin.revoke_grant(handle.ref)
         assert handle.lost.wait(10)
         raise KeyError("own")
@@ -157,7 +157,7 @@ def test_blocking_call_in_callback_raises(
     url: str, other: Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Callbacks run on the engine thread, so waiting for the engine would deadlock."""
-    with Client(url) as client, client.lock(f"{name}/kept").hold() as kept:
+    with Client(url) as client, client.lock(f"{name}/kept") as kept:
         handle = client.lock(f"{name}/lost").acquire()
         handle.on_lost(lambda reason: client.lock(f"{name}/more").acquire())
         handle.on_lost(lambda reason: kept.release())
@@ -167,14 +167,15 @@ def test_blocking_call_in_callback_raises(
         # The release was still sent.
         eventually(lambda: other.get_lock(f"{name}/kept").holders_total == 0)
         eventually(lambda: other.get_lock(f"{name}/more").holders_total == 0)
-        with client.lock(name).hold():
+        with client.lock(name):
             pass
 
 
 def test_on_lost_runs_after_close(url: str, name: str) -> None:
     seen: list[holdfast.LostReason] = []
-    with Client(url) as client:
-        handle = client.lock(name).acquire()
+    client = Client(url)
+    handle = client.lock(name).acquire()
+    client.close(release=True)
     handle.on_lost(seen.append)
     assert seen == [holdfast.LostReason.CLOSED]
 

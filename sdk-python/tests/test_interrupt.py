@@ -14,11 +14,12 @@ from types import FrameType
 from typing import Any
 
 import pytest
+from opentelemetry.trace import INVALID_SPAN_CONTEXT
 
 import fakes
 import holdfast
-from conftest import eventually
-from holdfast import Client, Mode
+from conftest import eventually, fails_with
+from holdfast import Client, Mode, Reason
 
 # An interrupt can arrive between creating a coroutine and starting it.
 pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited:RuntimeWarning")
@@ -110,7 +111,7 @@ def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> N
     with Client(url) as client:
 
         def hold() -> None:
-            with client.lock(name).hold(wait=30) as handle:
+            with client.lock(name, wait=30) as handle:
                 handle.check()
 
         def verify(where: str) -> None:
@@ -148,10 +149,10 @@ def test_locked_interrupted_at_every_line(url: str, other: Client, name: str, ca
 
 def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     """Only the interrupted handle is released."""
-    with Client(url) as client, client.lock(name).hold() as outer:
+    with Client(url) as client, client.lock(name) as outer:
 
         def reenter() -> None:
-            with client.lock(name).hold():
+            with client.lock(name, owner=outer.owner):
                 pass
 
         def verify(where: str) -> None:
@@ -165,10 +166,10 @@ def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -
 @pytest.mark.e2e
 def test_conversion_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     """Rolling back an interrupted upgrade must not affect later conversions or acquires."""
-    with Client(url) as client, client.lock(name).shared().hold() as handle:
+    with Client(url) as client, client.lock(name).shared() as handle:
 
         def verify(where: str) -> None:
-            with client.lock(name).hold():
+            with client.lock(name, owner=handle.owner):
                 eventually(lambda: not handle._state.hold.conversions)
                 assert Mode.EXCLUSIVE in [x.mode for x in other.get_lock(name).holders], where
             handle.downgrade()
@@ -202,13 +203,13 @@ def ctrl_c() -> Iterator[None]:
 
 @pytest.mark.usefixtures("ctrl_c")
 def test_ctrl_c_ends_a_wait(url: str, other: Client, name: str) -> None:
-    with Client(url) as client, other.lock(name).hold():
+    with Client(url) as client, other.lock(name):
         sender = interrupt_when(lambda: other.get_lock(name).waiters_total == 1)
         with pytest.raises(KeyboardInterrupt):
             client.lock(name).acquire()
         sender.join()
         eventually(lambda: other.get_lock(name).waiters_total == 0)
-        with client.lock(f"else/{name}").hold():
+        with client.lock(f"else/{name}"):
             pass
     assert other.get_lock(name).holders_total == 0
 
@@ -223,7 +224,7 @@ def test_close_does_not_deadlock_while_session_lock_is_held(
     def interrupted() -> None:
         with second._state.hold.session.lock:
             first.release()
-            client.close()
+            client.close(release=True)
 
     thread = threading.Thread(target=interrupted, daemon=True)
     thread.start()
@@ -244,11 +245,64 @@ def test_signal_handler_may_use_the_client(url: str, other: Client, name: str) -
 
     before = signal.signal(signal.SIGUSR1, end)
     try:
-        with other.lock(name).hold():
+        with other.lock(name):
             sender = interrupt_when(lambda: other.get_lock(name).waiters_total == 1, signal.SIGUSR1)
-            with pytest.raises(holdfast.ClosedError):
+            with fails_with(Reason.CLOSED):
                 client.lock(name).acquire()
             sender.join()
     finally:
         signal.signal(signal.SIGUSR1, before)
     assert other.get_lock(f"first/{name}").holders_total == 0
+
+
+class Failing:
+    """A tracer provider, tracer and span whose nth call raises an exception."""
+
+    def __init__(self) -> None:
+        self.remaining = 0
+
+    def __getattr__(self, name: str) -> Callable[..., Any]:
+        def call(*_: object, **__: object) -> Any:
+            self.remaining -= 1
+            if self.remaining == 0:
+                raise ZeroDivisionError(name)
+            return INVALID_SPAN_CONTEXT if name == "get_span_context" else self
+
+        return call
+
+
+@pytest.mark.parametrize("asynchronous", [False, True])
+async def test_failing_tracer_leaks_no_lock(
+    url: str, other: Client, name: str, asynchronous: bool
+) -> None:
+    tracer = Failing()
+    client = (holdfast.AsyncClient if asynchronous else Client)(url, tracer_provider=tracer)
+    for nth in itertools.count(1):
+        tracer.remaining = nth
+        with contextlib.suppress(ZeroDivisionError):
+            if asynchronous:
+                async with await client.lock(name).acquire():
+                    pass
+            else:
+                with client.lock(name).acquire():
+                    pass
+        eventually(lambda: not other.get_lock(name).holders)
+        if tracer.remaining > 0:
+            break
+    assert nth > 8
+    await client.close() if asynchronous else client.close()
+
+
+def test_exception_from_a_signal_handler_ends_a_wait(
+    client: Client, other: Client, name: str
+) -> None:
+    before = signal.signal(signal.SIGUSR1, lambda *_: 1 / 0)
+    try:
+        with other.lock(name):
+            sender = interrupt_when(lambda: other.get_lock(name).waiters, signal.SIGUSR1)
+            with pytest.raises(ZeroDivisionError), client.lock(name):
+                pass
+            sender.join()
+            eventually(lambda: not other.get_lock(name).waiters)
+    finally:
+        signal.signal(signal.SIGUSR1, before)

@@ -10,8 +10,8 @@ from collections.abc import AsyncIterator, Callable, Iterator
 import pytest
 
 import holdfast
-from conftest import eventually, in_thread, waiters
-from holdfast import AsyncClient, Client, Mode
+from conftest import eventually, fails_with, in_thread, waiters
+from holdfast import AsyncClient, Client, Mode, Reason
 from holdfast._api.base import format_lock_name
 
 
@@ -53,7 +53,7 @@ def test_locked_rejects_wrapped_lazy_functions(client: Client, name: str) -> Non
 
 def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
     """Each thread must release its own handle."""
-    guard = client.lock(name).shared().hold()
+    guard = client.lock(name).shared()
     inside, leave = threading.Barrier(3), [threading.Event(), threading.Event()]
     failures: list[BaseException] = []
 
@@ -78,7 +78,7 @@ def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
 
 
 def test_context_manager_is_reentrant(client: Client, name: str) -> None:
-    guard = client.lock(name).hold()
+    guard = client.lock(name)
     with guard as outer:
         with guard as inner:
             assert inner.token == outer.token
@@ -88,7 +88,7 @@ def test_context_manager_is_reentrant(client: Client, name: str) -> None:
 
 
 def test_hold_and_release(client: Client, name: str) -> None:
-    with client.lock(name).hold() as handle:
+    with client.lock(name) as handle:
         assert handle.held
         assert handle.token > 0
         assert 0 < handle.remaining <= 30
@@ -98,7 +98,7 @@ def test_hold_and_release(client: Client, name: str) -> None:
         info = client.get_lock(name)
         assert [x.grant.token for x in info.holders] == [handle.token]
     assert client.get_lock(name).holders == ()
-    with pytest.raises(holdfast.ReleasedError):
+    with fails_with(Reason.RELEASED):
         handle.check()
     handle.release()  # does nothing
 
@@ -106,19 +106,19 @@ def test_hold_and_release(client: Client, name: str) -> None:
 def test_tokens_increase(client: Client, name: str) -> None:
     tokens = []
     for _ in range(3):
-        with client.lock(name).hold() as handle:
+        with client.lock(name) as handle:
             tokens.append(handle.token)
     assert tokens == sorted(set(tokens))
 
 
 def test_contention(client: Client, other: Client, name: str) -> None:
-    with client.lock(name).hold() as handle:
+    with client.lock(name) as handle:
         assert other.lock(name).try_acquire() is None
-        with pytest.raises(holdfast.HeldError) as held:
+        with fails_with(Reason.HELD) as held:
             other.lock(name).acquire(wait=0)
         assert held.value.blockers[0].session_id == handle.session_id
         assert "is held by session" in str(held.value)
-        with pytest.raises(holdfast.WaitLimitError, match="wait limit reached"):
+        with fails_with(Reason.WAIT_LIMIT_REACHED, match="wait limit reached"):
             other.lock(name).acquire(wait=0.1)
         waiting = in_thread(lambda: other.lock(name).acquire(wait=20))
         eventually(lambda: waiters(client, name) == 1)
@@ -128,41 +128,40 @@ def test_contention(client: Client, other: Client, name: str) -> None:
 
 def test_cancel_token_aborts_wait(client: Client, other: Client, name: str) -> None:
     cancel = holdfast.Cancel()
-    with client.lock(name).hold():
+    with client.lock(name):
         waiting = in_thread(lambda: other.lock(name).acquire(cancel=cancel))
         eventually(lambda: waiters(client, name) == 1)
         cancel.cancel()
-        with pytest.raises(holdfast.WaitCancelledError):
+        with fails_with(Reason.CANCELLED):
             waiting()
         eventually(lambda: waiters(client, name) == 0)
-    with pytest.raises(holdfast.WaitCancelledError):
+    with fails_with(Reason.CANCELLED):
         other.lock(name).acquire(cancel=cancel)
 
 
 def test_only_owning_thread_reenters(client: Client, name: str) -> None:
     lock = client.lock(name)
-    with lock.hold() as outer:
-        with lock.hold() as inner, lock.shared().hold() as weaker:
+    with lock as outer:
+        with lock as inner, lock.shared() as weaker:
             assert inner.token == outer.token == weaker.token
-            assert client.get_lock(name).holders[0].grant.depth == 1  # Re-entry is counted locally.
         assert outer.held
-        with pytest.raises(holdfast.HeldError):
-            lock.acquire(wait=0, reentrant=False)
+        with fails_with(Reason.HELD):
+            lock.acquire(wait=0, background=True)
         assert in_thread(lock.try_acquire)() is None
     assert client.get_lock(name).holders_total == 0
 
 
 def test_shared_and_exclusive(client: Client, other: Client, name: str) -> None:
-    with client.lock(name).shared().hold(), other.lock(name).shared().hold() as reader:
+    with client.lock(name).shared(), other.lock(name).shared() as reader:
         assert client.get_lock(name).holders_total == 2
         assert other.lock(name).shared().exclusive().try_acquire() is None
         assert reader.claims == (holdfast.Claim(name, Mode.SHARED),)
 
 
 def test_hierarchy(client: Client, other: Client, name: str) -> None:
-    with client.lock(f"{name}/1").hold():
+    with client.lock(f"{name}/1"):
         assert other.lock(name).try_acquire() is None
-        with other.lock(f"{name}/2").hold():
+        with other.lock(f"{name}/2"):
             pass
 
 
@@ -170,10 +169,10 @@ def test_higher_priority_is_granted_first(client: Client, other: Client, name: s
     order: list[int] = []
 
     def take(priority: int) -> None:
-        with other.lock(name).hold(priority=priority):
+        with other.lock(name, priority=priority):
             order.append(priority)
 
-    with client.lock(name).hold():
+    with client.lock(name):
         low = in_thread(lambda: take(0))
         eventually(lambda: waiters(client, name) == 1)
         high = in_thread(lambda: take(10))
@@ -187,17 +186,17 @@ def test_reacquire_after_loss_gets_new_grant(client: Client, name: str) -> None:
     """The server briefly keeps a locally expired grant, which must not be re-entered."""
     handle = client.lock(name).acquire(lease=2.0)
     assert handle.lost.wait(20)
-    with client.lock(name).hold(wait=20) as again:
+    with client.lock(name, wait=20, owner=handle.owner) as again:
         assert again.grant_id != handle.grant_id
         again.check()
 
 
 def test_reacquire_after_loss_while_holding_another_lock(client: Client, name: str) -> None:
     """The other lock keeps the owner key in use, so the server re-enters the expiring grant."""
-    with client.lock(f"{name}/other").hold():
-        handle = client.lock(f"{name}/lost").acquire(lease=1.0)
+    with client.lock(f"{name}/other") as kept:
+        handle = client.lock(f"{name}/lost").acquire(lease=1.0, owner=kept.owner)
         assert handle.lost.wait(20)
-        with client.lock(f"{name}/lost").hold(wait=20) as again:
+        with client.lock(f"{name}/lost", wait=20, owner=kept.owner) as again:
             assert again.grant_id != handle.grant_id
             again.check()
 
@@ -215,7 +214,7 @@ def test_locked_decorator(client: Client, other: Client, name: str) -> None:
     assert work(7, by="me") == "7 me"
     assert work.__name__ == "work"
     assert skip(8) == 8
-    with other.lock(f"{name}/8").hold():
+    with other.lock(f"{name}/8"):
         assert skip(8) is None
 
 
@@ -224,9 +223,9 @@ def test_deadlock_error_describes_cycle(client: Client, other: Client, name: str
     ready = threading.Barrier(2)
 
     def hold(c: Client, first: str, second: str) -> None:
-        with c.lock(first).hold():
+        with c.lock(first):
             ready.wait(20)
-            with c.lock(second).hold():
+            with c.lock(second):
                 pass
 
     errors = []
@@ -246,3 +245,10 @@ def test_locked_formats_name_from_arguments() -> None:
     assert format_lock_name("x/{a}/{b}/{c}", f, (1,), {"c": 5}) == "x/1/y/5"
     assert format_lock_name("plain", f, (1,), {}) == "plain"
     assert format_lock_name(lambda a: f"n/{a}", f, (1,), {}) == "n/1"
+
+
+def test_explicit_owner_reenters_locally(client: Client, name: str) -> None:
+    lock = client.lock(name, owner=holdfast.Owner())
+    with lock as outer, in_thread(lock.acquire)() as inner:
+        assert inner.grant_id == outer.grant_id
+        assert client.get_lock(name).holders[0].grant.depth == 1

@@ -34,7 +34,7 @@ def test_default_names_the_program(monkeypatch, main, program) -> None:
 def test_sessions_and_detached_grants_carry_the_metadata(url: str, name: str, options) -> None:
     expected = options.get("metadata", client_metadata(None))
     with Client(url, **options) as client:
-        with client.lock(name).hold():
+        with client.lock(name):
             assert client.get_lock(name).holders[0].session_metadata == expected
         for nonce, metadata in [("", expected), (name, "")]:
             grant = client.acquire_detached(name, nonce=nonce)

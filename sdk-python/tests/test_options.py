@@ -11,8 +11,8 @@ from datetime import timedelta
 import pytest
 
 import holdfast
-from conftest import eventually, in_thread
-from holdfast import AsyncClient, Client, Mode
+from conftest import eventually, fails_with, in_thread
+from holdfast import AsyncClient, Client, Mode, Reason
 
 LONE_SURROGATE = "\udcff"  # os.fsdecode can produce this, and UTF-8 cannot encode it.
 
@@ -66,11 +66,11 @@ def test_wait_above_server_limit_is_rejected(client: Client) -> None:
 
 
 def test_infinite_wait(client: Client, other: Client, name: str) -> None:
-    with client.lock(name).hold():
+    with client.lock(name):
         results: list[int] = []
 
         def wait() -> None:
-            with other.lock(name).hold(wait=math.inf) as handle:
+            with other.lock(name, wait=math.inf) as handle:
                 results.append(handle.token)
 
         thread = threading.Thread(target=wait)
@@ -81,23 +81,23 @@ def test_infinite_wait(client: Client, other: Client, name: str) -> None:
 
 
 async def test_infinite_wait_with_asyncio(url: str, client: Client, name: str) -> None:
-    async with AsyncClient(url) as c, c.lock(name).hold(wait=math.inf) as handle:
+    async with AsyncClient(url) as c, c.lock(name, wait=math.inf) as handle:
         assert handle.held
 
 
 def test_invalid_mode_is_rejected(client: Client, name: str) -> None:
-    with client.lock(name).hold() as handle, pytest.raises(holdfast.InvalidModeError):
+    with client.lock(name) as handle, fails_with(Reason.INVALID_MODE):
         handle.convert(name, "X")
 
 
 def test_lock_all_merges_default_options(client: Client, other: Client, name: str) -> None:
     a, b = client.lock(f"{name}/a", wait=0.0), client.lock(f"{name}/b", metadata="m")
-    with client.lock_all(a, b, f"{name}/c").hold() as handle:
+    with client.lock_all(a, b, f"{name}/c") as handle:
         holder = client.get_lock(f"{name}/c").holders[0]
         assert (holder.metadata, len(handle.claims)) == ("m", 3)
-        with pytest.raises(holdfast.HeldError):
+        with fails_with(Reason.HELD):
             other.lock_all(other.lock(f"{name}/a", wait=0.0), f"{name}/d").acquire()
-        with pytest.raises(holdfast.WaitLimitError):
+        with fails_with(Reason.WAIT_LIMIT_REACHED):
             other.lock_all(other.lock(f"{name}/a", wait=0.0), wait=0.1).acquire()
 
 
@@ -111,7 +111,7 @@ def test_tls_with_a_plaintext_endpoint_is_rejected(plaintext: str) -> None:
 
 def test_list_of_endpoints(url: str, name: str) -> None:
     with Client(["http://127.0.0.1:1", url]) as client:
-        assert client.lock(name).try_acquire()
+        client.lock(name).try_acquire().release()
     for invalid in ([], [[url]], None):
         with pytest.raises(holdfast.InvalidArgumentError, match="endpoints"):
             Client(invalid)
@@ -121,7 +121,7 @@ def test_durations_accept_timedelta(url: str, name: str) -> None:
     ms, minute = timedelta(milliseconds=1), timedelta(minutes=1)
     with Client(url, ttl=5 * minute, call_timeout=minute, safety_margin=ms) as client:
         lock = client.lock(name, lease=2 * minute).shared()
-        with lock.hold(wait=minute, max_hold=3 * minute, lock_delay=ms) as handle:
+        with lock.acquire(wait=minute, max_hold=3 * minute, lock_delay=ms) as handle:
             assert 60 < handle.remaining <= 120
             handle.upgrade(wait=minute)
             assert not handle.lost.wait(ms)
@@ -137,7 +137,7 @@ def test_oversized_acquire_is_not_sent(url: str, name: str) -> None:
 
 
 def test_malformed_arguments_are_rejected(client: Client) -> None:
-    with pytest.raises(holdfast.InvalidNameError) as bad:
+    with fails_with(Reason.INVALID_NAME) as bad:
         client.lock("a//b").acquire()
     assert "operations" not in str(bad.value)
     with pytest.raises(holdfast.InvalidArgumentError):
@@ -152,17 +152,32 @@ def test_malformed_arguments_are_rejected(client: Client) -> None:
         Client("ftp://x")
     with pytest.raises(holdfast.InvalidArgumentError):
         Client("http://x", safety_margin=20)
-    with pytest.raises(holdfast.InvalidModeError):
+    with fails_with(Reason.INVALID_MODE):
         client.lock("a").mode("X")
     # A malformed operation does not fail the rest of its batch (HF-11.6).
     results = [
         in_thread(lambda i=i: client.lock("ok" if i else "a//b").acquire(wait=20)) for i in range(2)
     ]
-    with pytest.raises(holdfast.InvalidNameError):
+    with fails_with(Reason.INVALID_NAME):
         results[0]()
     results[1]().release()
 
 
 def test_ttl_out_of_range(url: str) -> None:
-    with Client(url, ttl=0.5) as client, pytest.raises(holdfast.InvalidTTLError):
+    with Client(url, ttl=0.5) as client, fails_with(Reason.INVALID_TTL):
         client.lock("a").acquire()
+
+
+def test_options_belong_to_their_operation(client: Client, name: str) -> None:
+    with client.lock(name) as handle:
+        for call, option in [
+            (lambda **o: client.lock(name, **o), "reentrant"),
+            (lambda **o: client.lock(name, **o), "cancel_on_loss"),
+            (handle.upgrade, "lease"),
+            (handle.renew, "wait"),
+            (lambda **o: client.acquire_detached(name, **o), "background"),
+            (client.election(name).campaign, "parent"),
+        ]:
+            with pytest.raises(TypeError, match=option):
+                call(**{option: 1})
+    assert not hasattr(client.semaphore(name, 2), "shared")

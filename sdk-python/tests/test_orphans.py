@@ -24,7 +24,7 @@ from fakes import (
     results,
     run_ready_tasks,
 )
-from holdfast._errors import Reason, error
+from holdfast._errors import Reason, error, has_reason
 from holdfast._gen.holdfast.v1 import lock_pb, session_pb, types_pb
 from holdfast._session.state import HandleState
 
@@ -117,7 +117,7 @@ async def test_stale_wait_becomes_orphan_when_streams_fail(
         await (run_ready_tasks() if abandoned else respond_with(env, STALE))
     listening.cancel()
     await run_ready_tasks()
-    assert isinstance(op.error, holdfast.StaleRequestError)
+    assert has_reason(op.error, Reason.STALE_REQUEST)
     assert released_grants(env) == [1]
 
 

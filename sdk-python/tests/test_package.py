@@ -21,13 +21,13 @@ assert Path(holdfast.__file__).is_relative_to(env), holdfast.__file__
 assert importlib.metadata.version("holdfast-client") == holdfast.__version__
 guard = holdfast.fence.Guard()
 
-with holdfast.Client(url) as c, c.lock(name).hold() as h:
+with holdfast.Client(url) as c, c.lock(name) as h:
     guard.check(name, h.token)
 
 async def main():
-    async with holdfast.AsyncClient(url) as c, c.lock(name).hold() as h:
+    async with holdfast.AsyncClient(url) as c, c.lock(name) as h:
         guard.check(name, h.token)
-        assert await asyncio.create_task(c.lock(name).try_acquire(reentrant=False)) is None
+        assert await asyncio.create_task(c.lock(name).try_acquire(background=True)) is None
 
 asyncio.run(main())
 print("works")

@@ -11,8 +11,11 @@ from typing import Any
 import pytest
 
 import holdfast
+from conftest import fails_with
 from fakes import granted
+from holdfast import Reason
 from holdfast._api.detached import WAIT
+from holdfast._errors import has_reason
 from holdfast._gen.holdfast.v1 import cluster_pb, errors_pb, lock_pb, session_pb, types_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import http, probe
@@ -144,7 +147,7 @@ async def test_calls_with_short_timeouts_fail_over(
         for _ in range(100):
             with pytest.raises(holdfast.HoldfastError) as e:
                 await call(client)
-            if isinstance(e.value, holdfast.PermissionDeniedError):
+            if has_reason(e.value, Reason.PERMISSION_DENIED):
                 return
     pytest.fail("the second endpoint was never called")
 
@@ -228,7 +231,7 @@ async def test_close_starts_no_probes(env: ProbeHarness, monkeypatch: pytest.Mon
         trying = asyncio.create_task(client.lock("a").try_acquire())
         await until(lambda: env.nodes[0].calls >= 3)  # OpenSession, Events and Execute
         env.nodes[0].handler = proto(session_pb.CloseSessionResponse())
-    with pytest.raises(holdfast.ClosedError):
+    with fails_with(Reason.CLOSED):
         await trying
     assert not probed
 

@@ -10,8 +10,9 @@ import pytest
 
 import holdfast
 from conftest import eventually, in_thread, waiters
-from holdfast import Client
+from holdfast import Client, Reason
 from holdfast._api.reads import EndOfStream, Watcher
+from holdfast._errors import error
 from holdfast._runtime.engine import BlockingWait, Latch, run_blocking
 
 
@@ -58,7 +59,7 @@ def test_list_explain_and_status(client: Client, other: Client, name: str) -> No
     waiting().release()
     status = client.admin.status()
     assert status.healthy
-    assert len(status.members) == 1
+    assert status.leader_id == status.node_id
 
 
 def test_watch_delivers_events_and_resumes_from_cursor(
@@ -66,7 +67,7 @@ def test_watch_delivers_events_and_resumes_from_cursor(
 ) -> None:
     events = other.watch(name)
     assert next(events).kind == "PROGRESS"
-    with client.lock(name).hold() as handle:
+    with client.lock(name) as handle:
         granted = next(e for e in events if e.kind != "PROGRESS")
         assert (granted.kind, granted.token) == ("GRANTED", handle.token)
         assert granted.claims == (holdfast.Claim(name),)
@@ -99,5 +100,5 @@ def test_watcher_does_not_miss_wakeup() -> None:
             super().append(item)
 
     watcher._queue = ObservedQueue()
-    watcher._put(holdfast.CompactedError())
+    watcher._put(error(Reason.COMPACTED))
     assert [latch.is_set() for latch in waited_for] == [True]

@@ -1,4 +1,4 @@
-"""The threading.RLock view."""
+"""The reentrant lock as a replacement for threading.RLock."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ client.session_id()
 
 class Tests(importlib.import_module(sys.argv[2]).RLockTests):
     def locktype(self):
-        return client.lock(uuid.uuid4().hex).as_rlock()
+        return client.rlock(uuid.uuid4().hex)
 
 result = unittest.TextTestRunner(sys.stdout).run(unittest.TestLoader().loadTestsFromTestCase(Tests))
 assert result.wasSuccessful() and result.testsRun >= 10 and not result.skipped
@@ -37,7 +37,7 @@ def test_cpython_lock_tests(url: str, module: str) -> None:
 
 
 def test_condition_releases_and_restores_every_level(client: Client, name: str) -> None:
-    lock = client.lock(name).as_rlock()
+    lock = client.rlock(name)
     condition = threading.Condition(lock)
 
     def notify() -> None:
@@ -52,7 +52,7 @@ def test_condition_releases_and_restores_every_level(client: Client, name: str) 
 
 
 def test_loss_is_reported(client: Client, name: str) -> None:
-    lock = client.lock(name).as_rlock()
+    lock = client.rlock(name)
     lock.acquire()
     client.admin.revoke_grant(lock.handle.ref)
     assert lock.handle.lost.wait(20)
@@ -63,22 +63,34 @@ def test_loss_is_reported(client: Client, name: str) -> None:
 
 
 async def test_other_tasks_and_threads_wait(client: Client, name: str) -> None:
-    lock = client.lock(name, owner=holdfast.Owner()).as_rlock()
+    lock = client.rlock(name)
 
     async def attempt() -> bool:
         return lock.acquire(False)
 
-    with lock:
+    assert lock.acquire().token == lock.acquire().token
+    for _ in range(2):
         assert not await asyncio.create_task(attempt())
         assert not await asyncio.to_thread(lock.acquire, False)
+        lock.release()
+    assert not lock.locked()
+
+
+def test_lock_can_be_released_for_a_while_inside_its_block(client: Client, name: str) -> None:
+    lock = client.rlock(name)
+    with lock:
+        lock.release()
+        assert not lock.locked()
+        lock.acquire()
+    assert not lock.locked()
 
 
 def test_deadlock_victim(client: Client, name: str) -> None:
-    left, right = client.lock(f"{name}/left"), client.lock(f"{name}/right")
-    with ThreadPoolExecutor(1) as pool, left.as_rlock():
+    left, right = client.rlock(f"{name}/left"), client.rlock(f"{name}/right")
+    with ThreadPoolExecutor(1) as pool, left:
         pool.submit(right.acquire).result()
         pool.submit(left.acquire, priority=1)
         eventually(lambda: client.get_lock(f"{name}/left").waiters)
-        assert not right.as_rlock().acquire(timeout=60)
+        assert not right.acquire(timeout=60)
         with pytest.raises(holdfast.DeadlockVictimError):
-            right.as_rlock().acquire()
+            right.acquire()

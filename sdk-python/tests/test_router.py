@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from test_vectors import vectors
 
-from conftest import eventually
-from holdfast import Client, InvalidArgumentError, SessionExpiredError, TLSFiles
+from conftest import eventually, fails_with
+from holdfast import Client, InvalidArgumentError, Reason, TLSFiles
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.trust import RedirectPolicy
 
@@ -68,5 +68,5 @@ def test_sessionless_calls_follow_a_move(directory: str) -> None:
         client.release_detached(ref)
         assert client.admin.status().cluster_id == cluster_id
     # A redirect is not an attempt that may have released the grant.
-    with Client(directory, namespace="shop") as client, pytest.raises(SessionExpiredError):
+    with Client(directory, namespace="shop") as client, fails_with(Reason.SESSION_EXPIRED):
         client.release_detached(ref)

@@ -9,22 +9,23 @@ import weakref
 import pytest
 
 import holdfast
-from conftest import eventually, in_thread
-from holdfast import Client
+from conftest import eventually, fails_with, in_thread
+from holdfast import Client, Reason
+from holdfast._errors import error
 
 
 def test_run_releases_all_locks_when_one_release_fails(
     client: Client, other: Client, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object) -> None:
-        raise holdfast.NotHolderError("release rejected")
+        raise error(Reason.NOT_HOLDER, "release rejected")
 
     def work() -> None:
         client.lock(f"{name}/a").acquire()
         client.lock(f"{name}/b").acquire()
 
     monkeypatch.setattr("holdfast._api.run.end_release", fail)
-    with pytest.raises(holdfast.NotHolderError, match="rejected"):
+    with fails_with(Reason.NOT_HOLDER, match="rejected"):
         client.run(work)
     eventually(lambda: other.get_lock(f"{name}/a").holders_total == 0)
     eventually(lambda: other.get_lock(f"{name}/b").holders_total == 0)
@@ -79,7 +80,7 @@ def test_run_does_not_retry_when_caller_holds_a_lock(client: Client, name: str) 
         if len(attempts) < 3:
             raise holdfast.DeadlockVictimError
 
-    with client.lock(name).hold(), pytest.raises(holdfast.DeadlockVictimError):
+    with client.lock(name), pytest.raises(holdfast.DeadlockVictimError):
         client.run(victim)
     assert len(attempts) == 1
     client.run(victim)
@@ -88,8 +89,8 @@ def test_run_does_not_retry_when_caller_holds_a_lock(client: Client, name: str) 
 
 def test_run_does_not_retain_released_handles(client: Client, name: str) -> None:
     def work() -> None:
-        client.lock(name).acquire()
-        with client.lock(name).hold() as handle:
+        client.lock(f"{name}/kept").acquire()
+        with client.lock(f"{name}/released") as handle:
             state = weakref.ref(handle._state)
         del handle
         gc.collect()
@@ -104,7 +105,7 @@ def test_run_retries_only_for_its_own_victim_loss(client: Client, name: str) -> 
     lost: list[holdfast.Handle] = []
 
     def lose_first_attempt() -> None:
-        with client.lock(f"{name}/{len(lost)}").hold() as handle:
+        with client.lock(f"{name}/{len(lost)}") as handle:
             lost.append(handle)
             if len(lost) == 1:
                 with handle._state.hold.session.lock:

@@ -1,11 +1,10 @@
-"""Owners and nested scopes (HF-11.5)."""
+"""The re-entry rule (HF-11.5)."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import contextvars
-import gc
 import sys
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,21 +12,28 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import holdfast
-from conftest import eventually
-from holdfast import AsyncClient, Client, DeadlockAction, Handle, Lock, Owner
-from holdfast._api import scope
+from conftest import eventually, fails_with, in_thread, waiters
+from holdfast import AsyncClient, Client, DeadlockAction, Handle, Lock, Owner, Reason
+from holdfast._api import ownership
+from holdfast._session import slow_waits
 
 
 @pytest.fixture
 async def aclient(url: str) -> AsyncIterator[AsyncClient]:
-    async with AsyncClient(url) as client:
-        yield client
+    client = AsyncClient(url)
+    yield client
+    await client.close(release=True)
 
 
 @pytest.fixture
 def pool() -> Iterator[ThreadPoolExecutor]:
     with ThreadPoolExecutor(1) as single:
         yield single
+
+
+@pytest.fixture
+def small_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ownership, "MAX_LISTED", 4)
 
 
 def as_child(fn, *args):
@@ -46,7 +52,7 @@ def can_enter(lock: Lock) -> bool:
 async def test_sibling_tasks_exclude_each_other(
     aclient: AsyncClient, name: str, suffix: str
 ) -> None:
-    count, lock = 0, aclient.lock(name + suffix, wait=20)
+    count, lock = 0, aclient.rlock(name + suffix, wait=20)
 
     async def increment() -> None:
         nonlocal count
@@ -62,56 +68,188 @@ async def test_sibling_tasks_exclude_each_other(
     assert not (await aclient.get_lock(name + suffix)).holders
 
 
-async def test_jobs_on_one_pool_thread_are_distinct_owners(client: Client, name: str, pool) -> None:
-    asyncio.get_running_loop().set_default_executor(pool)
-    block = client.lock(name).hold()
-    await asyncio.to_thread(block.__enter__)
-    assert not await asyncio.to_thread(can_enter, client.lock(name))
-    block.__exit__(None, None, None)
-    assert await asyncio.to_thread(can_enter, client.lock(name))
+def test_dispatcher_hands_a_handle_to_a_worker(client: Client, name: str, pool) -> None:
+    lock = client.lock(name)
+    handle = lock.try_acquire()
+    assert not can_enter(lock)
+    pool.submit(handle.__enter__).result()
+    with fails_with(Reason.HELD), client.lock(name, wait=0):
+        pass
+
+    def nested() -> int:
+        with lock as inner:
+            return inner.token
+
+    assert pool.submit(nested).result() == handle.token
+    again = in_thread(lock.acquire)
+    eventually(lambda: waiters(client, name) == 1)
+    pool.submit(handle.__exit__, None, None, None).result()
+    assert again().token > handle.token
 
 
-def test_callers_sharing_a_context_are_distinct_owners(client: Client, name: str, pool) -> None:
-    context, lock = contextvars.Context(), client.lock(name)
-    context.run(lock.__enter__)
-    assert not pool.submit(context.run, can_enter, lock).result()
-    assert context.run(can_enter, lock)
+def test_entering_a_handle_moves_it(client: Client, name: str, pool) -> None:
+    lock = client.rlock(name)
+    handle = lock.acquire()
+    assert can_enter(lock)
+    pool.submit(handle.__enter__).result()
+    assert not can_enter(lock)
 
 
-async def test_tasks_using_the_blocking_client_are_distinct_owners(
-    client: Client, name: str
+@pytest.mark.parametrize("suffix", ["", "/below"])
+async def test_task_started_in_a_block_does_not_enter_it(
+    aclient: AsyncClient, name: str, suffix: str
 ) -> None:
-    async def attempt() -> Handle | None:
-        return client.lock(name).try_acquire()
+    async def refresh(**options) -> int:
+        async with aclient.lock(name + suffix, **options) as handle:
+            return handle.token
+
+    async with aclient.lock(name) as outer:
+        with fails_with(Reason.SELF_DEADLOCK, f"{name}.*rlock.*background=True"):
+            await asyncio.create_task(refresh())
+        background = asyncio.create_task(refresh(background=True))
+        while not (await aclient.get_lock(name + suffix)).waiters:
+            assert not background.done()
+    assert await background > outer.token
+
+
+async def test_listener_registered_in_a_block_does_not_enter_it(client: Client, name: str) -> None:
+    loop = asyncio.get_running_loop()
+    failure = loop.create_future()
+
+    def listener() -> None:
+        try:
+            with client.lock(name):
+                failure.set_result(None)
+        except holdfast.HoldfastError as e:
+            failure.set_result(e.reason)
 
     with client.lock(name):
-        first, second = await asyncio.gather(attempt(), attempt())
-    assert first is not None
-    assert second is None
+        loop.call_soon(listener)
+        assert await failure is Reason.SELF_DEADLOCK
 
 
-def test_only_blocks_open_at_creation_are_parents(client: Client, name: str) -> None:
-    bare, early, late = (client.lock(f"{name}/{n}") for n in ("bare", "early", "late"))
-    bare.acquire()
-    early.acquire()  # keeps the grant after its block has ended
+def test_plain_acquire_does_not_enter_its_block(client: Client, name: str) -> None:
+    with client.lock(name):
+        assert not can_enter(client.lock(name))
+        with fails_with(Reason.SELF_DEADLOCK):
+            client.lock(name).acquire()
+        with fails_with(Reason.SELF_DEADLOCK), client.lock(name, owner=Owner()):
+            pass
+        assert can_enter(client.lock_all(client.rlock(name), client.rlock(f"{name}-2")))
+        assert not can_enter(client.lock_all(client.rlock(name), f"{name}-2"))
+
+
+def test_proof_needs_the_context_and_the_thread(client: Client, name: str, pool) -> None:
+    def block() -> None:
+        with client.lock(name, wait=0):
+            pass
+
+    context = contextvars.Context()
+    context.run(client.lock(name).__enter__)
+    with fails_with(Reason.HELD):
+        block()
+    with fails_with(Reason.HELD):
+        pool.submit(context.run, block).result()
+    context.run(block)
+
+
+def test_only_blocks_open_at_creation_are_entered(client: Client, name: str) -> None:
+    bare, early, late = (client.rlock(f"{name}/{n}") for n in ("bare", "early", "late"))
+    client.lock(f"{name}/bare").acquire()
     with early:
         child = contextvars.copy_context()
         with late:
-            assert [child.run(can_enter, lock) for lock in (bare, early, late)] == [
-                False,
-                True,
-                False,
-            ]
-    assert not child.run(can_enter, early)
+            entered = [child.run(can_enter, lock) for lock in (bare, early, late)]
+            assert entered == [False, True, False]
     with early:
         assert not child.run(can_enter, early)
+
+
+def test_background_block_leaves_the_blocks_of_other_tasks(client: Client, name: str, pool) -> None:
+    def work() -> bool:
+        with client.lock(f"{name}-other", background=True):
+            return can_enter(client.rlock(name))
+
+    with client.lock(name):
+        assert not pool.submit(contextvars.copy_context().run, work).result()
+        assert work()
+
+
+def test_pool_under_a_lock_gets_one_warning(
+    url: str, name: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(slow_waits, "WARN_AFTER", 0.03)
+
+    def ship(order: str, **options) -> None:
+        with client.lock(order, **options):
+            pass
+
+    with Client(url) as client, ThreadPoolExecutor() as pool:
+        with client.lock(f"{name}/quiet"), client.lock(f"{name}/a"), client.lock(f"{name}/b/1"):
+            jobs = [pool.submit(ship, f"{name}/quiet", background=True)]
+            eventually(lambda: waiters(client, f"{name}/quiet"))
+            jobs += [pool.submit(ship, f"{name}/a/{n}") for n in range(2)]
+            eventually(lambda: waiters(client, f"{name}/a/0") and waiters(client, f"{name}/a/1"))
+            jobs += [pool.submit(ship, f"{name}/b")]
+            eventually(lambda: f"for {name}/b/1" in caplog.text and f"for {name}/a" in caplog.text)
+        for job in jobs:
+            job.result()
+    assert len(caplog.records) == 2
+    assert f"the acquire of {name}/b" in caplog.text
+
+
+@pytest.mark.parametrize("upgrade", [False, True])
+def test_deadlock_of_plain_acquires_is_detected(
+    client: Client, name: str, pool, upgrade: bool
+) -> None:
+    a, b = client.lock(f"{name}/a"), client.lock(f"{name}/b")
+    mine = a.shared().acquire()
+    held = b.acquire()
+    pool.submit(a.shared().acquire).result()
+    pool.submit(b.acquire, priority=1)
+    eventually(lambda: waiters(client, f"{name}/b"))
+    try:
+        with pytest.raises(holdfast.DeadlockVictimError):
+            if upgrade:
+                mine.upgrade(wait=20)
+            else:
+                mine.release()
+                a.acquire(wait=20)
+    finally:
+        held.release()
+
+
+async def test_deadlock_through_wait_for_is_detected(aclient: AsyncClient, name: str) -> None:
+    holding, both = [], asyncio.Event()
+
+    async def transfer(a: str, b: str) -> None:
+        async with await asyncio.create_task(aclient.lock(f"{name}/{a}").acquire()):
+            holding.append(a)
+            if len(holding) == 2:
+                both.set()
+            await both.wait()
+            async with await asyncio.create_task(aclient.lock(f"{name}/{b}").acquire(wait=20)):
+                pass
+
+    results = await asyncio.gather(transfer("a", "b"), transfer("b", "a"), return_exceptions=True)
+    assert {type(result) for result in results} == {type(None), holdfast.DeadlockVictimError}
+
+
+@pytest.mark.usefixtures("small_limit")
+def test_earlier_handles_never_exceed_the_limit(client: Client, name: str) -> None:
+    handles = [client.lock(name).shared().acquire(wait=0) for _ in range(6)]
+    assert len(handles[-1]._state.op.request.enclosing) == 4
+    for handle in handles:
+        handle.release()
+    assert not any(client._core.plain_handles.values())
 
 
 def test_explicit_parent_ends_with_the_block(client: Client, name: str, pool) -> None:
     def child() -> bool:
         with client.lock(f"{name}/1", parent=job, wait=0):
             assert client.get_lock(f"{name}/1").holders[0].parent_grant_ids == (job.grant_id,)
-            return can_enter(client.lock(f"{name}/2"))
+            with client.lock(f"{name}/2", wait=0) as sibling:
+                return sibling.held
 
     with client.lock(name) as job:
         assert pool.submit(child).result()
@@ -120,23 +258,12 @@ def test_explicit_parent_ends_with_the_block(client: Client, name: str, pool) ->
 
 def test_owner_of_a_handle_keeps_its_parents(client: Client, name: str, pool) -> None:
     with client.lock(name):
-        child = as_child(client.lock(f"{name}/1").try_acquire)
+        child = client.rlock(f"{name}/1").try_acquire()
         for below in ("1", "2"):
             assert pool.submit(
                 can_enter, client.lock(f"{name}/{below}", owner=child.owner)
             ).result()
         assert not can_enter(client.lock(f"{name}/2", owner=Owner()))
-
-
-def test_non_reentrant_acquire_waits(client: Client, name: str, pool) -> None:
-    lock = client.lock(name, reentrant=False)
-    first = pool.submit(lock.acquire).result()
-    second = pool.submit(lock.acquire)
-    eventually(lambda: second.done() or client.get_lock(name).waiters)
-    first.release()
-    with second.result():
-        assert not can_enter(lock)
-        assert can_enter(client.lock(name))
 
 
 def test_invalid_owner_and_parent(url: str, client: Client, name: str) -> None:
@@ -146,18 +273,21 @@ def test_invalid_owner_and_parent(url: str, client: Client, name: str) -> None:
             ({"parent": foreign}, "parent"),
             ({"parent": client.lock(name)}, "parent"),
             ({"parent": own, "owner": Owner()}, "parent"),
+            ({"parent": own, "background": True}, "parent"),
+            ({"owner": Owner(), "background": True}, "owner"),
         ]:
             with pytest.raises(holdfast.InvalidArgumentError, match=field):
                 client.lock(name).try_acquire(**options)
         with pytest.raises(holdfast.InvalidArgumentError, match="parent"):
-            client.acquire_detached(name, parent=own)
+            client.acquire_detached(client.lock(name, parent=own))
 
 
+@pytest.mark.usefixtures("small_limit")
 def test_overlapping_parent_is_kept_beyond_the_limit(client: Client, name: str) -> None:
     with contextlib.ExitStack() as stack:
-        outer = [stack.enter_context(client.lock(f"{name}/{i}")) for i in range(258)]
-        assert as_child(client.lock(f"{name}/0/x").try_acquire)
-        (holder,) = client.get_lock(f"{name}/0/x").holders
+        outer = [stack.enter_context(client.lock(f"{name}/{i}")) for i in range(6)]
+        with client.lock(f"{name}/0/x", wait=0):
+            (holder,) = client.get_lock(f"{name}/0/x").holders
         assert set(holder.parent_grant_ids) == {handle.grant_id for handle in outer[:1] + outer[3:]}
 
 
@@ -179,8 +309,8 @@ def test_child_upgrades_its_parent_without_waiting_for_itself(client: Client, na
 
     lock = client.lock(name).shared()
     with lock as outer:
-        sibling = as_child(lock.acquire)
-        with pytest.raises(holdfast.HeldError):
+        sibling = lock.acquire(parent=outer)
+        with fails_with(Reason.HELD):
             as_child(child)
         sibling.release()
         as_child(child)
@@ -190,33 +320,54 @@ def test_nested_holder_is_not_a_leader(client: Client, name: str) -> None:
     election = client.election(name)
     with election.campaign("first"), client.lock(name, wait=0):
         assert election.leader().value == "first"
-        with pytest.raises(holdfast.HeldError):
+        with fails_with(Reason.HELD):
             election.campaign("second", wait=0)
 
 
-def test_finished_callers_are_forgotten(client: Client, name: str) -> None:
-    gc.collect()
-    before = len(scope._callers)
-    for _ in range(20):
-        assert as_child(can_enter, client.lock(name))
-    assert len(scope._callers) <= before
+def dependency(lock: Lock) -> Iterator[Handle]:
+    with lock as handle:
+        yield handle
 
 
-def test_generators_sharing_a_lock_release_their_own_handles(
+def test_exit_on_another_thread_releases_the_only_block(client: Client, name: str, pool) -> None:
+    """FastAPI runs each half of a synchronous dependency in its own thread and context."""
+    generator = dependency(client.lock(name))
+    handle = as_child(next, generator)
+    pool.submit(next, generator, None).result()
+    assert handle.released
+
+
+def test_exits_on_other_threads_keep_every_lock_until_the_last(
     client: Client, name: str, pool
 ) -> None:
     lock = client.lock(name).shared()
-
-    def dependency() -> Iterator[Handle]:
-        with lock as handle:
-            yield handle
-
-    generators = [dependency() for _ in range(3)]
+    generators = [dependency(lock) for _ in range(3)]
     handles = [as_child(next, g) for g in generators]
-    pool.submit(next, generators[1], None).result()
-    assert [h.held for h in handles] == [True, False, True]
-    for g in generators:
-        g.close()
+    for generator in generators:
+        assert all(handle.held for handle in handles)
+        pool.submit(next, generator, None).result()
+    assert all(handle.released for handle in handles)
+
+
+@pytest.mark.parametrize("change", ["revoked", "upgraded"])
+def test_interleaved_generators_keep_the_stronger_lock(
+    client: Client, name: str, change: str
+) -> None:
+    lock = client.lock(name).shared()
+    first, second = dependency(lock), dependency(lock)
+    older, newer = next(first), next(second)
+    if change == "upgraded":
+        newer.upgrade(wait=0)
+    else:
+        second.close()
+        client.admin.revoke_grant(older.ref)
+        assert older.lost.wait(20)
+        second = dependency(lock)
+        newer = next(second)
+    first.close()
+    assert newer.held
+    second.close()
+    assert newer.released
 
 
 def test_threads_sharing_a_lock_release_their_own_handles(client: Client, name: str, pool) -> None:
@@ -227,7 +378,7 @@ def test_threads_sharing_a_lock_release_their_own_handles(client: Client, name: 
 
 
 def test_ambiguous_exit_does_not_release_another_blocks_lock(client: Client, name: str) -> None:
-    block = client.lock(name).hold()
+    block = client.lock(name)
     first = as_child(block.__enter__)
     client.admin.revoke_grant(first.ref)
     assert first.lost.wait(20)

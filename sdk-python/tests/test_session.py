@@ -17,7 +17,7 @@ from fakes import (
 )
 from holdfast._api.core import Core
 from holdfast._api.options import Config
-from holdfast._errors import LostReason, Reason, error
+from holdfast._errors import LostReason, Reason, error, has_reason
 from holdfast._gen.holdfast.v1 import session_pb, types_pb
 from holdfast._transport.transport import Timing
 
@@ -87,7 +87,7 @@ async def test_at_risk_is_set_at_half_ttl_and_cleared_by_renewal() -> None:
     assert risk.is_set()
     env.set_time(60)
     session.check_deadlines_once()
-    assert isinstance(session.ended, holdfast.SessionExpiredError)
+    assert has_reason(session.ended, Reason.SESSION_EXPIRED)
 
 
 async def test_checks_run_every_second_and_at_each_deadline() -> None:
@@ -126,7 +126,7 @@ async def test_ended_event_loses_grants_and_fails_waits(
     )
     assert hold.lost is not None
     assert (hold.lost.lost_reason, hold.lost.detail) == (reason, "why")
-    assert isinstance(waiting.error, holdfast.SessionExpiredError)
+    assert has_reason(waiting.error, Reason.SESSION_EXPIRED)
     await run_ready_tasks()
     assert env.transport.closed == []  # The server needs no CloseSession call.
 
@@ -179,5 +179,5 @@ async def test_interrupted_session_end_is_completed() -> None:
     assert lost is not None
     assert lost.lost_reason is LostReason.EXPIRED
     env.session.check_deadlines_once()
-    assert isinstance(waiting.error, holdfast.SessionExpiredError)
+    assert has_reason(waiting.error, Reason.SESSION_EXPIRED)
     await run_ready_tasks()

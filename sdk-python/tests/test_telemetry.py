@@ -16,9 +16,8 @@ from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-import holdfast
-from conftest import eventually
-from holdfast import AsyncClient, Client
+from conftest import eventually, fails_with
+from holdfast import AsyncClient, Client, Reason
 
 
 class Recorder:
@@ -73,7 +72,7 @@ def test_acquire_hold_and_release(url: str, name: str, recorder: Recorder) -> No
         Client(url, **recorder.options()) as client,
         recorder.tracer.start_as_current_span("work") as work,
     ):
-        with client.lock(name).shared().hold() as handle:
+        with client.lock(name).shared() as handle:
             assert len(recorder.spans()) == 1  # the acquire
             with recorder.tracer.start_as_current_span("step"):
                 pass
@@ -106,10 +105,10 @@ def test_failed_acquire_sets_error_status(url: str, name: str, recorder: Recorde
     with (
         Client(url) as holder,
         Client(url, **recorder.options()) as client,
-        holder.lock(name).hold(),
+        holder.lock(name),
     ):
         assert client.lock(name).try_acquire() is None
-        with pytest.raises(holdfast.WaitLimitError):
+        with fails_with(Reason.WAIT_LIMIT_REACHED):
             client.lock(name).acquire(wait=0.1)
     held, limit = recorder.spans()
     assert (held.status.status_code, held.status.description) == (trace.StatusCode.ERROR, "HELD")
@@ -123,7 +122,7 @@ def test_failed_acquire_sets_error_status(url: str, name: str, recorder: Recorde
 def test_loss_ends_hold_spans(url: str, name: str, recorder: Recorder) -> None:
     with Client(url, **recorder.options()) as client:
         handle = client.lock(name).acquire()
-        again = client.lock(name).acquire()
+        again = client.lock(name).acquire(owner=handle.owner)
         client.admin.revoke_grant(handle.ref, "why")
         assert handle.lost.wait(20)
         eventually(lambda: len(recorder.spans("holdfast hold")) == 2)  # one per handle
@@ -136,9 +135,9 @@ def test_loss_ends_hold_spans(url: str, name: str, recorder: Recorder) -> None:
 
 async def test_cancelled_async_acquire(url: str, name: str, recorder: Recorder) -> None:
     async with AsyncClient(url, **recorder.options()) as client:
-        async with client.lock(name).hold() as handle:
+        async with client.lock(name) as handle:
             inside = trace.get_current_span()
-            waiting = asyncio.create_task(client.lock(name).acquire(reentrant=False))
+            waiting = asyncio.create_task(client.lock(name).acquire(background=True))
             while (await client.get_lock(name)).waiters_total == 0:
                 await asyncio.sleep(0)
             waiting.cancel()
@@ -157,7 +156,7 @@ async def test_block_exited_in_another_task(
 ) -> None:
     """Fixtures and exit stacks do this. The span must end without a context error."""
     async with AsyncClient(url, **recorder.options()) as client:
-        block = client.lock(name).hold()
+        block = client.lock(name)
         await asyncio.create_task(block.__aenter__())
         await asyncio.create_task(block.__aexit__(None, None, None))
         assert (await client.get_lock(name)).holders_total == 0

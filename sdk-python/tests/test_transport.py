@@ -10,6 +10,9 @@ from collections.abc import AsyncIterator
 import pytest
 
 import holdfast
+from conftest import fails_with
+from holdfast import Reason
+from holdfast._errors import has_reason
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb
 from holdfast._transport import endpoint, probe
 from holdfast._transport import transport as transport_module
@@ -124,7 +127,7 @@ async def test_unreachable_leader_is_temporarily_ignored(env: TransportHarness) 
     env.nodes[1].handler = drop
     with pytest.raises(holdfast.UnavailableError):
         await env.get()
-    with pytest.raises(holdfast.NotLeaderError):
+    with fails_with(Reason.NOT_LEADER):
         await env.get()
     assert [node.calls for node in env.nodes] == [2, 1]
     env.now += 11 * 10**9
@@ -176,7 +179,7 @@ async def test_older_epoch_and_other_cluster_are_rejected(env: TransportHarness)
     await env.get()
     for other in (ok(epoch=1), ok(epoch=2, cluster="d")):
         env.nodes[0].handler = env.nodes[1].handler = other
-        with pytest.raises(holdfast.ForkedError):
+        with fails_with(Reason.FORKED):
             await env.get()
 
 
@@ -191,7 +194,7 @@ async def test_bypassing_calls_ignore_open_breakers(env: TransportHarness) -> No
     for _ in range(10):
         with pytest.raises(holdfast.UnavailableError):
             await env.get()
-    with pytest.raises(holdfast.CircuitOpenError):
+    with fails_with(Reason.CIRCUIT_OPEN):
         await env.get()
     before = sum(node.calls for node in env.nodes)
     for node in env.nodes:
@@ -253,9 +256,9 @@ async def test_rate_limit_is_recorded_without_rotating_endpoint(env: TransportHa
         errors_pb.ErrorReason.RATE_LIMITED, code="resource_exhausted"
     )
     for _ in range(2):
-        with pytest.raises(holdfast.RateLimitedError):
+        with fails_with(Reason.RATE_LIMITED):
             await env.get()
-    assert isinstance(env.transport.last_error, holdfast.RateLimitedError)
+    assert has_reason(env.transport.last_error, Reason.RATE_LIMITED)
     assert [node.calls for node in env.nodes] == [2, 0]
 
 

@@ -7,6 +7,7 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import circuitbreaker
 import pytest
@@ -185,6 +186,7 @@ def test_names(url: str, kind: str) -> None:
             except holdfast.InvalidArgumentError:
                 valid = False
             assert valid == case["valid"], ascii(text[:80])
+        named.close(release=True)
 
 
 def test_escape_segment(url: str, name: str) -> None:
@@ -193,4 +195,19 @@ def test_escape_segment(url: str, name: str) -> None:
     with Client(url) as client:
         for case in cases:
             assert holdfast.escape_segment(case["text"]) == case["segment"]
-            assert client.lock(f"{name}/{case['segment']}").try_acquire()
+            client.lock(f"{name}/{case['segment']}").acquire(wait=0).release()
+
+
+@pytest.mark.parametrize("case", vectors("endpoints.json")["endpoints"], ids=lambda c: c["text"])
+def test_endpoint(case: dict[str, Any]) -> None:
+    if not case["valid"]:
+        with pytest.raises(holdfast.InvalidArgumentError) as rejected:
+            Client(case["text"])
+        assert rejected.value.field == "endpoints"
+        assert "secret" not in str(rejected.value)
+        return
+    (base,) = Client(case["text"])._core._bases
+    url = urlsplit(base)
+    port = url.port or {"http": 80, "https": 443}[url.scheme]
+    expected = [case[key] for key in ("scheme", "host", "port", "prefix")]
+    assert [url.scheme, url.hostname, port, url.path] == expected

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from conftest import eventually
 from holdfast import Client
 
 pytestmark = pytest.mark.e2e
@@ -57,7 +59,7 @@ def locked():
 @app.get("/")
 def endpoint(handle=Depends(locked)):
     count = increment()
-    with lock.hold(parent=handle):
+    with client.lock(name + "/counter", parent=handle):
         handle.check()
     return count
 """
@@ -71,8 +73,9 @@ def serve(directory: Path, source: str, command: str, url: str, name: str) -> It
     log = directory / "log"
     with socket.create_server(("127.0.0.1", 0)) as listener, log.open("w") as output:
         port, fd = listener.getsockname()[1], listener.fileno()
+        program, *arguments = command.format(fd=fd).split()
         process = subprocess.Popen(
-            [sys.executable, "-m", *command.format(fd=fd).split(), "app:app"],
+            [Path(sys.executable).with_name(program), *arguments, "app:app"],
             env={
                 **os.environ,
                 "HOLDFAST_ENDPOINTS": url,
@@ -96,14 +99,14 @@ def serve(directory: Path, source: str, command: str, url: str, name: str) -> It
     assert "Traceback" not in log.read_text()
 
 
-def assert_requests_exclude_each_other(port: int) -> None:
+def assert_requests_exclude_each_other(port: int, first: int = 1) -> None:
     def get(_: int) -> int:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as c:
             c.request("GET", "/")
             return int(c.getresponse().read())
 
     with ThreadPoolExecutor(8) as pool:
-        assert sorted(pool.map(get, range(REQUESTS))) == list(range(1, REQUESTS + 1))
+        assert sorted(pool.map(get, range(REQUESTS))) == list(range(first, first + REQUESTS))
 
 
 @pytest.mark.parametrize("preload", ["", "--preload"])
@@ -115,7 +118,30 @@ def test_gunicorn(
     with serve(tmp_path, WSGI, command, url, name) as port:
         assert_requests_exclude_each_other(port)
         assert client.get_lock(f"{name}/startup").holders
-    assert not client.get_lock(name).holders
+    assert not client.get_lock(f"{name}/counter").holders
+    # At exit, a greenlet may still be using a handle, so its lock is left to expire.
+    assert bool(client.get_lock(f"{name}/startup").holders) == (worker == "gevent")
+
+
+@pytest.mark.parametrize("lazy", ["", "--lazy-apps"])
+def test_uwsgi(url: str, client: Client, name: str, tmp_path: Path, lazy: str) -> None:
+    """The first requests, recycled workers, a reload and a graceful stop."""
+    command = (
+        f"pyuwsgi --master --processes 2 --threads 4 {lazy} --http-socket fd://{{fd}} --pidfile pid "
+        "--max-requests 8 --min-worker-lifetime 0 --die-on-term --need-app --module"
+    )
+
+    def log() -> str:
+        return (tmp_path / "log").read_text()
+
+    with serve(tmp_path, WSGI, command, url, name) as port:
+        assert_requests_exclude_each_other(port)
+        eventually(lambda: "Respawned uWSGI worker" in log())
+        os.kill(int((tmp_path / "pid").read_text()), signal.SIGHUP)
+        eventually(lambda: "gracefully (RE)spawned uWSGI master" in log())
+        assert_requests_exclude_each_other(port, first=REQUESTS + 1)
+    assert "NO MERCY" not in log()
+    assert not client.get_lock(f"{name}/counter").holders
 
 
 def test_fastapi_sync_dependency(url: str, client: Client, name: str, tmp_path: Path) -> None:

@@ -16,13 +16,13 @@ from holdfast import AsyncClient, AsyncHandle, Client, Handle, LockEvent
 def blocking(client: Client) -> None:
     assert_type(client.lock("a").shared().acquire(wait=5), Handle)
     assert_type(client.lock("a").try_acquire(), Handle | None)
-    with client.lock_all("a", client.lock("b")).hold(priority=1) as handle:
+    with client.lock_all("a", client.lock("b"), priority=1) as handle:
         assert_type(handle, Handle)
         assert_type(handle.token, int)
         assert_type(handle.lost_reason, holdfast.LostReason | None)
     with Client(["http://a"], ttl=timedelta(minutes=1)).lock("a", parent=handle) as child:
         assert_type(child, Handle)
-        assert_type(client.lock("b", owner=child.owner).as_rlock(), holdfast.RLock)
+        assert_type(client.rlock("b", owner=child.owner).shared().acquire(wait=5), Handle)
 
     @client.locked("a/{x}")
     def work(x: int) -> str:
@@ -40,13 +40,17 @@ def blocking(client: Client) -> None:
     client.lock("a").acquire(wait="5")  # type: ignore[arg-type]
     client.lock("a").acquire(waits=5)  # type: ignore[call-arg]
     client.locked("a", on_busy="wait")  # type: ignore[call-overload]
+    handle.upgrade(lease=5)  # type: ignore[call-arg]
+    client.acquire_detached("a", parent=handle)  # type: ignore[call-arg]
+    client.election("a").campaign(background=False)  # type: ignore[call-arg]
+    client.semaphore("a", 2).shared()  # type: ignore[attr-defined]
     work("1")  # type: ignore[arg-type]
     Client("http://a", tls="yes")  # type: ignore[arg-type]
 
 
 async def asynchronous(client: AsyncClient) -> None:
     assert_type(await client.lock("a").acquire(), AsyncHandle)
-    async with client.lock("a").hold(cancel_on_loss=True) as handle:
+    async with client.lock("a", cancel_on_loss=True) as handle:
         assert_type(handle, AsyncHandle)
         assert_type(await handle.lost.wait(), bool)
 

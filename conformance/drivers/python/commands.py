@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import os
 import ssl
@@ -17,7 +18,7 @@ from typing import Any
 
 from gen.holdfast.conformance.v1 import driver_pb as pb
 from protobuf import Oneof
-from rows import handle_to_proto, row, rows_of, stats_rows
+from rows import handle_to_proto, row, rows_of
 from state import (
     HandleEntry,
     Job,
@@ -56,6 +57,7 @@ class Unsupported(Exception):
 
 guard = fence.Guard()
 stdout_lock = threading.Lock()
+blocks_lock = threading.Lock()
 
 
 def send_report(**report: Any) -> None:
@@ -154,11 +156,12 @@ def tls_context(args: pb.Open) -> ssl.SSLContext:
     return context
 
 
-def build_lock(client: Any, claims: Any) -> Any:
+def build_lock(client: Any, claims: Any, reentrant: bool = False) -> Any:
+    lock = client.rlock if reentrant else client.lock
     locks = [
         client.semaphore(claim.name, claim.permits or None, take=claim.take)
         if claim.take
-        else client.lock(claim.name).mode(Mode(claim.mode))
+        else lock(claim.name).mode(Mode(claim.mode))
         for claim in claims
     ]
     return locks[0] if len(locks) == 1 else client.lock_all(*locks)
@@ -190,7 +193,31 @@ async def caller_deadline(args: Any, job: Job, asynchronous: bool) -> AsyncItera
             timer.cancel()
 
 
+async def acquire_inside(job: Job, args: pb.Acquire) -> str:
+    """Acquire in a task or context that has inherited the block of another handle."""
+    outer = handles[args.inside]
+    with blocks_lock:
+        if outer.block is None:
+            outer.block = contextvars.Context()
+            if outer.handle.held:
+                outer.block.run(open_block, outer.handle)
+        context = outer.block.copy()
+    if is_async(outer.handle):
+        return await asyncio.create_task(acquire(job, args), context=context)
+    return str(context.run(run_blocking, acquire(job, args)))
+
+
+def open_block(handle: Any) -> None:
+    """Enter a block that lasts until the handle is released."""
+    run_blocking(handle.__aenter__()) if is_async(handle) else handle.__enter__()
+
+
 async def acquire(job: Job, args: pb.Acquire) -> str:
+    with declaration_of(args):
+        return await acquire_handle(job, args)
+
+
+async def acquire_handle(job: Job, args: pb.Acquire) -> str:
     client = clients[args.client]
     options = options_from(
         args,
@@ -204,8 +231,8 @@ async def acquire(job: Job, args: pb.Acquire) -> str:
     )
     if args.release_owner:
         options["on_deadlock"] = DeadlockAction.RELEASE_OWNER
-    if args.no_reentry:
-        options["reentrant"] = False
+    if args.background and not args.campaign:
+        options["background"] = True
     if args.parent:
         options["parent"] = handles[args.parent].handle
     if args.owner:
@@ -216,17 +243,17 @@ async def acquire(job: Job, args: pb.Acquire) -> str:
         options["metadata"] = args.metadata
     if not is_async(client):
         options["cancel"] = job.cancel
-    held = HandleEntry(None)
+    held, lock = HandleEntry(None), build_lock(client, args.claims, args.reentrant)
     async with caller_deadline(args, job, is_async(client)):
         if args.campaign:
             held.election = client.election(args.claims[0].name)
             held.handle = await resolve(held.election.campaign(args.metadata, **options))
         elif args.try_:
-            held.handle = await resolve(build_lock(client, args.claims).try_acquire(**options))
+            held.handle = await resolve(lock.try_acquire(**options))
         else:
-            held.handle = await resolve(build_lock(client, args.claims).acquire(**options))
+            held.handle = await resolve(lock.acquire(**options))
     if held.handle is None:
-        raise holdfast.HeldError("held")
+        raise holdfast.BusyError("held")
     handles[args.handle] = held
     handles_by_client.setdefault(args.client, []).append(args.handle)
     held.handle.on_lost(lambda reason: send_event("LOST", handle=args.handle, lost=reason.value))
@@ -288,9 +315,6 @@ async def query(args: pb.Look) -> list[pb.Row]:
         ]
     if kind == "SESSIONS":
         return [r async for s in iterate(client.list_sessions(**paging)) for r in rows_of(s)]
-    if kind == "STATS":
-        options = {"window": 3600, "limit": args.page_size, "series": True, "stale": args.stale}
-        return stats_rows(await resolve(client.stats(args.name, **options)))
     if kind == "SESSION":
         return [row(what="session", session=await resolve(client.session_id()))]
     if kind == "LEADER":
@@ -310,7 +334,9 @@ async def watch(job: Job, args: pb.Watch) -> None:
         async for item in iterate(items):
             for result in rows_of(item):
                 send_event("ROW", command=job.command.id, row=result)
-    except holdfast.CompactedError:
+    except holdfast.HoldfastError as e:
+        if e.reason is not holdfast.Reason.COMPACTED:
+            raise
         send_event("ROW", command=job.command.id, row=row(what="event", kind="COMPACTED"))
 
 
@@ -375,10 +401,13 @@ async def execute(job: Job, result: pb.Result) -> str:
         open_client(args)
     elif kind == "close":
         loop.call_soon_threadsafe(loop.call_later, CLOSED_CLIENT_RETENTION, forget, args.client)
-        await resolve(clients[args.client].close())
+        options = options_from(args, timeout_ms="timeout")
+        await resolve(clients[args.client].close(release=args.release, **options))
     elif kind == "acquire":
-        with declaration_of(args):
-            return await acquire(job, args)
+        return await (acquire_inside if args.inside else acquire)(job, args)
+    elif kind == "revoke":
+        ref = f"{args.grant_id}-{args.session_id}"
+        await resolve(clients[args.client].admin.revoke_grant(ref))
     elif kind == "release":
         return await release(job, args)
     elif kind == "renew":

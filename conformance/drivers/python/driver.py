@@ -16,7 +16,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from commands import UNSUPPORTED, handle_name, is_async, resolve, run_blocking, run_job, send_report
+from commands import UNSUPPORTED, handle_name, is_async, run_blocking, run_job, send_report
 from gen.holdfast.conformance.v1 import driver_pb as pb
 from state import Job, clients, handles, jobs, loop, unhandled
 
@@ -87,9 +87,10 @@ async def close_all() -> None:
         job.stop()
     for client in list(clients.values()):
         with contextlib.suppress(Exception):
-            await resolve(client.close()) if is_async(client) else await asyncio.to_thread(
-                client.close
-            )
+            if is_async(client):
+                await client.close(release=True)
+            else:
+                await asyncio.to_thread(client.close, release=True)
 
 
 def main() -> None:

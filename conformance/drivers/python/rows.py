@@ -134,39 +134,6 @@ def _explanation(e: holdfast.Explanation) -> list[pb.Row]:
     ]
 
 
-def stats_rows(stats: holdfast.Stats) -> list[pb.Row]:
-    activity = stats.total.activity
-    return [
-        row(
-            what="stats",
-            accuracy=activity.accuracy.name,
-            holders=stats.total.holders,
-            waiters=stats.total.waiters,
-            requests=activity.requests,
-            acquisitions=activity.acquisitions,
-            contended=activity.contended,
-            timeouts=activity.timeouts,
-            series=sum(i.activity.requests for i in stats.series),
-        ),
-        *(row(what="contended", name=lock.name) for lock in stats.most_contended),
-        *(
-            row(what="holder", name=h.name, session=h.session_id, holding=h.holding)
-            for h in stats.longest_holders
-        ),
-        *(
-            row(
-                what="blocker",
-                name=h.name,
-                session=h.session_id,
-                grant=h.grant_id,
-                metadata=h.metadata,
-                requests=h.blocked_requests,
-            )
-            for h in stats.worst_blockers
-        ),
-    ]
-
-
 def handle_to_proto(handle: holdfast.Handle | holdfast.AsyncHandle) -> pb.Handle:
     request = handle.release_request or holdfast.ReleaseRequest("", "", None)
     return pb.Handle(

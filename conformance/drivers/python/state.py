@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import threading
 from typing import Any
 
@@ -36,6 +37,7 @@ class HandleEntry:
 
     def __init__(self, handle: Any, election: Any = None) -> None:
         self.handle, self.election = handle, election
+        self.block: contextvars.Context | None = None  # a context inside the handle's block
 
 
 clients: dict[str, Any] = {}

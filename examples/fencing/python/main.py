@@ -30,7 +30,7 @@ def main() -> None:
         paused = worker_a.lock(RESOURCE).acquire(lease=0.3)
         print("worker A acquired the lock and paused")
 
-        with worker_b.lock(RESOURCE).hold() as handle:
+        with worker_b.lock(RESOURCE) as handle:
             deposit(db, handle.token, 100)
             print("worker B acquired the lock and deposited 100")
 

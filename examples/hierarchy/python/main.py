@@ -15,18 +15,18 @@ ENDPOINTS = os.environ.get("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(
 def main() -> None:
     with holdfast.Client(*ENDPOINTS) as client, holdfast.Client(*ENDPOINTS) as other:
         # Lock two files atomically.
-        with client.lock_all("projects/7/a.txt", "projects/7/b.txt").hold():
+        with client.lock_all("projects/7/a.txt", "projects/7/b.txt"):
             print("locked two files in projects/7")
 
             expect_held(other.lock("projects/7"))
             print("the file locks block a lock on projects/7")
 
-            with other.lock("projects/70").hold():
+            with other.lock("projects/70"):
                 print("the file locks do not block projects/70")
 
         with (
-            client.lock("projects/7").shared().hold(),
-            other.lock("projects/7/a.txt").shared().hold(),
+            client.lock("projects/7").shared(),
+            other.lock("projects/7/a.txt").shared(),
         ):
             expect_held(other.lock("projects/7/a.txt"))
             print("a shared lock on projects/7 allows readers and blocks writers")

@@ -28,7 +28,7 @@ app = FastAPI(lifespan=lifespan)
 
 
 async def lock_order(order_id: int) -> AsyncIterator[holdfast.AsyncHandle]:
-    async with app.state.locks.lock(f"orders/{order_id}", wait=2, reentrant=False) as handle:
+    async with app.state.locks.lock(f"orders/{order_id}", wait=2) as handle:
         yield handle
 
 
@@ -42,7 +42,7 @@ async def ship(order_id: int, handle: OrderLock) -> dict[str, int | str]:
     return {"order": order_id, "token": str(handle.token)}  # JavaScript would round a large number.
 
 
-@app.exception_handler(holdfast.WaitLimitError)
+@app.exception_handler(holdfast.BusyError)
 async def busy(request: Request, error: Exception) -> JSONResponse:
     return JSONResponse({"detail": "the order is busy"}, 409, {"Retry-After": "1"})
 

@@ -32,8 +32,9 @@ def url():
 
 @pytest.fixture
 def client(url):
-    with Client(url) as c:
-        yield c
+    c = Client(url)
+    yield c
+    c.close(release=True)
 
 
 def eventually(condition):

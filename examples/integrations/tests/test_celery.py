@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from conftest import EXAMPLES, TIMEOUT, Process, eventually, free_port
-from holdfast import HeldError, LostError
+from holdfast import BusyError, LostError
 from holdfast.integrations.celery import current_handle, singleton
 
 
@@ -66,12 +66,12 @@ def test_busy_task_is_retried(tasks, client):
 
 
 def test_retry_that_is_blocked_by_its_first_attempt_is_not_skipped(tasks):
-    with pytest.raises(HeldError):
+    with pytest.raises(BusyError):
         tasks.retry_self.delay("self").get(TIMEOUT)
 
 
 def test_error_of_another_lock_fails_task_and_releases(tasks, client):
-    with client.lock("other"), pytest.raises(HeldError):
+    with client.lock("other"), pytest.raises(BusyError):
         tasks.take_other.delay("error", "other").get(TIMEOUT)
     assert not client.get_lock("error").holders
 

@@ -13,7 +13,7 @@ ENDPOINTS = os.environ.get("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(
 
 
 def main() -> None:
-    with holdfast.Client(*ENDPOINTS) as client, client.lock("orders/42").hold() as handle:
+    with holdfast.Client(*ENDPOINTS) as client, client.lock("orders/42") as handle:
         print(f"holding {handle.name}")
         work(handle)
 

@@ -13,17 +13,14 @@ ENDPOINTS = os.environ.get("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(
 
 
 def main() -> None:
-    # Within one client a thread re-enters its own locks, so each participant has its own client.
-    with (
-        holdfast.Client(*ENDPOINTS) as client_a,
-        holdfast.Client(*ENDPOINTS) as client_b,
-        holdfast.Client(*ENDPOINTS) as client_c,
-    ):
-        first = client_a.lock("catalog").shared().acquire()
-        second = client_b.lock("catalog").shared().acquire()
+    # Each acquire() is a new owner, so the handles below act as separate participants.
+    with holdfast.Client(*ENDPOINTS) as client:
+        catalog = client.lock("catalog")
+        first = catalog.shared().acquire()
+        second = catalog.shared().acquire()
         print("two readers share the lock")
 
-        if client_c.lock("catalog").try_acquire() is None:
+        if catalog.try_acquire() is None:
             print("the readers block a writer")
 
         second.release()
@@ -31,7 +28,7 @@ def main() -> None:
         print("the remaining reader upgraded to an exclusive lock")
 
         first.downgrade()
-        with client_c.lock("catalog").shared().hold():
+        with catalog.shared():
             print("after a downgrade, another reader acquired the lock")
         first.release()
 

@@ -1,31 +1,19 @@
-"""The exception hierarchy (HF-11.10).
-
-HoldfastError
-  SessionExpiredError, SessionNotFoundError, NotHolderError, StaleRequestError,
-  RequestIDReusedError, ConversionWaitingError, CompactedError,
-  PermitsMismatchError, LockOrderViolatedError, DeclarationViolatedError,
-  QueueFullError, QuotaExceededError, RateLimitedError,
-  PermissionDeniedError, UnauthenticatedError, InternalError
-  InvalidArgumentError (a ValueError)
-    InvalidNameError, InvalidModeError, InvalidTTLError
-  UnavailableError
-    NotLeaderError, NoQuorumError, OutcomeUnknownError, ShuttingDownError, CircuitOpenError,
-    WrongClusterError, NamespaceUnavailableError
-  HeldError, WaitLimitError, WaitCancelledError, DeadlockVictimError, RevokedError
-  ForkedError, RedirectRefusedError, LostError, ReleasedError, ClosedError
-"""
+"""The error classes and their reasons (HF-11.10)."""
 
 from __future__ import annotations
 
 import copy
 import enum
-from typing import ClassVar, TypeVar
+from typing import TypeVar
 
 from ._types import Blocker, CycleStep
 
 
 class Reason(str, enum.Enum):
-    """The machine-readable cause of an error. Match on this or on the class, not on the message."""
+    """The machine-readable cause of an error. Match on this or on the class, not on the message.
+
+    docs/reference/errors.md describes each reason.
+    """
 
     SESSION_EXPIRED = "SESSION_EXPIRED"
     NOT_HOLDER = "NOT_HOLDER"
@@ -35,6 +23,7 @@ class Reason(str, enum.Enum):
     PERMITS_MISMATCH = "PERMITS_MISMATCH"
     LOCK_ORDER_VIOLATED = "LOCK_ORDER_VIOLATED"
     DECLARATION_VIOLATED = "DECLARATION_VIOLATED"
+    SELF_DEADLOCK = "SELF_DEADLOCK"
     COMPACTED = "COMPACTED"
     SESSION_NOT_FOUND = "SESSION_NOT_FOUND"
     NOT_LEADER = "NOT_LEADER"
@@ -85,11 +74,13 @@ class LostReason(str, enum.Enum):
 
 
 class HoldfastError(Exception):
-    """The base class of all client errors."""
+    """The base class of all client errors. Errors can be copied and pickled.
+
+    Subclasses exist only for the failures that programs commonly handle. Use `reason` for the rest.
+    """
 
     reason: Reason = Reason.INTERNAL
-    _by_reason: ClassVar[dict[Reason, type[HoldfastError]]] = {}
-
+    """The machine-readable cause."""
     message: str
     """A human-readable description."""
     hint: str
@@ -112,9 +103,16 @@ class HoldfastError(Exception):
     """For `DeadlockVictimError`: the waits that formed the deadlock."""
 
     def __init__(
-        self, message: str = "", *, hint: str = "", field: str = "", limit: str = ""
+        self,
+        message: str = "",
+        reason: Reason | None = None,
+        *,
+        hint: str = "",
+        field: str = "",
+        limit: str = "",
     ) -> None:
-        super().__init__(message)
+        self.reason = Reason(reason or self.reason)  # Celery restores `args` from JSON.
+        super().__init__(message, self.reason)
         self.message, self.hint, self.field, self.limit = message, hint, field, limit
         self.retry_after = 0.0
         self.ended = ""
@@ -129,11 +127,8 @@ class HoldfastError(Exception):
         self._timed_out = False  # the network failure was a timeout
         self._unsent = False  # the request never left this process
 
-    def __init_subclass__(cls) -> None:
-        HoldfastError._by_reason[cls.reason] = cls
-
     def __repr__(self) -> str:
-        return f"{type(self).__name__}({self.message!r})"
+        return f"{type(self).__name__}({self.message!r}, {self.reason.value})"
 
     def __str__(self) -> str:
         text = self.message or self.reason.value.lower()
@@ -152,7 +147,7 @@ def error(
     limit: str = "",
 ) -> HoldfastError:
     """Create an error of the class that corresponds to `reason`."""
-    err = HoldfastError._by_reason[reason](message, hint=hint, field=field, limit=limit)
+    err = _CLASSES.get(reason, HoldfastError)(message, reason, hint=hint, field=field, limit=limit)
     err.__cause__ = cause
     return err
 
@@ -167,229 +162,37 @@ def copy_error(e: E) -> E:
     return err
 
 
-class SessionExpiredError(HoldfastError):
-    """The session has ended, together with all its grants."""
-
-    reason = Reason.SESSION_EXPIRED
-
-
-class SessionNotFoundError(HoldfastError):
-    """The session never existed, or ended too long ago for the server to remember it."""
-
-    reason = Reason.SESSION_NOT_FOUND
-
-
-class NotHolderError(HoldfastError):
-    """The grant is not held by this session, or has ended."""
-
-    reason = Reason.NOT_HOLDER
-
-
-class StaleRequestError(HoldfastError):
-    """The server has discarded the request's deduplication entry, so its outcome is unknown."""
-
-    reason = Reason.STALE_REQUEST
-
-
-class RequestIDReusedError(HoldfastError):
-    """The request ID was already used for a different command. This indicates an SDK bug."""
-
-    reason = Reason.REQUEST_ID_REUSED
-
-
-class ConversionWaitingError(HoldfastError):
-    """Another conversion of the same grant is already waiting."""
-
-    reason = Reason.CONVERSION_WAITING
-
-
-class PermitsMismatchError(HoldfastError):
-    """The semaphore's current users, or the policy, specify another number of permits."""
-
-    reason = Reason.PERMITS_MISMATCH
-
-
-class LockOrderViolatedError(HoldfastError):
-    """The request is out of the lock order that the policy enforces."""
-
-    reason = Reason.LOCK_ORDER_VIOLATED
-
-
-class DeclarationViolatedError(HoldfastError):
-    """The request exceeds or contradicts the declaration of its job."""
-
-    reason = Reason.DECLARATION_VIOLATED
-
-
-class CompactedError(HoldfastError):
-    """Events were missed because the reader fell behind."""
-
-    reason = Reason.COMPACTED
-
-
-class QueueFullError(HoldfastError):
-    """The lock's wait queue is full."""
-
-    reason = Reason.QUEUE_FULL
-
-
-class QuotaExceededError(HoldfastError):
-    """The session, principal or cluster has reached a quota."""
-
-    reason = Reason.QUOTA_EXCEEDED
-
-
-class RateLimitedError(HoldfastError):
-    """Too many requests are in flight."""
-
-    reason = Reason.RATE_LIMITED
-
-
-class PermissionDeniedError(HoldfastError):
-    """The caller is not authorized to perform the operation."""
-
-    reason = Reason.PERMISSION_DENIED
-
-
-class UnauthenticatedError(HoldfastError):
-    """The caller could not be identified."""
-
-    reason = Reason.UNAUTHENTICATED
-
-
-class InternalError(HoldfastError):
-    """The server failed unexpectedly, or the endpoint does not serve the Holdfast API."""
-
-    reason = Reason.INTERNAL
-
-
 class InvalidArgumentError(HoldfastError, ValueError):
-    """An argument is missing, malformed or out of range; `field` names it."""
+    """An argument is missing, malformed or out of range; `field` names it.
+
+    The reason is `INVALID_ARGUMENT`, `INVALID_NAME`, `INVALID_MODE` or `INVALID_TTL`.
+    """
 
     reason = Reason.INVALID_ARGUMENT
 
 
-class InvalidNameError(InvalidArgumentError):
-    """The lock name is malformed. `escape_segment` turns any string into a valid segment."""
-
-    reason = Reason.INVALID_NAME
-
-
-class InvalidModeError(InvalidArgumentError):
-    """The mode is unknown, or not allowed for this operation."""
-
-    reason = Reason.INVALID_MODE
-
-
-class InvalidTTLError(InvalidArgumentError):
-    """The TTL is out of range."""
-
-    reason = Reason.INVALID_TTL
-
-
 class UnavailableError(HoldfastError):
-    """No endpoint could serve the request. A later retry may succeed."""
+    """No endpoint could serve the request. A later retry may succeed.
+
+    If the reason is `OUTCOME_UNKNOWN`, the request may have taken effect (HF-11.7).
+    """
 
     reason = Reason.UNAVAILABLE
 
 
-class NotLeaderError(UnavailableError):
-    """The node could not forward the request to the leader."""
+class BusyError(HoldfastError):
+    """The lock was not granted within `wait`; `blockers` says why.
 
-    reason = Reason.NOT_LEADER
-
-
-class NoQuorumError(UnavailableError):
-    """The cluster has no quorum."""
-
-    reason = Reason.NO_QUORUM
-
-
-class OutcomeUnknownError(UnavailableError):
-    """The command may or may not have taken effect."""
-
-    reason = Reason.OUTCOME_UNKNOWN
-
-
-class ShuttingDownError(UnavailableError):
-    """The node is shutting down."""
-
-    reason = Reason.SHUTTING_DOWN
-
-
-class WrongClusterError(UnavailableError):
-    """Another cluster serves the namespace. The client follows such redirects (HF-11.30)."""
-
-    reason = Reason.WRONG_CLUSTER
-
-
-class NamespaceUnavailableError(UnavailableError):
-    """No cluster serves the namespace for now, as during a move."""
-
-    reason = Reason.NAMESPACE_UNAVAILABLE
-
-
-class CircuitOpenError(UnavailableError):
-    """The circuit breakers of all endpoints are open."""
-
-    reason = Reason.CIRCUIT_OPEN
-
-
-class HeldError(HoldfastError):
-    """The lock is busy, and the request was made with `wait=0`."""
+    The reason is `HELD` if `wait` is 0, and `WAIT_LIMIT_REACHED` otherwise.
+    """
 
     reason = Reason.HELD
-
-
-class WaitLimitError(HoldfastError):
-    """The lock was not granted within the `wait` limit."""
-
-    reason = Reason.WAIT_LIMIT_REACHED
-
-
-class WaitCancelledError(HoldfastError):
-    """The wait was cancelled."""
-
-    reason = Reason.CANCELLED
 
 
 class DeadlockVictimError(HoldfastError):
     """The wait was aborted to break a deadlock, which `cycle` describes (HF-8.4)."""
 
     reason = Reason.DEADLOCK_VICTIM
-
-
-class RevokedError(HoldfastError):
-    """An administrator revoked the wait."""
-
-    reason = Reason.REVOKED
-
-
-class ForkedError(HoldfastError):
-    """A response came from another cluster, or from an older epoch of this one.
-
-    Also raised by acquires while the endpoints belong to different clusters (HF-11.13).
-    """
-
-    reason = Reason.FORKED
-
-
-class RedirectRefusedError(HoldfastError):
-    """The namespace is in a cluster whose endpoints are not trusted or lack TLS (HF-11.32)."""
-
-    reason = Reason.REDIRECT_REFUSED
-
-
-class ReleasedError(HoldfastError):
-    """The handle was released."""
-
-    reason = Reason.RELEASED
-
-
-class ClosedError(HoldfastError):
-    """The client is closed."""
-
-    reason = Reason.CLOSED
 
 
 class LostError(HoldfastError):
@@ -419,15 +222,42 @@ class LostError(HoldfastError):
         self.name, self.token, self.lost_reason, self.detail = name, token, lost_reason, detail
 
 
+_CLASSES: dict[Reason, type[HoldfastError]] = {
+    Reason.INVALID_ARGUMENT: InvalidArgumentError,
+    Reason.INVALID_NAME: InvalidArgumentError,
+    Reason.INVALID_MODE: InvalidArgumentError,
+    Reason.INVALID_TTL: InvalidArgumentError,
+    Reason.UNAVAILABLE: UnavailableError,
+    Reason.NOT_LEADER: UnavailableError,
+    Reason.NO_QUORUM: UnavailableError,
+    Reason.OUTCOME_UNKNOWN: UnavailableError,
+    Reason.SHUTTING_DOWN: UnavailableError,
+    Reason.WRONG_CLUSTER: UnavailableError,
+    Reason.NAMESPACE_UNAVAILABLE: UnavailableError,
+    Reason.CIRCUIT_OPEN: UnavailableError,
+    Reason.HELD: BusyError,
+    Reason.WAIT_LIMIT_REACHED: BusyError,
+    Reason.DEADLOCK_VICTIM: DeadlockVictimError,
+}
+
+
+def has_reason(e: BaseException | None, *reasons: Reason) -> bool:
+    return isinstance(e, HoldfastError) and e.reason in reasons
+
+
+def closed_error() -> HoldfastError:
+    return error(Reason.CLOSED, "the client is closed")
+
+
 def ended_by_move(e: HoldfastError) -> bool:
     """Report whether a request failed because its namespace is leaving the cluster (HF-11.31)."""
-    return isinstance(e, SessionExpiredError) and e.ended == "MOVED"
+    return e.reason is Reason.SESSION_EXPIRED and e.ended == "MOVED"
 
 
 def retryable(e: BaseException | None) -> bool:
     """Report whether the same call may succeed later or on another endpoint (HF-11.7)."""
     if not isinstance(e, HoldfastError):
         return False
-    if isinstance(e, InternalError):
+    if e.reason is Reason.INTERNAL:
         return not e._permanent
-    return isinstance(e, (UnavailableError, RateLimitedError, ForkedError))
+    return isinstance(e, UnavailableError) or e.reason in (Reason.RATE_LIMITED, Reason.FORKED)

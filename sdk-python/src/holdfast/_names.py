@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from urllib.parse import quote
 
-from ._types import Claim
+from ._types import Claim, Mode
 
 MAX_SEGMENT_BYTES = 200
 HASHED_PREFIX_BYTES = 134
@@ -30,3 +30,10 @@ def overlap(these: Iterable[Claim], those: Iterable[Claim]) -> bool:
     """Report whether a name of one group is equal to, above or below a name of the other."""
     left, right = [claim.name + "/" for claim in these], [claim.name + "/" for claim in those]
     return any(a.startswith(b) or b.startswith(a) for a in left for b in right)
+
+
+def overlap_unshared(these: Sequence[Claim], those: Sequence[Claim]) -> bool:
+    """Like `overlap`, but ignore pairs of names that are both in shared mode."""
+    return overlap([c for c in these if c.mode is not Mode.SHARED], those) or overlap(
+        these, [c for c in those if c.mode is not Mode.SHARED]
+    )

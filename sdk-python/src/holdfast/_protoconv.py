@@ -9,15 +9,7 @@ from typing import Any
 from protobuf import Message
 from protobuf.wkt.google.protobuf.duration_pb import Duration
 
-from ._errors import (
-    HoldfastError,
-    InternalError,
-    InvalidArgumentError,
-    InvalidModeError,
-    LostReason,
-    Reason,
-    error,
-)
+from ._errors import HoldfastError, InvalidArgumentError, LostReason, Reason, error
 from ._gen.holdfast.v1 import errors_pb, lock_pb, session_pb, types_pb
 from ._types import (
     Blocker,
@@ -79,7 +71,8 @@ def enum_name(value: Any) -> str:
 
 def mode_to_proto(mode: Mode) -> types_pb.Mode:
     if mode not in _MODE_TO_PROTO:
-        raise InvalidModeError(
+        raise error(
+            Reason.INVALID_MODE,
             f"mode: {mode!r} is not a holdfast.Mode",
             field="mode",
             hint="use one of " + ", ".join(m.name for m in Mode),
@@ -141,7 +134,7 @@ END_REASONS = {response.name for response in types_pb.EndReason}
 
 
 def error_from_proto(e: errors_pb.Error) -> HoldfastError:
-    """Convert an API error. An unknown reason becomes a non-retryable `InternalError`."""
+    """Convert an API error. An unknown reason becomes a non-retryable INTERNAL."""
     name = enum_name(e.reason)
     known = name in Reason.__members__
     err = error(
@@ -155,7 +148,7 @@ def error_from_proto(e: errors_pb.Error) -> HoldfastError:
     err.ended = enum_name(e.ended)
     err._leader = e.leader
     err._home = e.home.to_binary() if e.home is not None else b""
-    if not known and isinstance(err, InternalError):
+    if not known:
         err._permanent = True
     return err
 

@@ -28,6 +28,7 @@ def transact(db: psycopg.Connection, token: int, amount: int) -> int:
 with psycopg.connect(os.environ["DATABASE_URL"]) as db, holdfast.Client(ENDPOINTS, ttl=5) as client:
     db.execute(GUARD.schema)
     db.commit()
+    # Not a `with` block, which would raise LostError: the database rejects a stale holder itself.
     handle = client.lock(RESOURCE).acquire()
     print("token", handle.token, flush=True)
     for line in sys.stdin:
@@ -35,3 +36,4 @@ with psycopg.connect(os.environ["DATABASE_URL"]) as db, holdfast.Client(ENDPOINT
             print("balance", transact(db, handle.token, int(line)), flush=True)
         except fence.StaleError:
             print("rejected: stale token", flush=True)
+    handle.release()

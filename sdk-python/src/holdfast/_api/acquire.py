@@ -11,15 +11,16 @@ from .._errors import (
     InvalidArgumentError,
     Reason,
     UnavailableError,
-    WaitLimitError,
+    closed_error,
     copy_error,
     ended_by_move,
     error,
+    has_reason,
 )
 from .._runtime.engine import Latch, WaitStrategy
 from .._session.requests import acquire_op
 from .._session.session import session_of
-from .._session.state import HandleState, HandleTracker
+from .._session.state import HandleState, HandleTracker, Op, OwnerState
 from .._transport.retry import backoff
 from .._types import Claim, label
 from .core import Core
@@ -27,20 +28,24 @@ from .declaration import current_declaration
 from .exit import stop_if_exiting
 from .handle import await_result, response_timeout
 from .options import Options
-from .ownership import parents, resolve_owner
+from .ownership import earlier_handles, listed_grants, remember, resolve_owner, without_conflicts
 from .run import current_run
-from .scope import Owner
+from .scope import Owner, current_caller
 
 
 async def acquire(
     core: Core, strategy: WaitStrategy, claims: tuple[Claim, ...], opts: Options, state: HandleState
 ) -> Owner:
-    """Acquire a lock and return its owner. On any exception, the caller must dispose of `state`."""
+    """Acquire a lock and return its owner. On any exception, the caller must dispose of `state`.
+
+    `state.in_block` must be set if a `with` statement makes the acquire.
+    """
     core.check_fork()
     stop_if_exiting()
     if not claims:
         raise InvalidArgumentError("claims: a lock needs at least one name", field="claims")
-    owner = resolve_owner(core, opts)
+    owner = resolve_owner(core, claims, opts, block=state.in_block)
+    state.caller, state.background = current_caller(), opts.background
     state.declaration = current_declaration(core, owner)
     span = core.telemetry.acquire(claims, state)
     failure: BaseException | None = None
@@ -55,10 +60,12 @@ async def acquire(
         if span is not None:
             span.end(failure, state)
     run: HandleTracker | None = current_run(core)
-    if run is None and owner._enclosing and opts.parent is not None:
+    if run is None and opts.parent is not None:
         run = opts.parent._state.run
     if run is not None:
         run.add(state)
+    if not state.in_block and not opts.background:
+        remember(core, state, owner, reentrant=opts.reentrant)
     return owner
 
 
@@ -84,7 +91,7 @@ async def _acquire_across_moves(
             if not ended_by_move(e) and not waiting:
                 raise
             # Work under a lock must fail with that lock instead of continuing in a new session.
-            if any(s.hold.lost is not None and not s.released for s in owner._enclosing):
+            if any(s.hold.lost is not None and not s.released for s in owner._ancestors):
                 raise
         moved = True
 
@@ -102,18 +109,19 @@ async def _acquire(
     owner_state = core.owner(owner._identity, None)
     if owner_state is not None and opts.lease is None and owner_state.reenter(claims, state):
         return
+    _admit(core, owner, owner_state)
     owner_state = core.owner(owner._identity, await core.session(strategy, opts.latch))
     assert owner_state is not None
     session = session_of(owner_state)
     retries = 0
     while True:
-        op = state.op = acquire_op(
-            owner_state, claims, opts, state, parents(owner._enclosing, owner_state, claims)
-        )
+        op = state.op = _request(core, claims, opts, state, owner, owner_state)
         op.trace = state.trace
         if opts.limit is None and strategy.blocks_loop_of(threading.get_ident()):
             op.queued = Latch()
-        session.batcher.submit(op)
+        with session.lock:  # A close either sees the operation, or is seen here.
+            op.nested = _admit(core, owner, owner_state)
+            session.batcher.submit(op)
         if op.queued is not None:
             await strategy.wait(op.done, op.queued, opts.latch)
             if not op.done.is_set() and core.would_block_holder(strategy, op):
@@ -129,8 +137,46 @@ async def _acquire(
                 await strategy.wait(opts.latch, timeout=backoff(retries))
             retries += 1
             continue
-        if isinstance(op.error, WaitLimitError) and opts.limit is None:
+        if has_reason(op.error, Reason.WAIT_LIMIT_REACHED) and opts.limit is None:
             continue  # Only the server's max wait has passed.
+        if op.error is not None and op.error.reason is Reason.SELF_DEADLOCK:
+            raise error(
+                Reason.SELF_DEADLOCK,
+                f"{op.label}: {op.error.message}",
+                hint="to enter the lock, use client.rlock(name) or parent=handle; to wait for it "
+                "in a task that the block does not wait for, pass background=True",
+            )
         if op.error is not None:
             raise copy_error(op.error)
         return
+
+
+def _admit(core: Core, owner: Owner, owner_state: OwnerState | None) -> bool:
+    """Report whether an acquire belongs to work that holds a lock. Others fail during a close."""
+    nested = any(s.active for s in owner._ancestors) or bool(owner_state and owner_state.holds)
+    if core.closing.is_set() and not nested:
+        raise closed_error()
+    return nested
+
+
+def _request(
+    core: Core,
+    claims: tuple[Claim, ...],
+    opts: Options,
+    state: HandleState,
+    owner: Owner,
+    owner_state: OwnerState,
+) -> Op:
+    earlier: list[HandleState] = []
+    if not opts.background:
+        run = current_run(core)
+        earlier = [*(run.earlier_handles() if run else ()), *earlier_handles(core)]
+    listed = listed_grants(
+        owner._ancestors, without_conflicts(earlier, claims), owner_state, claims
+    )
+    entered = {parent.hold for parent in owner._parents if parent.active}
+    parents = [hold for hold in listed if hold in entered]
+    enclosing = [hold for hold in listed if hold not in entered]
+    op = acquire_op(owner_state, claims, opts, state, parents, enclosing)
+    op.unchecked_since = None if opts.background else owner_state.session.clock()
+    return op

@@ -1,4 +1,4 @@
-"""The administrative API: revocation, deadlock history, cluster status and membership."""
+"""The administrative API: revocation, freezes, deadlock history and cluster status."""
 
 from __future__ import annotations
 
@@ -6,39 +6,25 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from .._errors import NotHolderError, SessionExpiredError
+from .._errors import HoldfastError
 from .._gen.holdfast.v1 import admin_pb, cluster_pb
 from .._protoconv import (
     cycle_from_proto,
     duration_from_proto,
     duration_to_proto,
-    enum_name,
     freeze_from_proto,
     mode_from_proto,
     stamp_from_proto,
 )
 from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, run_blocking
+from .._transport.command import Command
 from .._transport.endpoint import Stubs, parse_endpoint
-from .._transport.router import CountedCall, Router
+from .._transport.router import Router
 from .._transport.transport import ADMIN, ADMIN_TIMEOUT, CLUSTER, CallPolicy
 from .._types import Claim, CycleStep, Freeze, Stamp
 from .core import Core
 from .detached import parse_ref
 from .options import Seconds, to_seconds
-
-
-@dataclass(frozen=True)
-class Member:
-    """One node of the cluster."""
-
-    node_id: str
-    peer_address: str
-    client_url: str
-    """The node's base URL, or empty if the node could not be queried."""
-    role: str
-    """`leader`, `follower` or `learner`."""
-    reachable: bool
-    applied_index: int
 
 
 @dataclass(frozen=True)
@@ -51,7 +37,6 @@ class Status:
     leader_id: str
     """The leader's node ID, or empty if no leader is known."""
     term: int
-    members: tuple[Member, ...]
     stamp: Stamp
     state_hash: str
     semantics_version: int
@@ -93,11 +78,11 @@ class AdminCalls:
 
     async def _revoke(self, description: str, rpc: Callable[[Stubs], Any]) -> None:
         """Send a revocation. If a retry finds the target gone, an earlier attempt may have worked."""
-        counted = CountedCall(rpc)
+        command = Command(rpc)
         try:
-            await self._call(description, counted)
-        except (NotHolderError, SessionExpiredError):
-            if counted.attempts == 1:
+            await self._call(description, command)
+        except HoldfastError as e:
+            if not command.may_have_removed_target(e):
                 raise
 
     async def revoke_grant(self, ref: str, reason: str) -> None:
@@ -132,18 +117,19 @@ class AdminCalls:
             name=name, grant_id=grant_id, namespace=self._core.config.namespace
         )
         await self._call(
-            f"clear tombstone {grant_id}", lambda stubs: stubs.admin.clear_tombstone(request)
+            f"clear tombstone {grant_id}",
+            Command(lambda stubs: stubs.admin.clear_tombstone(request)),
         )
 
     async def freeze(self, prefix: str, reason: str) -> None:
         request = admin_pb.FreezeRequest(
             prefix=prefix, reason=reason, namespace=self._core.config.namespace
         )
-        await self._call(f"freeze {prefix}", lambda stubs: stubs.admin.freeze(request))
+        await self._call(f"freeze {prefix}", Command(lambda stubs: stubs.admin.freeze(request)))
 
     async def thaw(self, prefix: str) -> None:
         request = admin_pb.ThawRequest(prefix=prefix, namespace=self._core.config.namespace)
-        await self._call(f"thaw {prefix}", lambda stubs: stubs.admin.thaw(request))
+        await self._call(f"thaw {prefix}", Command(lambda stubs: stubs.admin.thaw(request)))
 
     async def freezes(self) -> list[Freeze]:
         request = admin_pb.ListFreezesRequest(namespace=self._core.config.namespace)
@@ -175,33 +161,6 @@ class AdminCalls:
 
         return _status_from_proto(await self._core.run_job(self._strategy, "status", call_endpoint))
 
-    async def add_member(self, node_id: str, peer_address: str) -> None:
-        request = cluster_pb.AddMemberRequest(node_id=node_id, peer_address=peer_address)
-        await self._call(
-            f"add member {node_id}", lambda stubs: stubs.cluster.add_member(request), CLUSTER
-        )
-
-    async def promote_member(self, node_id: str) -> None:
-        request = cluster_pb.PromoteMemberRequest(node_id=node_id)
-        await self._call(
-            f"promote member {node_id}",
-            lambda stubs: stubs.cluster.promote_member(request),
-            CLUSTER,
-        )
-
-    async def remove_member(self, node_id: str) -> None:
-        request = cluster_pb.RemoveMemberRequest(node_id=node_id)
-        await self._call(
-            f"remove member {node_id}", lambda stubs: stubs.cluster.remove_member(request), CLUSTER
-        )
-
-    async def transfer_leadership(self, node_id: str) -> str:
-        request = cluster_pb.TransferLeadershipRequest(node_id=node_id)
-        response = await self._call(
-            "transfer leadership", lambda stubs: stubs.cluster.transfer_leadership(request), CLUSTER
-        )
-        return str(response.leader_id)
-
 
 def _deadlock_from_proto(deadlock: admin_pb.Deadlock) -> Deadlock:
     victim = None
@@ -219,24 +178,12 @@ def _deadlock_from_proto(deadlock: admin_pb.Deadlock) -> Deadlock:
 
 
 def _status_from_proto(status: cluster_pb.GetStatusResponse) -> Status:
-    members = tuple(
-        Member(
-            m.node_id,
-            m.peer_address,
-            m.client_url,
-            enum_name(m.role).lower(),
-            m.reachable,
-            m.applied_index,
-        )
-        for m in status.members
-    )
     return Status(
         status.cluster.cluster_id if status.cluster else "",
         status.cluster.epoch if status.cluster else 0,
         status.node_id,
         status.leader_id,
         status.term,
-        members,
         stamp_from_proto(status.stamp),
         status.state_hash,
         status.semantics_version,
@@ -265,15 +212,15 @@ class Admin:
         """Revoke any grant in the client's namespace. The holder receives `reason`.
 
         `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
-        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3). The call
-        succeeds if a retry finds that the grant has already ended.
+        other form, and fails with `NOT_HOLDER` if the session does not hold the grant (HF-5.3), unless
+        an earlier attempt of this call may have revoked it (HF-11.7).
         """
         run_blocking(self._calls.revoke_grant(ref, reason))
 
     def revoke_session(self, session_id: int, reason: str = "") -> None:
         """End a session, including its grants and waits. The holder receives `reason`.
 
-        The call succeeds if a retry finds that the session has already ended.
+        Finding the session ended counts as success only if an earlier attempt may have ended it.
         """
         run_blocking(self._calls.revoke_session(session_id, reason))
 
@@ -313,29 +260,6 @@ class Admin:
         """Return the cluster status reported by `endpoint` (default: any reachable node)."""
         return run_blocking(self._calls.status(endpoint))
 
-    def add_member(self, node_id: str, peer_address: str) -> None:
-        """Add a running node as a learner. It becomes a voter when it has caught up."""
-        run_blocking(self._calls.add_member(node_id, peer_address))
-
-    def promote_member(self, node_id: str) -> None:
-        """Promote a learner to a voter."""
-        run_blocking(self._calls.promote_member(node_id))
-
-    def remove_member(self, node_id: str) -> None:
-        """Remove a node from the cluster.
-
-        If a response is lost, the retry may report that the node is not a member.
-        """
-        run_blocking(self._calls.remove_member(node_id))
-
-    def transfer_leadership(self, node_id: str = "") -> str:
-        """Transfer leadership to the voter `node_id` (default: chosen by the leader).
-
-        Returns the new leader's ID, or an empty string if it is not known yet. Without `node_id`, a
-        retry after a lost response may transfer leadership a second time.
-        """
-        return run_blocking(self._calls.transfer_leadership(node_id))
-
 
 class AsyncAdmin:
     """The asyncio version of `Admin`."""
@@ -347,15 +271,15 @@ class AsyncAdmin:
         """Revoke any grant in the client's namespace. The holder receives `reason`.
 
         `ref` is `GRANT-SESSION`, such as a handle's `ref`. Raises `InvalidArgumentError` for any
-        other form, and `NotHolderError` if the session does not hold the grant (HF-5.3). The call
-        succeeds if a retry finds that the grant has already ended.
+        other form, and fails with `NOT_HOLDER` if the session does not hold the grant (HF-5.3), unless
+        an earlier attempt of this call may have revoked it (HF-11.7).
         """
         await self._calls.revoke_grant(ref, reason)
 
     async def revoke_session(self, session_id: int, reason: str = "") -> None:
         """End a session, including its grants and waits. The holder receives `reason`.
 
-        The call succeeds if a retry finds that the session has already ended.
+        Finding the session ended counts as success only if an earlier attempt may have ended it.
         """
         await self._calls.revoke_session(session_id, reason)
 
@@ -394,26 +318,3 @@ class AsyncAdmin:
     async def status(self, endpoint: str = "") -> Status:
         """Return the cluster status reported by `endpoint` (default: any reachable node)."""
         return await self._calls.status(endpoint)
-
-    async def add_member(self, node_id: str, peer_address: str) -> None:
-        """Add a running node as a learner. It becomes a voter when it has caught up."""
-        await self._calls.add_member(node_id, peer_address)
-
-    async def promote_member(self, node_id: str) -> None:
-        """Promote a learner to a voter."""
-        await self._calls.promote_member(node_id)
-
-    async def remove_member(self, node_id: str) -> None:
-        """Remove a node from the cluster.
-
-        If a response is lost, the retry may report that the node is not a member.
-        """
-        await self._calls.remove_member(node_id)
-
-    async def transfer_leadership(self, node_id: str = "") -> str:
-        """Transfer leadership to the voter `node_id` (default: chosen by the leader).
-
-        Returns the new leader's ID, or an empty string if it is not known yet. Without `node_id`, a
-        retry after a lost response may transfer leadership a second time.
-        """
-        return await self._calls.transfer_leadership(node_id)

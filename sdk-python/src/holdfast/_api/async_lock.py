@@ -4,22 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import sys
 from types import TracebackType
 from typing import Any
 
 from typing_extensions import Self, Unpack
 
-from .._errors import HeldError, LostError, copy_error
+from .._errors import BusyError, LostError, copy_error
 from .._runtime.engine import AsyncWait
 from .._session.state import HandleState
 from .._types import Claim, Mode
 from . import handle as handle_ops
 from .acquire import acquire
-from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, SignalBase
+from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
 from .blocks import OpenBlocks
 from .core import Core
-from .options import Options, Seconds, to_seconds
+from .options import Options, Seconds, in_seconds, to_seconds
 from .scope import prune_blocks
 
 _strategy = AsyncWait()
@@ -37,6 +36,8 @@ class AsyncSignal(SignalBase):
 class AsyncHandle(HandleBase):
     """A held lock, and a context manager that releases it. Safe for concurrent use.
 
+    Any thread or task can enter the block, which moves the handle there (HF-11.5).
+
     Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
     if the lock was lost inside, unless another exception is propagating (HF-11.3).
     """
@@ -44,7 +45,6 @@ class AsyncHandle(HandleBase):
     @property
     def lost(self) -> AsyncSignal:
         """A signal that is set when the lock is lost. Releasing the lock does not set it."""
-        self._state.note_thread()
         return AsyncSignal(self._state.loss)
 
     @property
@@ -78,9 +78,9 @@ class AsyncHandle(HandleBase):
         `lease` changes the duration of an existing lease, but never moves its deadline earlier.
         `min_hold` replaces the minimum hold with one that counts from now (HF-11.26).
 
-        Raises `LostError` or `ReleasedError` if the handle is known not to be held.
+        Raises as `check` if the handle is known not to be held.
         """
-        opts = Options.from_kwargs({"lease": lease, "min_hold": min_hold})
+        opts = Options(**in_seconds({"lease": lease, "min_hold": min_hold}))
         await handle_ops.renew(self._core, _strategy, self._state, opts)
 
     async def upgrade(self, **options: Unpack[ConvertOptions]) -> None:
@@ -89,7 +89,7 @@ class AsyncHandle(HandleBase):
         If two holders of a shared lock both upgrade, they deadlock. One of them gets
         `DeadlockVictimError` and keeps its shared lock.
         """
-        opts = Options.from_kwargs(options)
+        opts = Options().updated(options, ConvertOptions)
         await handle_ops.convert_all(self._core, _strategy, self._state, Mode.EXCLUSIVE, opts)
 
     async def downgrade(self) -> None:
@@ -109,7 +109,12 @@ class AsyncHandle(HandleBase):
         The mode is not weakened while other handles share the grant.
         """
         await handle_ops.convert(
-            self._core, _strategy, self._state, name, mode, Options.from_kwargs(options)
+            self._core,
+            _strategy,
+            self._state,
+            name,
+            mode,
+            Options().updated(options, ConvertOptions),
         )
 
     async def drop(self, name: str) -> None:
@@ -129,10 +134,11 @@ class AsyncHandle(HandleBase):
         exc: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._leave()
         try:
+            self._leave()
             await handle_ops.leave(self._core, _strategy, self._state, exc is not None)
         finally:
+            self._state.dispose()  # Completes a release that was interrupted.
             prune_blocks()
 
 
@@ -170,21 +176,41 @@ class CancelOnLoss:
         return None
 
 
-class AsyncLockContext:
-    """An asynchronous context manager that acquires a lock on entry and releases it on exit.
+class AsyncAcquirable(LockBase):
+    """The waiting methods of `AsyncLock` and `AsyncSemaphore`."""
 
-    It is reusable, and several tasks can enter it concurrently.
-    """
-
-    def __init__(
-        self, core: Core, claims: tuple[Claim, ...], opts: Options, cancel_on_loss: bool = False
-    ) -> None:
-        self._core, self._claims, self._options = core, claims, opts
-        self._cancel_on_loss = cancel_on_loss
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        super().__init__(core, claims, defaults)
         self._blocks: OpenBlocks[tuple[AsyncHandle, CancelOnLoss | None]] = OpenBlocks(core)
 
-    async def _acquire(self, opts: Options) -> AsyncHandle:
-        state = HandleState()
+    async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
+        """Wait until the lock is granted, and return its handle. Prefer a `async with` block.
+
+        Unless the lock is reentrant, this never enters a lock that the caller holds, so the handle
+        can be passed to another thread or task (HF-11.5).
+
+        Raises:
+
+        - `BusyError` if the lock is not granted within `wait`.
+        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
+        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
+          arrives within `wait` plus `call_timeout`. Other network failures are retried.
+        - `HoldfastError` with the reason `SELF_DEADLOCK` if it would wait for an enclosing block,
+          or `CANCELLED` if `cancel` is triggered.
+        """
+        return await self._acquire(self._defaults.updated(options, AcquireOptions))
+
+    async def try_acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle | None:
+        """Acquire the lock without waiting. Returns None if it is busy."""
+        try:
+            return await self._acquire(
+                self._defaults.updated({**options, "wait": 0}, AcquireOptions)
+            )
+        except BusyError:
+            return None
+
+    async def _acquire(self, opts: Options, state: HandleState | None = None) -> AsyncHandle:
+        state = state or HandleState()
         try:
             owner = await acquire(self._core, _strategy, self._claims, opts, state)
             return AsyncHandle(self._core, state, owner)
@@ -193,74 +219,38 @@ class AsyncLockContext:
             raise
 
     async def __aenter__(self) -> AsyncHandle:
-        handle = await self._acquire(self._options)
-        await handle.__aenter__()
-        guard = CancelOnLoss(handle._state) if self._cancel_on_loss else None
-        self._blocks.add(sys._getframe(), handle._state, (handle, guard))
-        return handle
-
-    async def __aexit__(
-        self,
-        exc_type: type[BaseException] | None,
-        exc: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+        state = HandleState(in_block=True)
         try:
-            block = self._blocks.begin_exit(sys._getframe(), failed=exc is not None)
+            handle = await self._acquire(self._defaults, state)
+            await handle.__aenter__()
+            guard = CancelOnLoss(state) if self._defaults.cancel_on_loss else None
+            self._blocks.add(state, (handle, guard))
+            return handle
+        except BaseException:
+            self._blocks.discard(state)
+            raise
+
+    async def __aexit__(self, *exc_info: Any) -> None:
+        try:
+            block = self._blocks.begin_exit(exc_info, failed=exc_info[0] is not None)
             if block is None:
                 return
             handle, guard = block
-            lost = guard.leave(exc) if guard is not None else None
-            await handle.__aexit__(exc_type, exc, traceback)
+            lost = guard.leave(exc_info[1]) if guard is not None else None
+            await handle.__aexit__(*exc_info)
         finally:
-            self._blocks.finish_exit(sys._getframe())
+            self._blocks.finish_exit(exc_info)
         if lost is not None:
-            raise lost from exc
+            raise lost from exc_info[1]
 
 
-class AsyncLock(LockBase, AsyncLockContext):
+class AsyncLock(Modes, AsyncAcquirable):
     """One or more names to acquire together, each in a mode. Creating one does not call the server.
 
-    `async with lock:` is short for `async with lock.hold():`. Tasks can share one lock object.
+    `async with lock as handle:` holds it for the duration of a block, and enters the enclosing blocks
+    of the same task (HF-11.5). Tasks can share one lock object.
     """
 
-    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
-        LockBase.__init__(self, core, claims, defaults)
-        AsyncLockContext.__init__(self, core, claims, defaults)
 
-    async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
-        """Wait until the lock is granted, and return its handle.
-
-        The caller re-enters its own locks and does not wait for its enclosing `with` blocks
-        (HF-11.5). Tasks that it starts wait for the returned handle, unless the handle is used in a
-        `with` block.
-
-        Raises:
-
-        - `HeldError` if `wait` is 0 and the lock is busy.
-        - `WaitLimitError` if the wait times out.
-        - `WaitCancelledError` if `cancel` is triggered.
-        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
-        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
-          arrives within `wait` plus `call_timeout`. Other network failures are retried.
-        """
-        return await self._acquire(self._defaults.with_overrides(**options))
-
-    async def try_acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle | None:
-        """Acquire the lock without waiting. Returns None if it is busy."""
-        try:
-            return await self._acquire(self._defaults.with_overrides(**{**options, "wait": 0.0}))
-        except HeldError:
-            return None
-
-    def hold(
-        self, *, cancel_on_loss: bool = False, **options: Unpack[AcquireOptions]
-    ) -> AsyncLockContext:
-        """Return a context manager that holds the lock for the duration of an `async with` block.
-
-        With `cancel_on_loss=True`, losing the lock cancels the task, and the block raises
-        `LostError`.
-        """
-        return AsyncLockContext(
-            self._core, self._claims, self._defaults.with_overrides(**options), cancel_on_loss
-        )
+class AsyncSemaphore(AsyncAcquirable):
+    """Permits of a semaphore, which are acquired like an `AsyncLock`. Safe for concurrent use."""

@@ -23,10 +23,39 @@ from .._types import Claim, DeadlockAction, Mode, ReleaseRequest, label
 from .core import Core
 from .handle import check, ensure_held, enter
 from .options import Cancel, Config, Options, Seconds, in_seconds
+from .ownership import forget
 from .scope import Owner, open_block
 
 
-class AcquireOptions(TypedDict, total=False):
+class ConvertOptions(TypedDict, total=False):
+    """The keyword options of a conversion, as in `AcquireOptions`."""
+
+    wait: Seconds | None
+    priority: int
+    on_deadlock: DeadlockAction
+    cancel: Cancel | None
+
+
+class _GrantOptions(ConvertOptions, total=False):
+    lease: Seconds | None
+    max_hold: Seconds | None
+    min_hold: Seconds | None
+    lock_delay: Seconds
+
+
+class CampaignOptions(_GrantOptions, total=False):
+    """The keyword options of a campaign, as in `AcquireOptions`."""
+
+    notify_contention: bool
+
+
+class DetachedOptions(_GrantOptions, total=False):
+    """The keyword options of a detached acquire, as in `AcquireOptions`."""
+
+    metadata: str
+
+
+class AcquireOptions(CampaignOptions, DetachedOptions, total=False):
     """The keyword options of an acquire. Durations are seconds or `timedelta`.
 
     - `wait`: max time in the queue, up to 24 hours. 0 fails immediately if the lock is busy.
@@ -36,45 +65,24 @@ class AcquireOptions(TypedDict, total=False):
       Default: it lasts as long as the session.
     - `max_hold`: the grant expires after this time regardless of renewals. Default: no limit.
     - `min_hold`: the lock stays taken until this long after it was granted, even if it is released
-      or its holder dies sooner; up to 30 days. Re-entry ignores it. Default: 0 (HF-11.26).
+      or its holder dies sooner; up to 30 days. Default: 0 (HF-11.26).
     - `notify_contention`: set the handle's `release_requested` when another owner waits for the
-      lock. Re-entry ignores it. Default: False (HF-11.27).
+      lock. Default: False (HF-11.27).
     - `lock_delay`: how long the names stay blocked if the grant ends uncleanly, for example by
       expiry; up to 60 seconds. Default: 0.
     - `on_deadlock`: the action if this request is a deadlock victim. Default: `ABORT_WAIT`.
-    - `reentrant`: if False, wait like an unrelated caller, even for the caller's own locks and
-      enclosing blocks. Overrides `owner` and `parent`. Default: True (HF-11.5).
-    - `owner`: share locks with every acquire that passes the same `Owner`. Default: the current
-      thread, greenlet or task within the current `contextvars` context.
-    - `parent`: acquire in a new child scope of this handle, in place of the enclosing blocks. The
-      acquire does not wait for the handle, but excludes its other children. Not allowed with
-      `owner`.
+    - `background`: ignore the enclosing blocks and the caller's other handles, and wait like an
+      unrelated caller. Not allowed with `owner` or `parent`. Default: False (HF-11.5).
+    - `parent`: enter this handle and its parents, from any thread or task. The acquire does not wait
+      for them, but excludes their other children. Not allowed with `owner`.
+    - `owner`: share locks with every acquire that passes the same `Owner`. Default: a new owner.
     - `metadata`: text that appears in lock listings, up to 4 KiB.
     - `cancel`: a `Cancel` token that aborts the wait.
     """
 
-    wait: Seconds | None
-    priority: int
-    lease: Seconds | None
-    max_hold: Seconds | None
-    min_hold: Seconds | None
-    notify_contention: bool
-    lock_delay: Seconds
-    on_deadlock: DeadlockAction
-    reentrant: bool
+    background: bool
     owner: Owner | None
     parent: HandleBase | None
-    metadata: str
-    cancel: Cancel | None
-
-
-class ConvertOptions(TypedDict, total=False):
-    """The options of a conversion, as in `AcquireOptions`."""
-
-    wait: Seconds | None
-    priority: int
-    on_deadlock: DeadlockAction
-    cancel: Cancel | None
 
 
 class ClientOptions(TypedDict, total=False):
@@ -136,7 +144,7 @@ def create_core(endpoints: tuple[str | Iterable[str], ...], options: ClientOptio
 
 
 class LockBase:
-    """The non-waiting methods of `Lock` and `AsyncLock`."""
+    """The non-waiting methods of locks and semaphores."""
 
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
         self._core, self._claims, self._defaults = core, claims, defaults
@@ -145,6 +153,14 @@ class LockBase:
     def claims(self) -> tuple[Claim, ...]:
         """The names and modes that an acquire requests."""
         return self._claims
+
+    def __repr__(self) -> str:
+        names = ", ".join(f"{claim.name} {claim.mode.value}" for claim in self._claims)
+        return f"<{type(self).__name__} {names}>"
+
+
+class Modes(LockBase):
+    """The methods that locks have and semaphores do not."""
 
     def shared(self) -> Self:
         """Return a copy of this lock in shared (read) mode."""
@@ -155,14 +171,10 @@ class LockBase:
         return self.mode(Mode.EXCLUSIVE)
 
     def mode(self, mode: Mode) -> Self:
-        """Return a copy with every name in `mode`. Raises `InvalidModeError` for an unknown mode."""
+        """Return a copy with every name in `mode`. Raises `InvalidArgumentError` if unknown."""
         mode_to_proto(mode)  # validates the mode
         claims = tuple(replace(claim, mode=mode) for claim in self._claims)
         return type(self)(self._core, claims, self._defaults)
-
-    def __repr__(self) -> str:
-        names = ", ".join(f"{claim.name} {claim.mode.value}" for claim in self._claims)
-        return f"<{type(self).__name__} {names}>"
 
 
 def semaphore_claim(name: str, permits: int | None, take: int) -> Claim:
@@ -182,8 +194,8 @@ def merge_claims(locks: Iterable[LockBase | str]) -> tuple[Claim, ...]:
     return tuple(claim for claims in groups for claim in claims)
 
 
-def merge_options(locks: Iterable[LockBase | str], overrides: AcquireOptions) -> Options:
-    """Merge the non-default options of `locks` from left to right, then apply `overrides`."""
+def merge_options(locks: Sequence[LockBase | str]) -> Options:
+    """Merge the non-default options of `locks` from left to right."""
     merged: dict[str, Any] = {}
     for lock in locks:
         if not isinstance(lock, str):
@@ -192,7 +204,8 @@ def merge_options(locks: Iterable[LockBase | str], overrides: AcquireOptions) ->
                 for f in fields(Options)
                 if getattr(lock._defaults, f.name) != f.default
             }
-    return Options.from_kwargs({**merged, **overrides})
+    merged["reentrant"] = all(not isinstance(x, str) and x._defaults.reentrant for x in locks)
+    return Options(**merged)
 
 
 class HandleBase:
@@ -222,9 +235,8 @@ class HandleBase:
         """The fencing token. Pass it to the protected resource on every access (`holdfast.fence`).
 
         It is greater than the token of every earlier grant, and an upgrade issues a new one
-        (HF-6.1). A child scope that takes its parent's own lock has the parent's token (HF-5.4).
+        (HF-6.1). An acquire that enters the same lock has the parent's token (HF-5.4).
         """
-        self._state.note_thread()
         return self._state.hold.token
 
     @property
@@ -259,7 +271,7 @@ class HandleBase:
         return check(self._core, self._state) is None
 
     def check(self) -> None:
-        """Raise `LostError` or `ReleasedError` unless the lock is still held (HF-11.2).
+        """Raise `LostError`, or an error with the reason `RELEASED`, unless held (HF-11.2).
 
         This reads the local clock and makes no network call. Call it before each write, so that a
         process that was paused notices the loss.
@@ -359,9 +371,14 @@ class HandleBase:
 
     def _enter(self) -> None:
         enter(self._core, self._state)
-        open_block(self._state, self._owner)
-        if self._state.span is not None:
-            self._state.span.enter()
+        try:
+            open_block(self._state, self._owner)
+            forget(self._core, self._state)
+            if self._state.span is not None:
+                self._state.span.enter()
+        except BaseException:  # `__exit__` will not be called.
+            self._state.dispose()
+            raise
 
     def _leave(self) -> None:
         if self._state.span is not None:

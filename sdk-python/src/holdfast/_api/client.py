@@ -9,7 +9,7 @@ from typing import Literal, TypeVar, overload
 
 from typing_extensions import ParamSpec, Self, Unpack
 
-from .._errors import HeldError, WaitLimitError
+from .._errors import BusyError
 from .._gen.holdfast.v1.lock_pb import ExplainWaitRequest
 from .._runtime.engine import BlockingWait, run_blocking
 from .._session.state import HandleState
@@ -18,7 +18,9 @@ from . import detached, reads
 from .admin import Admin
 from .base import (
     AcquireOptions,
+    CampaignOptions,
     ClientOptions,
+    DetachedOptions,
     create_core,
     format_lock_name,
     merge_claims,
@@ -30,10 +32,10 @@ from .base import (
 from .declaration import Declaration
 from .detached import Detached
 from .election import Election
-from .lock import Lock
-from .options import Cancel, Options, Seconds
+from .lock import Lock, RLock, Semaphore
+from .options import DEFAULT_CLOSE_TIMEOUT, Cancel, Options, Seconds
+from .ownership import enclosing_handles
 from .run import run
-from .stats import Stats, get_stats
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -63,7 +65,17 @@ class Client:
 
         `defaults` apply to every acquire. Call `shared` or `mode` on the result for another mode.
         """
-        return Lock(self._core, (Claim(name),), Options.from_kwargs(defaults))
+        return Lock(self._core, (Claim(name),), Options().updated(defaults, AcquireOptions))
+
+    def rlock(self, name: str, **defaults: Unpack[AcquireOptions]) -> RLock:
+        """Return a reentrant lock on `name`, without acquiring it. The options are those of `lock`.
+
+        It enters the enclosing blocks, even from a task that was started inside one, and the handles
+        that the caller has acquired from reentrant locks. Tasks that enter the same block still
+        exclude each other (HF-11.5).
+        """
+        opts = Options(reentrant=True).updated(defaults, AcquireOptions)
+        return RLock(self._core, (Claim(name),), opts)
 
     def semaphore(
         self,
@@ -72,33 +84,36 @@ class Client:
         *,
         take: int = 1,
         **defaults: Unpack[AcquireOptions],
-    ) -> Lock:
-        """Return a lock that takes `take` of the permits of `name`, without acquiring it.
+    ) -> Semaphore:
+        """Return a semaphore that takes `take` of the permits of `name`, without acquiring it.
 
         `permits` is their total number, up to 1,000,000 (default: the number in the lock policy).
-        An acquire raises `PermitsMismatchError` if the name's current users or the policy specify
+        An acquire fails with `PERMITS_MISMATCH` if the name's current users or the policy specify
         another. Permits are not reentrant: every acquire takes more, and has its own fencing token
         (HF-11.25).
         """
         claim = semaphore_claim(name, permits, take)
-        return Lock(self._core, (claim,), Options.from_kwargs(defaults))
+        return Semaphore(self._core, (claim,), Options().updated(defaults, AcquireOptions))
 
-    def declare(self, *locks: Lock | str) -> Declaration:
+    def declare(self, *locks: Lock | Semaphore | str) -> Declaration:
         """Return a context manager for one run of a job that holds at most `locks` (HF-11.28).
 
         The job can acquire them one at a time, in any order. The server defers a request while
         granting it could lead to a deadlock with other declared jobs. List each name once, in the
         strongest mode or with the most permits that the job may need. An acquire of anything else
-        raises `DeclarationViolatedError`.
+        fails with `DECLARATION_VIOLATED`.
         """
         return Declaration(self._core, merge_claims(locks))
 
-    def lock_all(self, *locks: Lock | str, **defaults: Unpack[AcquireOptions]) -> Lock:
+    def lock_all(self, *locks: Lock | Semaphore | str, **defaults: Unpack[AcquireOptions]) -> Lock:
         """Combine several locks into one that is granted atomically, so their order is irrelevant.
 
         The default options of `locks` are merged from left to right, and `defaults` override them.
+        The result is reentrant if all of `locks` are.
         """
-        return Lock(self._core, merge_claims(locks), merge_options(locks, defaults))
+        return Lock(
+            self._core, merge_claims(locks), merge_options(locks).updated(defaults, AcquireOptions)
+        )
 
     @overload
     def locked(
@@ -136,6 +151,7 @@ class Client:
             raise ValueError(f"on_busy: must be 'raise' or 'skip', got {on_busy!r}")
         if on_busy == "skip":
             options.setdefault("wait", 0.0)
+        opts = Options().updated(options, AcquireOptions)
 
         def decorate(fn: Callable[P, R]) -> Callable[P, R | None]:
             reject_lazy_function(fn, is_async=False)
@@ -143,11 +159,11 @@ class Client:
             @functools.wraps(fn)
             def call(*args: P.args, **kwargs: P.kwargs) -> R | None:
                 lock = self.lock(format_lock_name(name, fn, args, kwargs))
-                state = HandleState()
+                state = HandleState(in_block=True)
                 try:
                     try:
-                        handle = lock._acquire(Options.from_kwargs(options), state)
-                    except (HeldError, WaitLimitError):
+                        handle = lock._acquire(opts, state)
+                    except BusyError:
                         if on_busy == "skip":
                             return None
                         raise
@@ -164,11 +180,11 @@ class Client:
 
     def acquire_detached(
         self,
-        lock: Lock | str,
+        lock: Lock | Semaphore | str,
         *,
         ttl: Seconds | None = None,
         nonce: str = "",
-        **options: Unpack[AcquireOptions],
+        **options: Unpack[DetachedOptions],
     ) -> Detached:
         """Acquire a grant that outlives this process and is not renewed automatically.
 
@@ -178,7 +194,7 @@ class Client:
         `nonce` is an idempotency key: calls with the same nonce are one request, even across
         processes.
         """
-        opts = merge_options([lock], options)
+        opts = merge_options([lock]).updated(options, DetachedOptions)
         return run_blocking(
             detached.acquire(self._core, _strategy, merge_claims([lock]), opts, ttl, nonce)
         )
@@ -186,8 +202,8 @@ class Client:
     def renew_detached(self, ref: str) -> Detached:
         """Restart the TTL of a detached grant. `ref` is its `Detached.ref`.
 
-        Raises `SessionExpiredError` if the grant has ended. Raises `SessionNotFoundError` or
-        `NotHolderError` if `ref` is wrong, the grant ended long ago, or it is outside the client's
+        Fails with `SESSION_EXPIRED` if the grant has ended, and with `SESSION_NOT_FOUND` or
+        `NOT_HOLDER` if `ref` is wrong, the grant ended long ago, or it is outside the client's
         configured namespace (HF-5.3).
         """
         return run_blocking(detached.renew(self._core, _strategy, ref))
@@ -199,7 +215,7 @@ class Client:
     def run(self, fn: Callable[[], T]) -> T:
         """Call a function, and then release the locks that it and its finished tasks still hold.
 
-        If it fails because it, or a scope inside it, is a deadlock victim, it is called again after a
+        If it fails because it, or a task inside it, is a deadlock victim, it is called again after a
         backoff (HF-11.7). The error is raised instead if a retry cannot release everything involved:
         the caller holds a lock or is inside another `run`, or the cycle includes a name that overlaps
         an enclosing block's lock.
@@ -210,13 +226,13 @@ class Client:
 
         return run_blocking(run(self._core, _strategy, call))
 
-    def election(self, name: str, **options: Unpack[AcquireOptions]) -> Election:
+    def election(self, name: str, **options: Unpack[CampaignOptions]) -> Election:
         """Return the leader election on the lock `name`. `options` apply to every campaign."""
-        return Election(self._core, name, Options.from_kwargs(options))
+        return Election(self._core, name, Options().updated(options, CampaignOptions))
 
     @property
     def admin(self) -> Admin:
-        """The administrative API: revocation, cluster status and membership."""
+        """The administrative API: revocation, freezes and cluster status."""
         return Admin(self._core)
 
     def session_id(self) -> int:
@@ -253,8 +269,8 @@ class Client:
         """Yield events for the locks at and below `prefix` until closed or cancelled.
 
         The first event is `PROGRESS`, and every later change is delivered. Pass a
-        `LockEvent.cursor` to resume after that event. The watch reconnects automatically. It raises
-        `CompactedError` if the server has discarded undelivered events; start a new watch in that
+        `LockEvent.cursor` to resume after that event. The watch reconnects automatically. It fails
+        with `COMPACTED` if the server has discarded undelivered events; start a new watch in that
         case.
         """
         watcher = reads.Watcher(self._core, prefix, cursor)
@@ -265,34 +281,6 @@ class Client:
             return
         finally:
             watcher.close()
-
-    def stats(
-        self,
-        prefix: str = "",
-        *,
-        window: Seconds = 300,
-        limit: int = 10,
-        series: bool = False,
-        stale: bool = False,
-    ) -> Stats:
-        """Return recent statistics of the locks at and below `prefix` (HF-19).
-
-        `window` is how far to look back, from 10 seconds to 1 hour. `limit` is the maximum length
-        of each top list, up to 100, and `series` adds a time series. Raises `PermissionDeniedError`
-        if the caller may read no name under `prefix`, and `InvalidArgumentError` if an argument is
-        out of range or the node keeps no statistics.
-        """
-        return run_blocking(
-            get_stats(
-                self._core,
-                _strategy,
-                prefix,
-                window=window,
-                limit=limit,
-                series=series,
-                stale=stale,
-            )
-        )
 
     def explain_lock(self, name: str, *, stale: bool = False) -> Explanation:
         """Return the chain of blockers of the last waiter in a lock's queue."""
@@ -311,16 +299,24 @@ class Client:
         )
         return run_blocking(reads.explain(self._core, _strategy, request))
 
-    def close(self) -> None:
-        """Release all locks, close the connections and stop the background thread (HF-11.9).
+    def close(self, timeout: Seconds = DEFAULT_CLOSE_TIMEOUT, *, release: bool = False) -> None:
+        """Wait for the work that holds locks, and then close the client (HF-11.9).
 
-        Handles that are still held become lost. Repeated calls wait for the first one. Raises
-        `UnavailableError` if the cluster does not respond; the locks then expire with the session.
+        Watches end, and new and waiting acquires fail with `CLOSED`, unless they have a held block,
+        parent or owner. The client keeps renewing for up to `timeout` seconds, until every handle is
+        released or lost. It does not wait for the `with` blocks around this call. Handles that remain
+        are lost, and their locks expire with the session.
+
+        With `release=True`, all handles are lost and their locks are released at once, even if code
+        is still running under them.
+
+        Repeated calls wait for the first one. Raises `UnavailableError` if the session cannot be
+        closed; it then expires.
 
         In a signal handler that has interrupted the SDK itself, this only starts the shutdown,
         which continues after the handler returns.
         """
-        run_blocking(self._core.close(_strategy))
+        run_blocking(self._core.close(_strategy, timeout, release, enclosing_handles(self._core)))
 
     def __enter__(self) -> Self:
         return self

@@ -9,17 +9,26 @@ import secrets
 import sys
 import warnings
 import weakref
-from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, NoReturn, TypeVar
 
-from .._errors import ClosedError, InvalidArgumentError, Reason, error
+from .._errors import InvalidArgumentError, Reason, closed_error, error
 from .._gen.holdfast.v1 import session_pb
 from .._protoconv import duration_to_proto
-from .._runtime.engine import Engine, Job, Latch, WaitStrategy, in_engine, with_timeout
+from .._runtime.engine import (
+    Engine,
+    Job,
+    Latch,
+    WaitStrategy,
+    disable_inherited_engines,
+    in_engine,
+    with_timeout,
+)
 from .._runtime.threads import native_rlock
-from .._session.session import Session
-from .._session.state import Op, OwnerState
+from .._session.session import CLOSE_POLL_INTERVAL, Session
+from .._session.state import HandleState, Op, OwnerState
 from .._transport.cluster_check import ClusterCheck
+from .._transport.command import Command
 from .._transport.credentials import Credentials, load_tls, load_token, tls_option
 from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.router import Router
@@ -27,14 +36,15 @@ from .._transport.transport import CallPolicy, Transport
 from .._transport.trust import RedirectPolicy
 from .exit import release_at_exit
 from .metadata import client_metadata
-from .options import Config
-from .scope import Identity
+from .options import Config, Seconds, to_seconds
+from .scope import Identity, Owner
 from .telemetry import Telemetry
 
 MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
-MIN_CLOSE_TIMEOUT = 5.0  # seconds
+MIN_CLOSE_CALL_TIMEOUT = 5.0  # seconds
 
 T = TypeVar("T")
+_HandlesByRunner = weakref.WeakKeyDictionary[object, dict[HandleState, Owner]]
 
 
 class Core:
@@ -64,31 +74,39 @@ class Core:
         self.telemetry = Telemetry(
             config.tracer_provider, config.meter_provider, lock_names=config.trace_lock_names
         )
-        self._pid = os.getpid()
+        self.check_fork()
         self._reset()
         _cores.add(self)
 
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(
+            "a Holdfast client, lock or election cannot be pickled: it belongs to the process that "
+            "created it; pass the endpoints and the lock name instead"
+        )
+
     def _reset(self) -> None:
         self.lock = native_rlock()  # Re-entrant, because signal handlers may call the client.
-        self._closed = False
+        self.closing = Latch()  # set when a close starts
+        self._shutdown: Shutdown | None = None
         self._engine = None
         self._router: Router | None = None
         self._session_attempt: SessionAttempt | None = None
         self.sessions: weakref.WeakSet[Session] = weakref.WeakSet()
         self._owners: weakref.WeakKeyDictionary[Identity, OwnerState] = weakref.WeakKeyDictionary()
+        # Handles that are outside a block, by the thread or task that acquired them.
+        self.plain_handles: _HandlesByRunner = weakref.WeakKeyDictionary()
+        self.reentrant_handles: _HandlesByRunner = weakref.WeakKeyDictionary()
         self._cluster_check = ClusterCheck(self._bases, self.credentials, self.config.logger)
 
     def check_fork(self) -> None:
         """Detect a fork that bypassed Python's fork hooks. Every entry point calls this."""
-        if self._pid != os.getpid():
-            self.after_fork()
+        if _pid != os.getpid():
+            _after_fork_in_child()
 
     def after_fork(self) -> None:
         """Mark the parent's locks as lost in a forked child, and reset the client."""
-        closed, sessions = self._closed, list(self.sessions)
-        self._pid = os.getpid()
+        closing, sessions = self.closing.is_set(), list(self.sessions)
         if self._engine is not None:
-            self._engine.disable()
             _inherited.append(
                 (self._engine, self._router, self._session_attempt, self._cluster_check)
             )
@@ -98,7 +116,8 @@ class Core:
         if self.credentials.callback is not None:
             self.credentials.callback.after_fork()
         self._reset()
-        self._closed = closed
+        if closing:
+            self.closing.set()
 
     def start(self) -> tuple[Engine, Router]:
         """Return the engine and the router, creating them on first use."""
@@ -106,8 +125,8 @@ class Core:
             with contextlib.suppress(RuntimeError):  # no running loop
                 self.credentials.callback.loop = asyncio.get_running_loop()
         with self.lock:
-            if self._closed:
-                raise ClosedError("the client is closed")
+            if self.closing.is_set() and (self._shutdown is None or self._shutdown.drained):
+                raise closed_error()
             if self._engine is None or self._router is None:
                 config = self.config
                 seed = Transport(
@@ -131,21 +150,32 @@ class Core:
         coroutine: Callable[[Router], Coroutine[Any, Any, T]],
         timeout: float | None = None,
         cancel: Latch | None = None,
+        *,
+        command: Command | None = None,
+        acquiring: bool = False,
     ) -> T:
-        """Run a coroutine on the engine and wait for `timeout` seconds (default: `call_timeout`)."""
+        """Run a coroutine on the engine and wait for `timeout` seconds (default: `call_timeout`).
+
+        `command` is its RPC, if that changes state. If it is `acquiring`, a close aborts it.
+        """
         self.check_fork()
+        if acquiring and self.closing.is_set():
+            raise closed_error()
         engine, router = self.start()
         job = engine.job(coroutine(router))
         try:
             if timeout is None:
                 timeout = self.config.call_timeout
-            woken = await strategy.wait(job.done, cancel, timeout=timeout)
+            closing = self.closing if acquiring else None
+            woken = await strategy.wait(job.done, cancel, closing, timeout=timeout)
             if job.done.is_set():
                 return job.outcome()
         except BaseException:
             job.cancel()
             raise
         job.cancel()
+        if closing is not None and closing.is_set():
+            raise closed_error()
         if woken:
             raise error(
                 Reason.CANCELLED,
@@ -153,7 +183,7 @@ class Core:
                 cause=router.last_error,
             )
         raise error(
-            Reason.UNAVAILABLE,
+            Reason.UNAVAILABLE if command is None else command.give_up(),
             f"{description}: timed out waiting for a response",
             cause=router.last_error,
         )
@@ -166,6 +196,8 @@ class Core:
         rpc: Callable[[Stubs], Any],
         timeout: float | None = None,
         cancel: Latch | None = None,
+        *,
+        acquiring: bool = False,
     ) -> Any:
         """Make an RPC with retries and return its response."""
 
@@ -173,10 +205,13 @@ class Core:
             response, _ = await router.call_with_retry(policy, rpc)
             return response
 
-        return await self.run_job(strategy, description, send, timeout, cancel)
+        command = rpc if isinstance(rpc, Command) else None
+        return await self.run_job(
+            strategy, description, send, timeout, cancel, command=command, acquiring=acquiring
+        )
 
     async def check_cluster(self, strategy: WaitStrategy, cancel: Latch | None) -> None:
-        """Raise ForkedError if the endpoints belong to different clusters (HF-11.13)."""
+        """Fail with FORKED if the endpoints belong to different clusters (HF-11.13)."""
         if not self._cluster_check.passed:
             await self.run_job(
                 strategy, "check endpoints", lambda _: self._cluster_check.verify(), cancel=cancel
@@ -194,10 +229,10 @@ class Core:
         await self.check_cluster(strategy, cancel)
         engine, router = self.start()
         with self.lock:
-            if self._closed:
-                raise ClosedError("the client is closed")
             attempt = self._session_attempt
             if attempt is None or attempt.is_obsolete():
+                if self.closing.is_set():
+                    raise closed_error()
                 coroutine = _open_session(
                     self.config, engine, router, self.sessions, self.telemetry
                 )
@@ -253,47 +288,70 @@ class Core:
 
     # Shutdown.
 
-    async def close(self, strategy: WaitStrategy) -> None:
-        """Release all locks and stop the engine, or wait for a close that is in progress."""
+    async def close(
+        self,
+        strategy: WaitStrategy,
+        timeout: Seconds,
+        release: bool,
+        enclosing: Iterable[HandleState],
+    ) -> None:
+        """Close the client, or wait for a close that is in progress (HF-11.9).
+
+        The handles in `enclosing` cannot be released before this returns, so it does not wait for them.
+        """
         self.check_fork()
+        seconds = to_seconds(timeout, "timeout")
+        if not seconds >= 0:
+            raise InvalidArgumentError(
+                f"timeout: {seconds} s is out of range", field="timeout", limit="at least 0"
+            )
         with self.lock:
-            already_closed, self._closed = self._closed, True
-            engine, router = self._engine, self._router
-        if engine is None or router is None:
-            return
-        job = None if already_closed else self._start_shutdown(engine, router)
-        if any(session.lock_held_by_caller() for session in list(self.sessions)):
+            engine, router, job = self._engine, self._router, None
+            if engine is not None and router is not None:
+                job = self._start_shutdown(engine, router, seconds, release, enclosing)
+            self.closing.set()
+        # A signal handler may have interrupted the holder of a mutex that the close needs.
+        interrupted = any(session.lock_held_by_caller() for session in list(self.sessions))
+        if engine is None or interrupted or self.lock._is_owned():  # type: ignore[attr-defined]
             return
         if job is not None:
             await strategy.wait(engine.stopped)
             engine.join()
             job.outcome()
-        # The wait is bounded because this may be a signal handler inside the first close().
         elif not in_engine():
-            await strategy.wait(engine.stopped, timeout=self._close_timeout())
+            await strategy.wait(engine.stopped)
 
-    def _close_timeout(self) -> float:
-        return max(MIN_CLOSE_TIMEOUT, self.config.call_timeout)
-
-    def _start_shutdown(self, engine: Engine, router: Router) -> Job[None]:
-        """Start the shutdown, which continues even if the caller is cancelled."""
-        job = engine.job(
-            _shut_down(router, self._session_attempt, self.sessions, self._close_timeout())
-        )
+    def _start_shutdown(
+        self,
+        engine: Engine,
+        router: Router,
+        timeout: float,
+        release: bool,
+        enclosing: Iterable[HandleState],
+    ) -> Job[None] | None:
+        """Start the shutdown, which continues even if the caller is cancelled, or join it."""
+        if self._shutdown is not None:
+            self._shutdown.release |= release
+            self._shutdown.enclosing.update(enclosing)
+            return None
+        shutdown = Shutdown(self.closing, self.sessions, release, enclosing)
+        call_timeout = max(MIN_CLOSE_CALL_TIMEOUT, self.config.call_timeout)
+        job = engine.job(shutdown.run(router, self._session_attempt, timeout, call_timeout))
         job.done.add(engine.stop)
+        self._shutdown = shutdown  # Set last, so that it is never waited for without a job.
         return job
 
     def __del__(self) -> None:
         engine, router = self._engine, getattr(self, "_router", None)
         if engine is None or router is None or sys.is_finalizing():
             return
-        if self._closed or self._pid != os.getpid():
+        if self.closing.is_set() or _pid != os.getpid():
             return
         description = f"unclosed client of {self._bases[0]}"
         warnings.warn(description, ResourceWarning, source=self, stacklevel=2)
         # Garbage collection must never release a lock.
         if not any(session.holds for session in list(self.sessions)):
-            self._start_shutdown(engine, router)
+            self._start_shutdown(engine, router, 0, False, ())
 
 
 class SessionAttempt:
@@ -374,35 +432,65 @@ async def _open_session(
     return session
 
 
-async def _shut_down(
-    router: Router,
-    attempt: SessionAttempt | None,
-    sessions: weakref.WeakSet[Session],
-    timeout: float,
-) -> None:
-    # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
-    router.stop()
-    try:
-        if attempt is not None and not attempt.job.done.is_set():
-            attempt.job.cancel()
-            await _wait_for_job(attempt.job)  # The session may have opened anyway.
-        await with_timeout(_close_all(list(sessions)), timeout)
-        for session in list(sessions):
-            if session.abandon_job is not None:
-                await _wait_for_job(session.abandon_job)
-    except asyncio.TimeoutError:
-        raise error(
-            Reason.UNAVAILABLE,
-            "close: timed out; the locks will be released when the session expires",
-            cause=router.last_error,
-        ) from None
-    finally:
-        router.close()
+class Shutdown:
+    """A close in progress. It waits for the handles, and then closes the sessions (HF-11.9)."""
 
+    def __init__(
+        self,
+        closing: Latch,
+        sessions: weakref.WeakSet[Session],
+        release: bool,
+        enclosing: Iterable[HandleState],
+    ) -> None:
+        self._closing, self._sessions = closing, sessions
+        self.release = release
+        self.enclosing = set(enclosing)  # handles that are not waited for
+        self.drained = False  # the wait has ended, and the client accepts no more calls
 
-async def _close_all(sessions: list[Session]) -> None:
-    """Close every session. An extra one exists if it opened just as its last waiter gave up."""
-    await asyncio.gather(*(session.close() for session in sessions))
+    async def run(
+        self, router: Router, attempt: SessionAttempt | None, timeout: float, call_timeout: float
+    ) -> None:
+        self._closing.set()  # Before the waits are aborted, so that no new one can follow.
+        await self._drain(timeout)
+        self.drained = True
+        # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
+        router.stop()
+        try:
+            if attempt is not None and not attempt.job.done.is_set():
+                attempt.job.cancel()
+                await _wait_for_job(attempt.job)  # The session may have opened anyway.
+            await with_timeout(self._close_sessions(), call_timeout)
+            for session in list(self._sessions):
+                if session.abandon_job is not None:
+                    await _wait_for_job(session.abandon_job)
+        except asyncio.TimeoutError:
+            raise error(
+                Reason.UNAVAILABLE,
+                "close: timed out; the locks will be released when the session expires",
+                cause=router.last_error,
+            ) from None
+        finally:
+            router.close()
+
+    async def _drain(self, timeout: float) -> None:
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + timeout
+        for session in list(self._sessions):
+            if not self.release:
+                session.abort_waits(keep_nested=True)
+        while not self.release and loop.time() < deadline and self._is_busy():
+            await asyncio.sleep(CLOSE_POLL_INTERVAL)
+
+    def _is_busy(self) -> bool:
+        for session in list(self._sessions):
+            with session.lock:
+                if any(state not in self.enclosing for state in session.handles()):
+                    return True
+        return False
+
+    async def _close_sessions(self) -> None:
+        """Close every session. An extra one exists if it opened just as its last waiter gave up."""
+        await asyncio.gather(*(s.close(release=self.release) for s in list(self._sessions)))
 
 
 async def _wait_for_job(job: Job[Any]) -> None:
@@ -425,11 +513,23 @@ def _ignore(_: object) -> None:
 _cores: weakref.WeakSet[Core] = weakref.WeakSet()
 # The parent's objects stay referenced in a forked child, so that their destructors never run.
 _inherited: list[tuple[object, ...]] = []
+_pid = os.getpid()  # the process to which the clients belong
+_fork_locks: dict[int, Any] = {}  # by process, because an inherited mutex may be locked
 
 
 def _after_fork_in_child() -> None:
-    for core in list(_cores):
-        core.after_fork()
+    """Reset every client once.
+
+    uWSGI forks without Python's hooks, so all threads of a worker can arrive here together.
+    """
+    global _pid
+    with _fork_locks.setdefault(os.getpid(), native_rlock()):
+        if _pid == os.getpid():
+            return
+        disable_inherited_engines()
+        for core in list(_cores):
+            core.after_fork()
+        _pid = os.getpid()  # Set last, so that no thread uses a client that is being reset.
 
 
 if hasattr(os, "register_at_fork"):

@@ -20,8 +20,8 @@ class Declaration:
     """The most that one run of a job holds at a time. `Client.declare` creates it.
 
     It applies to the acquires inside its `with` block, including those of tasks that inherit the
-    block's context and of child scopes. Other threads of the same job can enter it too. It makes no
-    call of its own, so asyncio code also uses a plain `with`.
+    block's context and those that pass one of its handles as `parent`. Other threads of the
+    same job can enter it too. It makes no call of its own, so asyncio code also uses a plain `with`.
 
     Declarations do not nest: inside another one, the outer one applies. Detached acquires ignore
     them.
@@ -58,7 +58,7 @@ def _open_blocks() -> tuple[_Block, ...]:
 
 def current_declaration(core: Core, owner: Owner) -> lock_pb.Declaration | None:
     """Return the declaration of the owner's parents, or else the outermost one around the caller."""
-    for state in owner._enclosing:
+    for state in owner._ancestors:
         if state.declaration is not None and state.hold.session in core.sessions:
             return state.declaration
     for block in _blocks.get():

@@ -10,16 +10,7 @@ import time
 from dataclasses import dataclass, replace
 from typing import Any
 
-from .._errors import (
-    InvalidArgumentError,
-    NotHolderError,
-    Reason,
-    SessionExpiredError,
-    WaitCancelledError,
-    WaitLimitError,
-    ended_by_move,
-    error,
-)
+from .._errors import HoldfastError, InvalidArgumentError, Reason, ended_by_move, error
 from .._gen.holdfast.v1 import lock_pb
 from .._gen.holdfast.v1.types_pb import Outcome
 from .._protoconv import claims_to_proto, duration_to_proto, enum_name, grant_from_proto
@@ -27,10 +18,10 @@ from .._runtime.engine import WaitStrategy, with_timeout
 from .._session.outcome import outcome_error, record_blockers
 from .._session.requests import acquire_fields
 from .._session.state import Op, OpKind
-from .._transport.endpoint import Stubs
+from .._transport.command import Command
 from .._transport.limiter import LimitGroup
 from .._transport.retry import backoff
-from .._transport.router import CountedCall, Router
+from .._transport.router import Router
 from .._transport.transport import CallPolicy
 from .._types import Claim, GrantInfo, label
 from .core import Core
@@ -104,12 +95,13 @@ async def acquire(
                 raise error(Reason.WAIT_LIMIT_REACHED, f"{label(claims)}: wait limit reached")
         try:
             return await _acquire_once(core, strategy, claims, attempt_opts, ttl, nonce)
-        except SessionExpiredError as e:
-            if nonce or not ended_by_move(e):
-                raise
-        except (WaitCancelledError, WaitLimitError) as e:
-            timed_out = isinstance(e, WaitLimitError) and opts.limit is not None
-            if nonce or timed_out or (opts.latch is not None and opts.latch.is_set()):
+        except HoldfastError as e:
+            requeue = (
+                ended_by_move(e)
+                or e.reason is Reason.CANCELLED
+                or (e.reason is Reason.WAIT_LIMIT_REACHED and opts.limit is None)
+            )
+            if nonce or not requeue or (opts.latch is not None and opts.latch.is_set()):
                 raise
         failures += 1
         await strategy.wait(opts.latch, timeout=backoff(failures))
@@ -133,13 +125,12 @@ async def _acquire_once(
         nonce=nonce or secrets.token_hex(16),
         **acquire_fields(opts),
     )
-
-    def rpc(stubs: Stubs) -> Any:
-        return stubs.lock.acquire(request)
-
+    rpc = Command(lambda stubs: stubs.lock.acquire(request))
     limit = response_timeout(core, opts)
     timeout = float("inf") if limit is None else limit
-    response = await core.call(strategy, description, WAIT, rpc, timeout, opts.latch)
+    response = await core.call(
+        strategy, description, WAIT, rpc, timeout, opts.latch, acquiring=True
+    )
     if response.outcome != Outcome.GRANTED:
         op = Op(OpKind.ACQUIRE, None, description, request)
         record_blockers(op, response)
@@ -161,10 +152,7 @@ async def renew(core: Core, strategy: WaitStrategy, ref: str) -> Detached:
     request = lock_pb.RenewRequest(
         grant_id=grant_id, session_id=session_id, namespace=core.config.namespace
     )
-
-    def rpc(stubs: Stubs) -> Any:
-        return stubs.lock.renew(request)
-
+    rpc = Command(lambda stubs: stubs.lock.renew(request))
     response = await core.call(strategy, f"renew grant {grant_id}", CONTROL, rpc)
     return _to_detached(response.grant, session_id)
 
@@ -172,8 +160,8 @@ async def renew(core: Core, strategy: WaitStrategy, ref: str) -> Detached:
 async def release(core: Core, strategy: WaitStrategy, ref: str) -> int:
     """Release a detached grant and return the remaining depth.
 
-    The release continues if the caller is cancelled. Retries are deduplicated, and a retry that
-    finds the grant ended counts as success.
+    The release continues if the caller is cancelled. Retries are deduplicated, and finding the
+    grant ended counts as success if an earlier attempt may have released it.
     """
     grant_id, session_id = parse_ref(ref)
     request = lock_pb.ReleaseRequest(
@@ -191,16 +179,16 @@ async def release(core: Core, strategy: WaitStrategy, ref: str) -> int:
 
 
 async def _release(router: Router, request: lock_pb.ReleaseRequest, timeout: float) -> int:
-    rpc = CountedCall(lambda stubs: stubs.lock.release(request))
+    rpc = Command(lambda stubs: stubs.lock.release(request))
     try:
         response, _ = await with_timeout(router.call_with_retry(CONTROL, rpc), timeout)
-    except (NotHolderError, SessionExpiredError):
-        if rpc.attempts > 1:
+    except HoldfastError as e:
+        if rpc.may_have_removed_target(e):
             return 0
         raise
     except asyncio.TimeoutError:
         description = f"release grant {request.grant_id}: timed out waiting for a response"
-        raise error(Reason.UNAVAILABLE, description, cause=router.last_error) from None
+        raise error(rpc.give_up(), description, cause=router.last_error) from None
     return int(response.depth)
 
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Generator
+from dataclasses import replace
 
 from typing_extensions import Unpack
 
-from .._errors import CompactedError, UnavailableError
+from .._errors import HoldfastError, Reason, UnavailableError
 from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, run_blocking
 from .._types import Claim, Leader, LockEvent, Mode
 from .async_lock import AsyncHandle, AsyncLock
-from .base import AcquireOptions
+from .base import CampaignOptions
 from .core import Core
 from .lock import Handle, Lock
 from .options import Cancel, Options
@@ -44,8 +45,9 @@ class Observer:
             try:
                 if not self._may_change(await self._watcher.next(strategy, cancel)):
                     continue
-            except CompactedError:
-                pass  # Events were missed, so read the lock.
+            except HoldfastError as e:
+                if e.reason is not Reason.COMPACTED:  # If events were missed, read the lock.
+                    raise
             try:
                 leader = await get_leader(self._core, strategy, self._name)
             except UnavailableError:
@@ -76,13 +78,15 @@ class Election:
         self._core, self.name, self._options = core, name, opts
         self._handle: Handle | None = None
 
-    def campaign(self, value: str = "", **options: Unpack[AcquireOptions]) -> Handle:
+    def campaign(self, value: str = "", **options: Unpack[CampaignOptions]) -> Handle:
         """Wait to become the leader, and publish `value`.
 
-        Leadership lasts as long as the returned handle is held. A campaign is never re-entrant. It
-        raises the same errors as `Lock.acquire`.
+        Leadership lasts as long as the returned handle is held. A campaign is a background acquire,
+        and raises the same errors as `Lock.acquire`.
         """
-        opts = self._options.with_overrides(**{**options, "metadata": value, "reentrant": False})
+        opts = replace(
+            self._options.updated(options, CampaignOptions), metadata=value, background=True
+        )
         lock = Lock(self._core, (Claim(self.name),), opts)
         self._handle = lock._acquire(opts)
         return self._handle
@@ -123,13 +127,15 @@ class AsyncElection:
         self._core, self.name, self._options = core, name, opts
         self._handle: AsyncHandle | None = None
 
-    async def campaign(self, value: str = "", **options: Unpack[AcquireOptions]) -> AsyncHandle:
+    async def campaign(self, value: str = "", **options: Unpack[CampaignOptions]) -> AsyncHandle:
         """Wait to become the leader, and publish `value`.
 
-        Leadership lasts as long as the returned handle is held. A campaign is never re-entrant. It
-        raises the same errors as `Lock.acquire`.
+        Leadership lasts as long as the returned handle is held. A campaign is a background acquire,
+        and raises the same errors as `Lock.acquire`.
         """
-        opts = self._options.with_overrides(**{**options, "metadata": value, "reentrant": False})
+        opts = replace(
+            self._options.updated(options, CampaignOptions), metadata=value, background=True
+        )
         lock = AsyncLock(self._core, (Claim(self.name),), opts)
         self._handle = await lock._acquire(opts)
         return self._handle

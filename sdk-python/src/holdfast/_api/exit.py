@@ -1,8 +1,8 @@
 """Releases locks at normal interpreter exit.
 
 `atexit` handlers run after non-daemon threads have finished, but daemon threads and greenlets can still
-be inside a critical section. While any may exist, only the handles that no other thread has used are
-released. The rest expire with the session.
+be inside a critical section. Any handle may have been passed to one, so while they may exist, held
+locks are left to expire with the session.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import sys
 import threading
 import time
 
-from .._errors import ClosedError, LostReason
+from .._errors import LostReason, Reason, error
 from .._runtime.engine import Latch
 from .._runtime.threads import ThreadWaiter, current_thread, others_may_run
 from .._session.session import Session
@@ -64,21 +64,19 @@ def _release(session: Session, *, alone: bool) -> list[Latch]:
     with session.lock:
         if session.ended is not None:
             return []
-        handles = [state for hold in session.holds.values() for state in hold.handles]
-        idle = [state for state in handles if alone or state.confined_to_current_thread()]
-        for state in idle:
-            state.released = True
-        if len(idle) == len(handles):
+        handles = list(session.handles())
+        if alone or not handles:
             for state in handles:
+                state.released = True
                 state.hold.handles.discard(state)  # this is a release: on_lost must not fire
             detail = "the interpreter is exiting"
-            session.end(ClosedError(detail), LostReason.CLOSED, detail)
+            session.end(error(Reason.CLOSED, detail), LostReason.CLOSED, detail)
             return [session.engine.job(session.close_at_server(abandon=False)).done]
-        waits = [op for op in session.batcher.outstanding() if op.kind is OpKind.ACQUIRE]
-        for op in waits:
-            session.batcher.abandon(op)
-        releases = [state.dispose() for state in idle]
-        return [op.finished for op in [*waits, *releases] if op is not None]
+        pending = session.batcher.outstanding()
+        for op in pending:
+            if op.kind is OpKind.ACQUIRE:
+                session.batcher.abandon(op)
+        return [op.finished for op in pending if op.kind in (OpKind.ACQUIRE, OpKind.RELEASE)]
 
 
 @atexit.register

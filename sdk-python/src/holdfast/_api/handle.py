@@ -2,19 +2,8 @@
 
 from __future__ import annotations
 
-from .._errors import (
-    ClosedError,
-    HoldfastError,
-    LostError,
-    LostReason,
-    NotHolderError,
-    Reason,
-    SessionExpiredError,
-    SessionNotFoundError,
-    WaitLimitError,
-    copy_error,
-    error,
-)
+from .._errors import HoldfastError, LostError, LostReason, Reason, copy_error, error, has_reason
+from .._names import overlap
 from .._protoconv import mode_to_proto
 from .._runtime.engine import Latch, WaitStrategy
 from .._session.downgrade import is_downgrade, is_upgrade
@@ -25,8 +14,7 @@ from .._session.state import HandleState, Op
 from .._types import Mode
 from .core import Core
 from .options import Options
-from .ownership import parents
-from .scope import current_caller, enclosing
+from .ownership import earlier_handles, enclosing_handles, forget, listed_grants
 
 MIN_RELEASE_TIMEOUT = 5.0  # seconds
 
@@ -56,7 +44,7 @@ async def await_result(
                 add_blockers(op, e)
         else:
             e = error(
-                Reason.UNAVAILABLE,
+                op.timeout_reason(),
                 f"{op.label}: timed out waiting for a response",
                 cause=op.last_error,
             )
@@ -69,7 +57,6 @@ def check(core: Core, state: HandleState) -> HoldfastError | None:
     core.check_fork()
     hold = state.hold
     with hold.session.lock:
-        state.note_thread()
         if state.released:
             return error(Reason.RELEASED, f"{hold.name} was released")
         lost = hold.check()
@@ -101,6 +88,7 @@ def begin_release(core: Core, state: HandleState) -> bool:
             return False
         state.released = True
         state.dispose()
+    forget(core, state)
     if state.run is not None:
         state.run.forget(state)
     core.telemetry.released(state)
@@ -114,11 +102,11 @@ async def end_release(core: Core, strategy: WaitStrategy, state: HandleState) ->
         return
     if not await strategy.wait(op.done, timeout=max(MIN_RELEASE_TIMEOUT, core.config.call_timeout)):
         raise error(
-            Reason.UNAVAILABLE,
+            op.timeout_reason(),
             f"release {op.label}: timed out waiting for a response",
             cause=op.last_error or session.transport.last_error,
         )
-    if isinstance(op.error, (SessionExpiredError, SessionNotFoundError, ClosedError)):
+    if has_reason(op.error, Reason.SESSION_EXPIRED, Reason.SESSION_NOT_FOUND, Reason.CLOSED):
         return  # The grant ended with its session.
     if op.error is not None:
         raise copy_error(op.error)
@@ -136,7 +124,7 @@ async def renew(core: Core, strategy: WaitStrategy, state: HandleState, opts: Op
             session.batcher.submit(op)
     for op in ops:
         await await_result(core, strategy, session, op, Options(wait=0))
-        parent_ended = op.hold is not hold and isinstance(op.error, NotHolderError)
+        parent_ended = op.hold is not hold and has_reason(op.error, Reason.NOT_HOLDER)
         if op.error is not None and not parent_ended:
             raise copy_error(op.error)
     ensure_held(core, state)
@@ -157,8 +145,8 @@ async def convert(
         try:
             await _convert(core, strategy, state, name, mode, opts, drop)
             return
-        except WaitLimitError:
-            if opts.limit is not None:
+        except HoldfastError as e:
+            if e.reason is not Reason.WAIT_LIMIT_REACHED or opts.limit is not None:
                 raise
             # Only the server's max wait has passed, so queue again.
 
@@ -175,7 +163,8 @@ async def _convert(
     ensure_held(core, state)
     hold, session = state.hold, session_of(state.hold)
     ticket = Latch()
-    scopes = parents(enclosing(current_caller()), hold.owner, hold.claims)
+    earlier = [s for s in earlier_handles(core) if not overlap(s.hold.claims, hold.claims)]
+    scopes = listed_grants(enclosing_handles(core), earlier, hold.owner, hold.claims)
     op = convert_op(hold, name, mode, opts, ticket, drop=drop, parents=scopes)
     op.trace = state.trace
     leaving_six = False

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
-import sys
 import threading
 import time
-import weakref
-from dataclasses import dataclass
+from dataclasses import replace
 from types import TracebackType
+from typing import Any, Literal, overload
 
 from typing_extensions import Self, Unpack
 
-from .._errors import DeadlockVictimError, HeldError, WaitLimitError
+from .._errors import BusyError, DeadlockVictimError
 from .._runtime.engine import BlockingWait, run_blocking
 from .._session.requests import MAX_WAIT
 from .._session.state import HandleState
@@ -20,11 +20,11 @@ from .._types import Claim, Mode, label
 from . import handle as handle_ops
 from . import reads
 from .acquire import acquire
-from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, SignalBase
+from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
 from .blocks import OpenBlocks
 from .core import Core
-from .options import Options, Seconds, to_seconds
-from .scope import current_runner, prune_blocks
+from .options import Options, Seconds, in_seconds, to_seconds
+from .scope import current_caller, prune_blocks
 
 _strategy = BlockingWait()
 
@@ -41,6 +41,8 @@ class Signal(SignalBase):
 class Handle(HandleBase):
     """A held lock, and a context manager that releases it. Safe for concurrent use.
 
+    Any thread or task can enter the block, which moves the handle there (HF-11.5).
+
     Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
     if the lock was lost inside, unless another exception is propagating (HF-11.3).
     """
@@ -48,7 +50,6 @@ class Handle(HandleBase):
     @property
     def lost(self) -> Signal:
         """A signal that is set when the lock is lost. Releasing the lock does not set it."""
-        self._state.note_thread()
         return Signal(self._state.loss)
 
     @property
@@ -82,9 +83,9 @@ class Handle(HandleBase):
         `lease` changes the duration of an existing lease, but never moves its deadline earlier.
         `min_hold` replaces the minimum hold with one that counts from now (HF-11.26).
 
-        Raises `LostError` or `ReleasedError` if the handle is known not to be held.
+        Raises as `check` if the handle is known not to be held.
         """
-        opts = Options.from_kwargs({"lease": lease, "min_hold": min_hold})
+        opts = Options(**in_seconds({"lease": lease, "min_hold": min_hold}))
         run_blocking(handle_ops.renew(self._core, _strategy, self._state, opts))
 
     def upgrade(self, **options: Unpack[ConvertOptions]) -> None:
@@ -93,7 +94,7 @@ class Handle(HandleBase):
         If two holders of a shared lock both upgrade, they deadlock. One of them gets
         `DeadlockVictimError` and keeps its shared lock.
         """
-        opts = Options.from_kwargs(options)
+        opts = Options().updated(options, ConvertOptions)
         run_blocking(
             handle_ops.convert_all(self._core, _strategy, self._state, Mode.EXCLUSIVE, opts)
         )
@@ -118,7 +119,12 @@ class Handle(HandleBase):
         """
         run_blocking(
             handle_ops.convert(
-                self._core, _strategy, self._state, name, mode, Options.from_kwargs(options)
+                self._core,
+                _strategy,
+                self._state,
+                name,
+                mode,
+                Options().updated(options, ConvertOptions),
             )
         )
 
@@ -149,200 +155,191 @@ class Handle(HandleBase):
             prune_blocks()
 
 
-class LockContext:
-    """A context manager that acquires a lock on entry and releases it on exit.
+class Acquirable(LockBase):
+    """The waiting methods of `Lock` and `Semaphore`."""
 
-    It is reusable, and several threads can enter it concurrently.
-    """
-
-    def __init__(self, core: Core, claims: tuple[Claim, ...], opts: Options) -> None:
-        self._core, self._claims, self._options = core, claims, opts
+    def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
+        super().__init__(core, claims, defaults)
         self._blocks: OpenBlocks[Handle] = OpenBlocks(core)
+
+    def acquire(self, **options: Unpack[AcquireOptions]) -> Handle:
+        """Wait until the lock is granted, and return its handle. Prefer a `with` block.
+
+        Unless the lock is reentrant, this never enters a lock that the caller holds, so the handle
+        can be passed to another thread or task (HF-11.5).
+
+        Raises:
+
+        - `BusyError` if the lock is not granted within `wait`.
+        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
+        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
+          arrives within `wait` plus `call_timeout`. Other network failures are retried.
+        - `HoldfastError` with the reason `SELF_DEADLOCK` if it would wait for an enclosing block,
+          or `CANCELLED` if `cancel` is triggered.
+        """
+        return self._acquire(self._defaults.updated(options, AcquireOptions))
+
+    def try_acquire(self, **options: Unpack[AcquireOptions]) -> Handle | None:
+        """Acquire the lock without waiting. Returns None if it is busy."""
+        try:
+            return self._acquire(self._defaults.updated({**options, "wait": 0}, AcquireOptions))
+        except BusyError:
+            return None
 
     def _acquire(self, opts: Options, state: HandleState | None = None) -> Handle:
         state = state or HandleState()
         try:
             owner = run_blocking(acquire(self._core, _strategy, self._claims, opts, state))
-            return Handle(self._core, state, owner)
+            return self._granted(Handle(self._core, state, owner))
         except BaseException:
             state.dispose()
             raise
 
+    def _granted(self, handle: Handle) -> Handle:
+        return handle
+
     def __enter__(self) -> Handle:
-        state = HandleState()
+        state = HandleState(in_block=True)
         try:
-            handle = self._acquire(self._options, state).__enter__()
-            self._blocks.add(sys._getframe(), state, handle)
+            handle = self._acquire(self._defaults, state).__enter__()
+            self._blocks.add(state, handle)
             return handle
         except BaseException:
             self._blocks.discard(state)
             raise
 
-    def __exit__(
-        self,
-        exc_type: type[BaseException] | None,
-        exc: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *exc_info: Any) -> None:
         try:
-            handle = self._blocks.begin_exit(sys._getframe(), failed=exc is not None)
+            handle = self._blocks.begin_exit(exc_info, failed=exc_info[0] is not None)
             if handle is not None:
-                handle.__exit__(exc_type, exc, traceback)
+                handle.__exit__(*exc_info)
         finally:
-            self._blocks.finish_exit(sys._getframe())
+            self._blocks.finish_exit(exc_info)
 
 
-class Lock(LockBase, LockContext):
+class Lock(Modes, Acquirable):
     """One or more names to acquire together, each in a mode. Creating one does not call the server.
 
-    `with lock:` is short for `with lock.hold():`. Threads and tasks can share one lock object.
+    `with lock as handle:` holds it for the duration of a block, and enters the enclosing `with` blocks
+    of the same thread and task (HF-11.5). Threads and tasks can share one lock object.
+
+    On Python 3.11 and later, a `KeyboardInterrupt` at the very end of the block can skip `__exit__`,
+    leaving the lock held. `Client.locked` is not affected.
+    """
+
+
+class Semaphore(Acquirable):
+    """Permits of a semaphore, which are acquired like a `Lock`. Safe for concurrent use."""
+
+
+class RLock(Lock):
+    """A reentrant lock, which can also replace a `threading.RLock`. Safe for concurrent use.
+
+    It enters the enclosing `with` blocks, even those of the task that started the caller, and the
+    handles that the same thread or task has acquired from reentrant locks. Tasks that enter the same
+    block still exclude each other (HF-11.5). The maximum depth is 256.
     """
 
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
-        LockBase.__init__(self, core, claims, defaults)
-        LockContext.__init__(self, core, claims, defaults)
+        super().__init__(core, claims, defaults)
+        self._acquired: list[Handle] = []  # outside a block, oldest first; guarded by Core.lock
 
-    def acquire(self, **options: Unpack[AcquireOptions]) -> Handle:
-        """Wait until the lock is granted, and return its handle.
+    @overload
+    def acquire(self, **options: Unpack[AcquireOptions]) -> Handle: ...
+    @overload
+    def acquire(
+        self, blocking: bool = True, timeout: Seconds = -1, **options: Unpack[AcquireOptions]
+    ) -> Handle | Literal[False]: ...
+    def acquire(
+        self, blocking: bool = True, timeout: Seconds = -1, **options: Unpack[AcquireOptions]
+    ) -> Handle | Literal[False]:
+        """Acquire the lock as `Lock.acquire` does, and return its handle.
 
-        The caller re-enters its own locks and does not wait for its enclosing `with` blocks
-        (HF-11.5). Tasks that it starts wait for the returned handle, unless the handle is used in a
-        `with` block.
-
-        Raises:
-
-        - `HeldError` if `wait` is 0 and the lock is busy.
-        - `WaitLimitError` if the wait times out.
-        - `WaitCancelledError` if `cancel` is triggered.
-        - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
-        - `UnavailableError` if no session can be opened within `call_timeout`, or no response
-          arrives within `wait` plus `call_timeout`. Other network failures are retried.
-        """
-        return self._acquire(self._defaults.with_overrides(**options))
-
-    def try_acquire(self, **options: Unpack[AcquireOptions]) -> Handle | None:
-        """Acquire the lock without waiting. Returns None if it is busy."""
-        try:
-            return self._acquire(self._defaults.with_overrides(**{**options, "wait": 0.0}))
-        except HeldError:
-            return None
-
-    def hold(self, **options: Unpack[AcquireOptions]) -> LockContext:
-        """Return a context manager that holds the lock for the duration of a `with` block.
-
-        On Python 3.11 and later, a `KeyboardInterrupt` at the very end of the block can skip
-        `__exit__`, leaving the lock held until the client closes. `Client.locked` is not affected.
-        """
-        return LockContext(self._core, self._claims, self._defaults.with_overrides(**options))
-
-    def as_rlock(self) -> RLock:
-        """Return a `threading.RLock`-compatible view. It ignores the `wait` and `owner` options."""
-        return RLock(self)
-
-
-@dataclass
-class _Held:
-    handle: Handle
-    count: int = 1
-
-
-class RLock:
-    """A distributed lock for code that expects a `threading.RLock`; see `Lock.as_rlock`.
-
-    It belongs to the thread, greenlet or asyncio task that acquired it, and only that one can release
-    it. Tasks started while it is held wait for it. It is safe for concurrent use.
-
-    Unlike a local lock it can be lost. A recursive `acquire` and the final `release` then raise
-    `LostError`.
-    """
-
-    def __init__(self, lock: Lock) -> None:
-        self._lock = lock
-        self._held: weakref.WeakKeyDictionary[object, _Held] = weakref.WeakKeyDictionary()
-
-    def acquire(self, blocking: bool = True, timeout: Seconds = -1) -> bool:
-        """Acquire the lock, waiting at most `timeout` seconds (default: no limit).
-
-        Returns False if the lock is busy or the wait times out. A deadlock victim gets False if it gave
-        a timeout, and `DeadlockVictimError` otherwise. Other errors are those of `Lock.acquire`.
+        `blocking` and `timeout` are those of `threading.RLock`, and replace `wait`. With either, the
+        result is False if the lock is busy or the caller is a deadlock victim.
         """
         wait = _wait_limit(blocking, to_seconds(timeout, "timeout"))
-        held = self._held.get(current_runner())
-        if held is not None:
-            held.handle.check()
-            held.count += 1
-            return True
+        opts = self._defaults.updated(options, AcquireOptions)
+        for handle in self._own():
+            handle.check()  # The caller must not continue under a new grant without noticing.
+        if wait == math.inf:
+            return self._acquire(opts)
         deadline = time.monotonic() + wait
         while True:
-            limit = wait if wait == math.inf else min(wait, MAX_WAIT)
             try:
-                self._held[current_runner()] = _Held(self._lock.acquire(wait=limit, owner=None))
-                return True
-            except DeadlockVictimError:
-                if wait == math.inf:
-                    raise
-                return False
-            except (HeldError, WaitLimitError):
-                if wait <= MAX_WAIT:
+                return self._acquire(replace(opts, wait=min(wait, MAX_WAIT)))
+            except (BusyError, DeadlockVictimError) as e:
+                if wait <= MAX_WAIT or isinstance(e, DeadlockVictimError):
                     return False
             wait = max(0.0, deadline - time.monotonic())
 
     def release(self) -> None:
-        """Undo one `acquire`. Raises `RuntimeError` if the caller does not own the lock."""
-        self._release(1, failed=False)
+        """Release the newest handle that the current thread or task has acquired from this object.
+
+        Raises `RuntimeError` if it has none, and `LostError` if the lock was lost.
+        """
+        run_blocking(handle_ops.leave(self._core, _strategy, self.handle._state, failed=False))
 
     def locked(self) -> bool:
         """Ask the server whether anyone holds one of the lock's names, or a name below one."""
-        core, claims = self._lock._core, self._lock.claims
         return any(
-            run_blocking(reads.get_lock(core, _strategy, claim.name)).holders_total
-            for claim in claims
+            run_blocking(reads.get_lock(self._core, _strategy, claim.name)).holders_total
+            for claim in self._claims
         )
 
     @property
     def handle(self) -> Handle:
-        """The caller's handle, with the fencing token. Raises `RuntimeError` if it has none."""
-        return self._current().handle
-
-    def __enter__(self) -> bool:
-        return self.acquire()
-
-    def __exit__(self, exc_type: type[BaseException] | None, *_: object) -> None:
-        self._release(1, failed=exc_type is not None)
+        """The caller's newest handle, with the fencing token. Raises `RuntimeError` if it has none."""
+        own = self._own()
+        if not own:
+            raise RuntimeError("the lock is not held by the current thread or task")
+        return own[-1]
 
     def __repr__(self) -> str:
-        state = "locked" if self._held else "unlocked"
-        return f"<{state} holdfast.RLock object {label(self._lock.claims)} at {id(self):#x}>"
+        with self._core.lock:
+            state = "locked" if self._outside_blocks() or len(self._blocks) else "unlocked"
+        return f"<{state} holdfast.RLock object {label(self._claims)} at {id(self):#x}>"
 
-    def _current(self) -> _Held:
-        held = self._held.get(current_runner())
-        if held is None:
-            raise RuntimeError("the lock is not held by the current thread or task")
-        return held
+    def _granted(self, handle: Handle) -> Handle:
+        if handle._state.in_block:
+            return handle
+        vacant = [entry.state for entry in self._blocks.own() if entry.state.released]
+        if vacant:  # The caller released the lock inside a block, whose exit must release it again.
+            self._blocks.add(handle._state, handle.__enter__())
+            self._blocks.discard(vacant[0])
+            return handle
+        with self._core.lock:
+            self._acquired = [*self._outside_blocks(), handle]
+        return handle
 
-    def _release(self, count: int, *, failed: bool) -> None:
-        held = self._current()
-        held.count -= count
-        if held.count == 0:
-            del self._held[current_runner()]
-            run_blocking(handle_ops.leave(self._lock._core, _strategy, held.handle._state, failed))
+    def _outside_blocks(self) -> list[Handle]:
+        return [h for h in self._acquired if not h.released and not h._state.in_block]
+
+    def _own(self) -> list[Handle]:
+        """Return the caller's unreleased handles, oldest first."""
+        caller = current_caller()
+        handles = [h for h in self._outside_blocks() if h._state.caller == caller]
+        handles += [entry.value for entry in self._blocks.own() if not entry.value.released]
+        return sorted(handles, key=lambda handle: handle.grant_id)
 
     # The standard library, in particular threading.Condition, calls these on an RLock.
 
     def _is_owned(self) -> bool:
-        return current_runner() in self._held
+        return bool(self._own())
 
     def _recursion_count(self) -> int:
-        return self._current().count if self._is_owned() else 0
+        return len(self._own())
 
     def _release_save(self) -> int:
-        count = self._current().count
-        self._release(count, failed=False)
-        return count
+        handles = self._own() or [self.handle]  # raises RuntimeError
+        with contextlib.ExitStack() as releases:
+            for handle in handles:
+                releases.push(handle)
+        return len(handles)
 
     def _acquire_restore(self, count: int) -> None:
-        self.acquire()
-        self._current().count = count
+        for _ in range(count):
+            self.acquire()
 
 
 def _wait_limit(blocking: bool, timeout: float) -> float:

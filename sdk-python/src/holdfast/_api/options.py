@@ -22,6 +22,7 @@ from .scope import Owner
 
 DEFAULT_TTL = 30.0
 DEFAULT_CALL_TIMEOUT = 10.0
+DEFAULT_CLOSE_TIMEOUT = 10.0
 
 Seconds: TypeAlias = float | timedelta
 _DURATIONS = {
@@ -113,18 +114,18 @@ class ParentHandle(Protocol):
 class Options(RequestOptions):
     """The options of an acquire; see `AcquireOptions`."""
 
-    reentrant: bool = True
+    reentrant: bool = False  # set by `rlock`, and not a keyword option
+    cancel_on_loss: bool = False
+    background: bool = False
     cancel: Cancel | None = None
     owner: Owner | None = None
     parent: ParentHandle | None = None
 
-    @staticmethod
-    def from_kwargs(kwargs: Mapping[str, Any]) -> Options:
-        """Build options from the keyword arguments of a public method."""
-        return Options(**in_seconds(kwargs))
-
-    def with_overrides(self, **kwargs: Any) -> Options:
-        """Return a copy in which the keyword arguments replace the current values."""
+    def updated(self, kwargs: Mapping[str, Any], allowed: Any) -> Options:
+        """Return a copy with the keyword arguments of a method, whose `TypedDict` is `allowed`."""
+        for name in kwargs:
+            if name not in allowed.__optional_keys__:
+                raise TypeError(f"unexpected keyword argument {name!r}")
         return replace(self, **in_seconds(kwargs)) if kwargs else self
 
     @property

@@ -1,55 +1,152 @@
-"""Chooses the owner and the parents of an acquire from its options and scope (HF-11.5)."""
+"""The re-entry rule: which held grants an acquire enters, and which only enclose it (HF-11.5).
+
+    held handle                              `with lock`   `lock.acquire()`   reentrant lock
+    block of the same thread and task        enters        enclosing          enters
+    block inherited from another task        enclosing     enclosing          enters
+    earlier acquire() from a reentrant lock  edge          edge               enters
+    other earlier acquire()                  edge          edge               edge
+
+A request that conflicts with an enclosing grant fails with SELF_DEADLOCK. An earlier handle may have
+been handed to another task, so it is listed as enclosing only where it cannot conflict ("edge").
+"""
 
 from __future__ import annotations
 
+import itertools
+from collections.abc import Iterable
+
 from .._errors import InvalidArgumentError
-from .._names import overlap
+from .._names import overlap, overlap_unshared
 from .._session.state import HandleState, Hold, OwnerState
 from .._types import Claim
 from .core import Core
 from .options import Options
-from .scope import Owner, current_caller, enclosing
+from .scope import Held, Owner, current_caller, open_blocks
 
-MAX_PARENTS = 256
+MAX_LISTED = 256  # parents and enclosing grants together
 
 
-def resolve_owner(core: Core, opts: Options) -> Owner:
-    """Return the owner that the options select for an acquire by the caller."""
+def blocks(core: Core) -> list[Held]:
+    """Return the client's blocks around the caller, outermost first."""
+    found: list[Held] = []
+    for block in open_blocks():
+        if block.state.hold.session not in core.sessions:
+            continue
+        if block.state.background:  # Its task has declared itself independent of the others.
+            found = [outer for outer in found if outer.state.caller == block.state.caller]
+        found.append(block)
+    return found
+
+
+def enclosing_handles(core: Core) -> list[HandleState]:
+    """Return the held handles of the caller's blocks, with their parents and enclosing handles."""
+    return _active(s for block in blocks(core) for s in (*block.owner._ancestors, block.state))
+
+
+def remember(core: Core, state: HandleState, owner: Owner, *, reentrant: bool) -> None:
+    """Record a handle that the caller has acquired outside a block."""
+    with core.lock:
+        index = core.reentrant_handles if reentrant else core.plain_handles
+        state.recorded_in = index.setdefault(current_caller().runner(), {})
+        state.recorded_in[state] = owner
+
+
+def forget(core: Core, state: HandleState) -> None:
+    """Undo `remember`, because the handle was released or has moved into a block."""
+    if state.recorded_in is not None:
+        with core.lock:
+            state.recorded_in.pop(state, None)
+
+
+def earlier_handles(core: Core) -> list[HandleState]:
+    """Return the caller's newest held handles that are outside a block, oldest first."""
+    runner = current_caller().runner()
+    found: list[HandleState] = []
+    with core.lock:
+        for index in (core.reentrant_handles, core.plain_handles):
+            recorded = index.get(runner, {})
+            for state in list(itertools.islice(reversed(recorded), MAX_LISTED)):
+                if state.active:
+                    found.append(state)
+                else:
+                    recorded.pop(state, None)
+    return found[::-1]
+
+
+def resolve_owner(core: Core, claims: tuple[Claim, ...], opts: Options, *, block: bool) -> Owner:
+    """Return the owner of an acquire by the caller. `block` means that a `with` statement makes it."""
+    _validate(core, opts)
     owner = Owner()
-    if not opts.reentrant:
+    if opts.background:
         return owner
-    if opts.owner is not None:
-        if not isinstance(opts.owner, Owner):
-            raise InvalidArgumentError("owner: must be a holdfast.Owner", field="owner")
-        if opts.parent is not None:
-            raise InvalidArgumentError("parent: cannot be combined with owner", field="parent")
-        return opts.owner
+    around = blocks(core)
+    # Other threads can use the grants of an explicit owner, so its caller proves nothing.
+    caller = current_caller() if block and opts.owner is None else None
+    entered = [held for held in around if held.state.caller == caller]
     if opts.parent is not None:
-        if not hasattr(opts.parent, "_state") or opts.parent._core is not core:
-            raise InvalidArgumentError("parent: must be a handle of this client", field="parent")
-        owner._enclosing = tuple(
-            state for state in (*opts.parent.owner._enclosing, opts.parent._state) if state.active
-        )
-        return owner
-    caller = current_caller()
-    owner._identity, owner._enclosing = caller, enclosing(caller)
+        entered.append(Held(opts.parent._state, opts.parent.owner))
+    parents = [s for held in entered for s in (*held.owner._parents, held.state)]
+    enclosing = [s for held in around + entered for s in (*held.owner._ancestors, held.state)]
+    if opts.owner is not None:
+        owner._identity = opts.owner._identity
+        parents += opts.owner._parents
+        enclosing += opts.owner._enclosing
+    if opts.reentrant:
+        with core.lock:
+            own = list(core.reentrant_handles.get(current_caller().runner(), {}).items())
+        for state, acquired_by in (*around, *own):
+            if state.active and overlap(state.hold.claims, claims):
+                parents += (*acquired_by._parents, state)
+                enclosing += acquired_by._enclosing
+        parents += [state for state in _active(enclosing) if overlap(state.hold.claims, claims)]
+    owner._parents = tuple(_active(parents))
+    excluded = set(parents)
+    owner._enclosing = tuple([state for state in _active(enclosing) if state not in excluded])
     return owner
 
 
-def parents(
-    scopes: tuple[HandleState, ...], owner_state: OwnerState, claims: tuple[Claim, ...]
+def _validate(core: Core, opts: Options) -> None:
+    if opts.owner is not None and not isinstance(opts.owner, Owner):
+        raise InvalidArgumentError("owner: must be a holdfast.Owner", field="owner")
+    if opts.parent is not None:
+        if not hasattr(opts.parent, "_state") or opts.parent._core is not core:
+            raise InvalidArgumentError("parent: must be a handle of this client", field="parent")
+        if opts.owner is not None:
+            raise InvalidArgumentError("parent: cannot be combined with owner", field="parent")
+    if opts.background and (opts.owner is not None or opts.parent is not None):
+        field = "parent" if opts.owner is None else "owner"
+        raise InvalidArgumentError(f"{field}: not allowed for a background acquire", field=field)
+
+
+def _active(states: Iterable[HandleState]) -> list[HandleState]:
+    return [state for state in dict.fromkeys(states) if state.active]
+
+
+def without_conflicts(
+    states: Iterable[HandleState], claims: tuple[Claim, ...]
+) -> list[HandleState]:
+    """Leave out the earlier handles for which a request may have to wait."""
+    return [s for s in _active(states) if not overlap_unshared(s.hold.claims, claims)]
+
+
+def listed_grants(
+    required: Iterable[HandleState],
+    earlier: Iterable[HandleState],
+    owner_state: OwnerState,
+    claims: tuple[Claim, ...],
 ) -> list[Hold]:
-    """Return the grants that a request lists as its parents (HF-5.4)."""
+    """Return the grants that a request lists, innermost first (HF-5.4, HF-5.5)."""
+
+    def grants(states: Iterable[HandleState]) -> list[Hold]:
+        holds = [s.hold for s in _active(states) if s.hold.session is owner_state.session]
+        return [h for h in reversed(holds) if h.owner is not owner_state and h.check() is None]
+
     with owner_state.session.lock:
-        handles = [
-            state for state in scopes if state.hold.session is owner_state.session and state.active
-        ]
-        for state in handles:
-            state.note_thread()
-        holds = dict.fromkeys([state.hold for state in reversed(handles)])
-        found = [hold for hold in holds if hold.owner is not owner_state and hold.check() is None]
-    if len(found) <= MAX_PARENTS:
+        first = list(dict.fromkeys(grants(required)))
+        found = list(dict.fromkeys(first + grants(earlier)))
+    if len(found) <= MAX_LISTED:
         return found
     # Overlapping grants are never omitted: the request would hang instead of being rejected.
     overlapping = [hold for hold in found if overlap(hold.claims, claims)]
-    return list(dict.fromkeys(overlapping + found))[: max(MAX_PARENTS, len(overlapping))]
+    limit = max(MAX_LISTED, len(set(overlapping).intersection(first)))
+    return list(dict.fromkeys(overlapping + found))[:limit]

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, Generic, TypeVar
 
-from .._errors import ClosedError, CompactedError, HoldfastError, retryable
+from .._errors import HoldfastError, Reason, closed_error, error, retryable
 from .._gen.holdfast.v1 import lock_pb, session_pb
 from .._protoconv import (
     event_from_proto,
@@ -121,6 +121,7 @@ class Watcher:
     def __init__(self, core: Core, prefix: str, cursor: str) -> None:
         core.check_fork()
         self._pid = os.getpid()
+        self._closing = core.closing
         self._engine: Engine
         self._engine, router = core.start()
         self._request = lock_pb.WatchLocksRequest(
@@ -132,12 +133,14 @@ class Watcher:
         self._job = self._engine.job(self._read(router))
 
     async def next(self, strategy: WaitStrategy, cancel: Cancel | None = None) -> LockEvent:
-        """Return the next event. After `CompactedError` the watch can continue; other errors end it."""
+        """Return the next event. After COMPACTED the watch can continue; other errors end it."""
         while True:
             if self._pid != os.getpid():
-                raise ClosedError("a watch cannot be used in a forked child")
+                raise error(Reason.CLOSED, "a watch cannot be used in a forked child")
             if cancel is not None and cancel.cancelled:
                 raise EndOfStream
+            if self._closing.is_set():
+                raise closed_error()
             arrived = self._arrived
             if self._queue:
                 item = self._queue.popleft()
@@ -149,7 +152,9 @@ class Watcher:
             if self._job.done.is_set():
                 self._job.outcome()
                 raise EndOfStream
-            await strategy.wait(arrived, self._job.done, cancel._latch if cancel else None)
+            await strategy.wait(
+                arrived, self._job.done, self._closing, cancel._latch if cancel else None
+            )
 
     def close(self) -> None:
         self._job.cancel_paced()
@@ -189,7 +194,7 @@ class Watcher:
             except HoldfastError as e:
                 failure = e
                 router.failed(transport, e)
-                if isinstance(e, CompactedError) and self._request.cursor:
+                if e.reason is Reason.COMPACTED and self._request.cursor:
                     self._request.cursor = ""
                     moved = source not in (None, transport)
                     if not moved:

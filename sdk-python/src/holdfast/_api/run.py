@@ -15,7 +15,8 @@ from .._session.state import HandleState
 from .._transport.retry import backoff
 from .core import Core
 from .handle import begin_release, end_release
-from .scope import Caller, current_caller, enclosing
+from .ownership import MAX_LISTED, earlier_handles, enclosing_handles
+from .scope import current_caller
 
 T = TypeVar("T")
 _ExceptionGroup: Any = getattr(builtins, "ExceptionGroup", ())  # Python 3.11
@@ -29,14 +30,19 @@ class Run:
         self.core = weakref.ref(core)
         self.caller = current_caller()
         self.outer = current_run(core)
-        self.handles: dict[HandleState, Caller] = {}  # unreleased, in the order of their grants
+        self.handles: dict[HandleState, None] = {}  # unreleased, in the order of their grants
         self.victim = False  # true if the server ended one of its grants to break a deadlock
         self.finished = False
 
     def add(self, state: HandleState) -> None:
         if not self.finished:
             state.run = self
-            self.handles[state] = current_caller()
+            self.handles[state] = None
+
+    def earlier_handles(self) -> list[HandleState]:
+        """Return the attempt's newest handles that are outside a block, oldest first."""
+        newest = list(self.handles)[-MAX_LISTED:]
+        return [state for state in newest if not state.in_block and not state.background]
 
     def forget(self, state: HandleState) -> None:
         """Stop tracking a handle. A run can last as long as the program."""
@@ -49,7 +55,7 @@ class Run:
     def finish(self) -> list[HandleState]:
         """End the attempt and return the handles to release.
 
-        Handles acquired by other threads or by running tasks are excluded: they may still be in use.
+        Handles of other threads and of running tasks are excluded: they may still be in use.
         """
         self.finished = True
         handles = self.handles.copy()
@@ -57,8 +63,8 @@ class Run:
             self.forget(state)
         return [
             state
-            for state, caller in reversed(handles.items())
-            if caller is self.caller or caller.is_finished_task()
+            for state in reversed(handles)
+            if state.caller == self.caller or state.caller.is_finished_task()
         ]
 
 
@@ -70,11 +76,12 @@ def current_run(core: Core) -> Run | None:
 async def run(core: Core, strategy: WaitStrategy, fn: Callable[[], Awaitable[T]]) -> T:
     core.check_fork()
     caller, outer = current_caller(), current_run(core)
-    owner_state = core.owner(caller, None)
-    nested = (outer is not None and outer.caller is caller) or (
-        owner_state is not None and bool(owner_state.holds)
+    parents = enclosing_handles(core)
+    nested = (
+        (outer is not None and outer.caller == caller)
+        or any(state.caller == caller for state in parents)
+        or bool(earlier_handles(core))
     )
-    parents = [state for state in enclosing(caller) if state.hold.session in core.sessions]
     failures = 0
     while True:
         attempt = Run(core)

@@ -1,19 +1,20 @@
-"""Owners, and the `with` blocks that enclose a caller (HF-11.5).
+"""Callers, owners, and the `with` blocks that enclose a caller (HF-11.5).
 
-    async with client.lock("job"):               # owner 1: this task
-        await asyncio.gather(step(), step())     # owners 2 and 3, each with the parent "job"
+    async with client.lock("job"):               # a block of this task
+        async with client.lock("job"):           # same task: enters it
+            ...
+        await asyncio.gather(step(), step())     # other tasks: inside it, but do not enter it
 
-Owners are never inherited. The open `with` blocks are: a context variable holds them as an immutable
-tuple, so a task sees only the blocks that were open when its context was copied.
+A context variable holds the open blocks as an immutable tuple, so a task sees only the blocks that
+were open when its context was copied.
 """
 
 from __future__ import annotations
 
 import asyncio
-import functools
-import gc
+import threading
 import weakref
-from contextvars import Context, ContextVar
+from contextvars import ContextVar
 from typing import Any, NamedTuple
 
 from .._runtime.threads import current_thread
@@ -27,90 +28,66 @@ class Identity:
 class Owner:
     """An explicit owner: all acquires of one client that pass it as `owner` share their locks.
 
-    They re-enter instead of excluding each other, in any thread or task. `Owner()` has no parents, so
-    it waits even for the enclosing `with` blocks. `Handle.owner` keeps the handle's parents (HF-11.5).
-    An owner is safe for concurrent use.
+    They do not exclude each other, in any thread or task. `Owner()` does not enter the enclosing
+    `with` blocks. `Handle.owner` keeps the handle's parents (HF-11.5). An owner is safe for
+    concurrent use.
     """
 
     def __init__(self) -> None:
         self._identity = Identity()
-        self._enclosing: tuple[HandleState, ...] = ()  # outermost first
+        # Both are ordered outermost first, and no handle is in both.
+        self._parents: tuple[HandleState, ...] = ()
+        self._enclosing: tuple[HandleState, ...] = ()
+
+    @property
+    def _ancestors(self) -> tuple[HandleState, ...]:
+        return (*self._enclosing, *self._parents)
 
 
-class Caller(Identity):
-    """The default owner: one task, greenlet or thread within one context."""
+class Caller(NamedTuple):
+    """A thread or greenlet, and the asyncio task that it is running, if any."""
 
-    def __init__(self, key: tuple[int, int], runner: object, context: Context) -> None:
-        forget = functools.partial(_callers.pop, key)  # before either id() can be reused
-        self.runner = weakref.ref(runner, forget)
-        self.context = weakref.ref(context, forget)
-        self._is_task = isinstance(runner, asyncio.Future)
+    thread: weakref.ref[Any]
+    task: weakref.ref[Any] | None
+
+    def runner(self) -> Any:
+        """Return the task, or else the thread or greenlet. It is None once that is collected."""
+        return (self.task or self.thread)()
 
     def is_finished_task(self) -> bool:
-        task: Any = self.runner()
-        return self._is_task and (task is None or task.done())
+        task = self.runner()
+        return self.task is not None and (task is None or task.done())
 
 
-class _Block(NamedTuple):
-    state: HandleState
-    parents: tuple[HandleState, ...]  # the handle's parents that did not already enclose the block
-    caller: Caller  # the caller that opened the block
-
-
-_callers: dict[tuple[int, int], Any] = {}
-_probe: ContextVar[None] = ContextVar("holdfast.probe")
-_blocks: ContextVar[tuple[_Block, ...]] = ContextVar("holdfast.blocks", default=())
-
-
-def current_runner() -> object:
-    """Return the current asyncio task, or else the current greenlet or thread."""
+def current_caller() -> Caller:
     try:
         task = asyncio.current_task()
     except RuntimeError:  # no event loop is running
         task = None
-    return current_thread() if task is None else task
+    return Caller(weakref.ref(current_thread()), None if task is None else weakref.ref(task))
 
 
-def _current_context() -> Context:
-    """Return the current context itself. contextvars only offers copies, but a token refers to it.
+class Held(NamedTuple):
+    """A handle, and the owner that records how it was acquired."""
 
-    A marker stored in the context would not do: copies inherit it, and asgiref copies it back.
-    """
-    (context,) = [r for r in gc.get_referents(_probe.set(None)) if isinstance(r, Context)]
-    return context
+    state: HandleState
+    owner: Owner
 
 
-def current_caller() -> Caller:
-    runner, context = current_runner(), _current_context()
-    key = id(runner), id(context)
-    caller: Caller = _callers.get(key) or _callers.setdefault(key, Caller(key, runner, context))
-    return caller
+_blocks: ContextVar[tuple[Held, ...]] = ContextVar("holdfast.blocks", default=())
 
 
 def open_block(state: HandleState, owner: Owner) -> None:
-    """Make a handle and its parents enclose the current context until the handle is released."""
-    caller = current_caller()
-    known = set(enclosing(caller))
-    block = _Block(
-        state, tuple([state for state in owner._enclosing if state not in known]), caller
-    )
-    _blocks.set((*_open_blocks(), block))
+    """Move a handle to the caller, and make it enclose the current context until it is released."""
+    state.caller, state.thread_id, state.in_block = current_caller(), threading.get_ident(), True
+    _blocks.set((*open_blocks(), Held(state, owner)))
 
 
-def _open_blocks() -> list[_Block]:
-    return [b for b in _blocks.get() if b.state in b.state.hold.handles]
+def open_blocks() -> list[Held]:
+    """Return the blocks of the current context, outermost first. Their locks may be lost."""
+    return [block for block in _blocks.get() if block.state in block.state.hold.handles]
 
 
 def prune_blocks() -> None:
     """Drop finished blocks from the current context. Other contexts just ignore them."""
-    _blocks.set(tuple(_open_blocks()))
-
-
-def enclosing(caller: Caller) -> tuple[HandleState, ...]:
-    """Return the handles of the blocks around the caller, outermost first.
-
-    Tasks that were given the same Context object see each other's blocks, but are not inside them.
-    """
-    context = caller.context()
-    blocks = [b for b in _open_blocks() if b.caller is caller or b.caller.context() is not context]
-    return tuple([state for b in blocks for state in (*b.parents, b.state) if state.active])
+    _blocks.set(tuple(open_blocks()))

@@ -171,5 +171,5 @@ class HoldSpan:
         """Restore the previous span, unless the block ends in a different task than it began in."""
         if self._entered:
             inner, token, caller = self._entered.pop()
-            if context.get_current() is inner and caller is current_caller():
+            if context.get_current() is inner and caller == current_caller():
                 context.detach(token)

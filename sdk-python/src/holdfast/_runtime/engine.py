@@ -11,14 +11,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import os
 import threading
 import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, Protocol, TypeVar
 
-from .._errors import HoldfastError, Reason, copy_error, error
+from .._errors import HoldfastError, closed_error, copy_error
 from .threads import (
     forget_threads,
     native_ident,
@@ -175,17 +174,31 @@ async def with_timeout(
     try:
         await asyncio.wait({task, *aborts}, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
     except asyncio.CancelledError:
-        task.cancel()
-        await asyncio.wait({task})
-        if not task.cancelled():
-            task.exception()  # Mark the exception as retrieved.
+        await _cancel_and_wait(task)
         raise
     if not task.done():
-        task.cancel()
-        await asyncio.wait({task})
+        await _cancel_and_wait(task)
         if task.cancelled():
             raise asyncio.TimeoutError
     return task.result()
+
+
+async def _cancel_and_wait(task: asyncio.Future[Any]) -> None:
+    """Cancel a task and wait until it ends. A cancellation of the caller is deferred until then.
+
+    The caller's cleanup may close what the task is using, such as an asynchronous generator.
+    """
+    cancelled: asyncio.CancelledError | None = None
+    while not task.done():
+        task.cancel()
+        try:
+            await asyncio.wait({task})
+        except asyncio.CancelledError as e:
+            cancelled = e
+    if not task.cancelled():
+        task.exception()  # Mark the exception as retrieved.
+    if cancelled is not None:
+        raise cancelled
 
 
 class Job(Generic[T]):
@@ -205,7 +218,7 @@ class Job(Generic[T]):
     def _abort(self) -> None:
         """Fail the job because it was cancelled or the engine has stopped."""
         if not self.done.is_set():
-            self.error = error(Reason.CLOSED, "the client is closed")
+            self.error = closed_error()
             self.done.set()
 
     def _start(self, coroutine: Coroutine[Any, Any, T]) -> None:
@@ -332,7 +345,8 @@ _engines: weakref.WeakSet[Engine] = weakref.WeakSet()
 _inherited: list[Engine] = []
 
 
-def _after_fork_in_child() -> None:
+def disable_inherited_engines() -> None:
+    """Disable the parent's engines in a forked child."""
     forget_threads()
     if in_engine():
         del _thread_state.engine  # After a fork in a callback, this is an ordinary thread.
@@ -341,7 +355,3 @@ def _after_fork_in_child() -> None:
         engine._selector.close()  # Closes only the child's copy of the descriptor.
         engine.disable()
     _engines.clear()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork_in_child)

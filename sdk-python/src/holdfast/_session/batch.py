@@ -19,19 +19,10 @@ import asyncio
 from collections import OrderedDict
 from typing import Any, Protocol
 
-from .._errors import (
-    HoldfastError,
-    NotHolderError,
-    Reason,
-    SessionExpiredError,
-    StaleRequestError,
-    copy_error,
-    error,
-    retryable,
-)
+from .._errors import HoldfastError, Reason, copy_error, error, has_reason, retryable
 from .._gen.holdfast.v1 import lock_pb
 from .._protoconv import error_from_proto
-from .._transport.endpoint import Stubs
+from .._transport.command import Command
 from .._transport.retry import retry_delay
 from .._transport.transport import CallPolicy, Timing
 from .control import SessionControl
@@ -211,10 +202,9 @@ class Batcher:
     async def _send(self, ops: list[Op], request: lock_pb.ExecuteRequest) -> None:
         """Make one attempt to send a batch. Operations to be retried are requeued."""
         policy = CallPolicy(bypass_breaker=any(op.kind in BYPASS_BREAKER for op in ops))
-
-        def execute(stubs: Stubs) -> Any:
-            return stubs.lock.execute(request)
-
+        execute = Command(lambda stubs: stubs.lock.execute(request))
+        for op in ops:
+            op.attempt = execute
         failure: HoldfastError | None = None
         response: lock_pb.ExecuteResponse | None = None
         try:
@@ -233,6 +223,9 @@ class Batcher:
             self._session.check_epoch(response.cluster)
         with self._session.lock:
             self.in_flight -= 1
+            for op in ops:
+                op.attempt = None
+                op.may_have_applied |= failure is not None and execute.uncertain
             if self._session.ended is not None:
                 return  # Ending the session has already failed every operation.
             if failure is None and response is not None:
@@ -260,7 +253,7 @@ class Batcher:
                 self.finish(op, err)
             elif r.result.field == "error":
                 e = error_from_proto(r.result.value)
-                if isinstance(e, SessionExpiredError):
+                if e.reason is Reason.SESSION_EXPIRED:
                     self._session.ended_by_server(e.ended, e.message)
                     return
                 if not op.final:
@@ -290,6 +283,7 @@ class Batcher:
             self._reject(ops[0], _strip_batch_path(e))
 
     def _on_op_error(self, op: Op, e: HoldfastError) -> None:
+        op.may_have_applied |= e.reason is Reason.OUTCOME_UNKNOWN
         if e.reason is Reason.RATE_LIMITED:
             self._throttle([op], e)
         elif retryable(e):
@@ -377,7 +371,12 @@ class Batcher:
             self._retry_later([op], e)
         elif not (op.uncertain or op.waiting) or op.kind is OpKind.RENEW:
             self.finish(op, e)
-        elif not op.final:
+        else:
+            self.abort(op, e)
+
+    def abort(self, op: Op, e: HoldfastError | None) -> None:
+        """Fail an operation for its caller now, and cancel it in the background."""
+        if not op.final:
             op.error = e
             self.abandon(op)
             op.done.set()
@@ -404,10 +403,10 @@ class Batcher:
         op.parents = ()
         self.record_response(op)
         self.unfinished.pop(op.id, None)
-        if isinstance(e, StaleRequestError) and (op.waiting or op.kind is OpKind.ACQUIRE):
+        if has_reason(e, Reason.STALE_REQUEST) and (op.waiting or op.kind is OpKind.ACQUIRE):
             self.stale_ops[op.id] = op
             self._session.orphans.start()
-        if op.kind is OpKind.RENEW and isinstance(e, NotHolderError) and op.hold is not None:
+        if op.kind is OpKind.RENEW and op.hold and e and e.reason is Reason.NOT_HOLDER:
             op.hold.mark_ended(e.ended)
         if op.kind is OpKind.CANCEL and e is not None and op.target is not None:
             self.finish(op.target, e)  # The target's outcome can no longer be determined.

@@ -18,7 +18,7 @@ import contextlib
 import math
 from typing import Any, Protocol
 
-from .._errors import CompactedError, HoldfastError, LostError
+from .._errors import HoldfastError, LostError, Reason
 from .._gen.holdfast.v1 import lock_pb, session_pb, types_pb
 from .._gen.holdfast.v1.session_pb import SessionEventKind
 from .._protoconv import enum_name, lost_reason_from_proto
@@ -74,7 +74,7 @@ class EventListener:
                         restarted = False
             except HoldfastError as e:
                 failure = e
-                if isinstance(e, CompactedError):
+                if e.reason is Reason.COMPACTED:
                     self._cursor = ""
                 self._session.handle_error(e)
             failures = 1 if received else failures + 1

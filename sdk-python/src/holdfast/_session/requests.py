@@ -46,12 +46,14 @@ def acquire_op(
     opts: RequestOptions,
     state: HandleState,
     parents: Sequence[Hold] = (),
+    enclosing: Sequence[Hold] = (),
 ) -> Op:
     request = lock_pb.AcquireRequest(
         claims=claims_to_proto(claims),
         wait=duration_to_proto(opts.wire_wait),
         owner=owner.key,
         parents=[lock_pb.GrantRef(grant_id=p.id) for p in parents],
+        enclosing=[lock_pb.GrantRef(grant_id=e.id) for e in enclosing],
         declaration=state.declaration,
         **acquire_fields(opts),
     )

@@ -18,18 +18,10 @@ import asyncio
 import contextlib
 import logging
 import weakref
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, cast
 
-from .._errors import (
-    HoldfastError,
-    LostError,
-    LostReason,
-    Reason,
-    SessionExpiredError,
-    SessionNotFoundError,
-    error,
-)
+from .._errors import HoldfastError, LostError, LostReason, Reason, closed_error, error
 from .._gen.holdfast.v1 import session_pb, types_pb
 from .._protoconv import lost_reason_from_name
 from .._runtime.clock import Clock
@@ -44,13 +36,17 @@ from .hold_index import DeadlineHeap
 from .keepalive import KeepAlive
 from .orphans import OrphanReaper
 from .outcome import OutcomeHandler
-from .state import Hold, OwnerState
+from .slow_waits import warn_about_slow_waits
+from .state import HandleState, Hold, OpKind, OwnerState
 
 MIN_MARGIN = 50 * 10**6  # ns
 MIN_NS_PER_CLUSTER_MS = 990_000
 """The min local nanoseconds per millisecond of cluster time, given 1% of drift (HF-2.9)."""
 MAX_CHECK_INTERVAL = 10**9  # ns; bounded because timers stop while the machine is suspended
 CLOSE_TIMEOUT = 5.0  # seconds spent trying to report a lost session to the server
+FLUSH_TIMEOUT = 2.0  # seconds spent on the last releases of a session that is left to expire
+CLOSE_POLL_INTERVAL = 0.01  # seconds
+MAX_LOGGED_LOCKS = 16
 
 
 class Session:
@@ -123,6 +119,7 @@ class Session:
         """Start the background tasks. Must be called on the engine thread."""
         self.spawn(self.keepalive.run())
         self.spawn(self.listener.run())
+        self.spawn(warn_about_slow_waits(self, self._log))
         self.check_deadlines()
 
     def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
@@ -236,9 +233,9 @@ class Session:
     def handle_error(self, e: HoldfastError) -> None:
         """Mark the session as lost if a call's error shows that it has ended."""
         with self.lock:
-            if isinstance(e, SessionExpiredError):
+            if e.reason is Reason.SESSION_EXPIRED:
                 self.ended_by_server(e.ended, e.message)
-            elif isinstance(e, SessionNotFoundError):
+            elif e.reason is Reason.SESSION_NOT_FOUND:
                 self.mark_lost(LostReason.FORKED, e.message, notify_server=False)
 
     def check_epoch(self, ref: types_pb.ClusterRef | None) -> None:
@@ -316,17 +313,60 @@ class Session:
         for state in list(hold.handles):
             state.loss.set()
 
-    async def close(self) -> None:
-        """End the session and release its grants. Must run on the engine thread."""
+    def handles(self) -> Iterator[HandleState]:
+        """Iterate over the handles that are neither released nor lost. Requires `lock`."""
+        return (state for hold in self.holds.values() for state in hold.handles)
+
+    def abort_waits(self, *, keep_nested: bool) -> None:
+        """Fail waiting acquires and conversions, because the client is closing (HF-11.9)."""
+        with self.lock:
+            for op in self.batcher.outstanding():
+                waits = op.kind is OpKind.ACQUIRE or (op.kind is OpKind.CONVERT and not keep_nested)
+                if waits and not op.abandoned and not (keep_nested and op.nested):
+                    self.batcher.abort(op, closed_error())
+
+    async def close(self, *, release: bool) -> None:
+        """End the session. Must run on the engine thread.
+
+        If handles remain and `release` is False, they are lost and their grants are left to expire.
+        """
+        detail = "the client was closed"
         with self.lock:
             if self.ended is not None:
                 return
-            self.end(
-                error(Reason.CLOSED, "the client is closed"),
-                LostReason.CLOSED,
-                "the client was closed",
-            )
-        await self.close_at_server(abandon=False)
+            kept = [] if release else [hold for hold in self.holds.values() if hold.handles]
+            if kept:
+                self.abort_waits(keep_nested=False)
+                # Children first: the loss of a parent would release those that have its token.
+                for hold in reversed(kept):
+                    hold.mark_lost(LostReason.CLOSED, detail)
+            else:
+                self.end(closed_error(), LostReason.CLOSED, detail)
+        if not kept:
+            await self.close_at_server(abandon=False)
+            return
+        self.engine.call_soon(
+            self._log.warning,
+            "the client was closed while it held %s; the locks will expire with session %d",
+            ", ".join(hold.name for hold in kept[:MAX_LOGGED_LOCKS])
+            + (f" and {len(kept) - MAX_LOGGED_LOCKS} more" if len(kept) > MAX_LOGGED_LOCKS else ""),
+            self.id,
+        )
+        try:
+            with contextlib.suppress(asyncio.TimeoutError):
+                await with_timeout(self._finish_operations(), FLUSH_TIMEOUT)
+        finally:
+            with self.lock:
+                if self.ended is None:
+                    self.end(closed_error(), LostReason.CLOSED, detail)
+
+    async def _finish_operations(self) -> None:
+        """Wait until the releases and cancellations that are in flight have a result."""
+        while True:
+            with self.lock:
+                if not self.batcher.outstanding():
+                    return
+            await asyncio.sleep(CLOSE_POLL_INTERVAL)
 
     async def close_at_server(self, *, abandon: bool) -> None:
         request = session_pb.CloseSessionRequest(session_id=self.id, abandon=abandon)
@@ -334,11 +374,13 @@ class Session:
         def close(stubs: Stubs) -> Any:
             return stubs.session.close_session(request)
 
-        # A session that has already ended counts as closed.
-        with contextlib.suppress(SessionExpiredError, SessionNotFoundError):
+        try:
             await self.transport.call_with_retry(
                 CallPolicy(control=True, bypass_breaker=True), close
             )
+        except HoldfastError as e:  # A session that has already ended counts as closed.
+            if e.reason not in (Reason.SESSION_EXPIRED, Reason.SESSION_NOT_FOUND):
+                raise
 
     def after_fork(self) -> None:
         """Mark everything as lost in a forked child, without running the parent's callbacks."""

@@ -1,7 +1,7 @@
 """The client-side state of a session: operations, owners, grants and handles.
 
 A `Hold` mirrors one grant, and each handle that shares it has a `HandleState`. For example, when
-one owner acquires a lock twice:
+an explicit owner acquires a lock twice:
 
     acquire     sent to the server      1 handle,  depth 1
     acquire     re-entered locally      2 handles, depth 1
@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import enum
 import threading
-import weakref
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -24,12 +23,12 @@ from typing import Any, Protocol, cast
 
 from protobuf import Oneof
 
-from .._errors import HoldfastError, LostError, LostReason
+from .._errors import HoldfastError, LostError, LostReason, Reason
 from .._gen.holdfast.v1 import lock_pb, types_pb
 from .._protoconv import claims_from_proto, encode_request, lost_reason_from_name
 from .._runtime.clock import Clock
 from .._runtime.engine import Engine, Latch
-from .._runtime.threads import current_thread
+from .._transport.command import Command
 from .._types import Claim, Mode
 from .hold_index import DeadlineHeap, NameIndex
 
@@ -125,6 +124,9 @@ class Op:
     # convert: its entry in Hold.conversions, which the caller removes unless `abandoned`
     ticket: Latch | None = None
     trace: TraceContext | None = None
+    nested: bool = False  # acquire: it has a held block, parent or owner, so it survives a close
+    # acquire: when it began or was last checked for a slow wait, ns; None in the background
+    unchecked_since: int | None = None
 
     size: int = 0  # upper bound of the encoded size in bytes
     done: Latch = field(default_factory=Latch)  # set when the caller may stop waiting
@@ -133,7 +135,9 @@ class Op:
     send_alone: bool = False  # send in its own batch, to find the cause of a rejected batch
     isolated: bool = False  # send without acquires, which could get its batch throttled
     parked: bool = False  # backing off, and none of its attempts was applied
-    uncertain: bool = False  # an attempt had an unknown outcome
+    uncertain: bool = False  # an attempt was retried, so a rejection does not settle it
+    may_have_applied: bool = False  # an attempt had an unknown outcome
+    attempt: Command | None = None  # the call in flight
     in_send_queue: bool = False  # in one of the batcher's send queues
     waiting: bool = False  # the server has responded with QUEUED
     internal: bool = False  # issued by the session itself, and retried even if rejected
@@ -149,6 +153,11 @@ class Op:
     position: int = 0  # last reported position in the wait queue
     blockers: tuple[types_pb.Blocker, ...] = ()
     blockers_total: int = 0
+
+    def timeout_reason(self) -> Reason:
+        """Return the reason to report if no result arrives in time (HF-11.7)."""
+        unknown = self.may_have_applied or (self.attempt is not None and self.attempt.uncertain)
+        return Reason.OUTCOME_UNKNOWN if unknown else Reason.UNAVAILABLE
 
     def message(self) -> lock_pb.Operation:
         if self.kind is OpKind.CANCEL and self.target is not None:
@@ -200,7 +209,7 @@ class OwnerState:
 class HandleState:
     """The state of one handle. It is created before the acquire, so that cleanup can always find it."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, in_block: bool = False) -> None:
         self.op: Op | None = None  # the acquire; None after a local re-entry
         self.granted: Hold | None = None
         self.released = False  # whether the application has released the handle
@@ -213,8 +222,12 @@ class HandleState:
         self.declaration: lock_pb.Declaration | None = None
         self.at_risk_callbacks: list[Callable[[], None]] = []
         self.run: HandleTracker | None = None  # the `Client.run` attempt that acquired the handle
-        self.thread_id = threading.get_ident()  # the acquiring thread
-        self._sole_thread: weakref.ref[object] | None = weakref.ref(current_thread())
+        # The thread or task that acquired the handle, or that last entered its `with` block.
+        self.caller: Any = None
+        self.thread_id = threading.get_ident()
+        self.in_block = in_block  # whether a `with` statement releases it
+        self.background = False
+        self.recorded_in: dict[HandleState, Any] | None = None  # the caller's earlier handles
 
     @property
     def active(self) -> bool:
@@ -222,16 +235,6 @@ class HandleState:
         return (
             self.granted is not None and self in self.granted.handles and self.granted.lost is None
         )
-
-    def confined_to_current_thread(self) -> bool:
-        """Report whether no other thread or greenlet has used the handle."""
-        thread = self._sole_thread
-        return thread is not None and thread() is current_thread()
-
-    def note_thread(self) -> None:
-        """Record that the current thread relies on the handle, which matters at interpreter exit."""
-        if not self.confined_to_current_thread():
-            self._sole_thread = None
 
     @property
     def hold(self) -> Hold:
@@ -282,6 +285,7 @@ class Hold:
         self.unverified_until = 0  # a loss up to this log index may have been missed; 0 if verified
         self.released = False  # whether the last handle has been released
         self.lost: LostError | None = None
+        self.warned = False  # whether it was logged as the blocker of a slow wait
         # Both directions of token inheritance (HF-11.5). A hold is unlinked when it ends.
         self.token_parents: list[Hold] = []
         self._token_children: set[Hold] = set()

@@ -14,18 +14,7 @@ from dataclasses import dataclass
 
 from circuitbreaker import CircuitBreaker
 
-from .._errors import (
-    ForkedError,
-    HoldfastError,
-    InternalError,
-    NamespaceUnavailableError,
-    NotLeaderError,
-    QueueFullError,
-    QuotaExceededError,
-    RateLimitedError,
-    UnavailableError,
-    WrongClusterError,
-)
+from .._errors import HoldfastError, Reason, UnavailableError, has_reason
 
 FAILURE_THRESHOLD = 5  # consecutive failures that open the breaker
 OPEN_DURATION = 2  # seconds until an open breaker becomes half-open
@@ -102,12 +91,14 @@ class Breaker:
 
 def classify(e: BaseException | None) -> Verdict:
     """Return the verdict for an attempt that raised `e`, or succeeded if `e` is None."""
-    if e is None or isinstance(e, (NotLeaderError, WrongClusterError, NamespaceUnavailableError)):
+    if e is None or has_reason(
+        e, Reason.NOT_LEADER, Reason.WRONG_CLUSTER, Reason.NAMESPACE_UNAVAILABLE
+    ):
         return Verdict.SUCCESS
     if not isinstance(e, HoldfastError):
         return Verdict.FAILURE if isinstance(e, Exception) else Verdict.EXCLUDED
-    if e._unsent or isinstance(e, (RateLimitedError, QueueFullError, QuotaExceededError)):
+    if e._unsent or has_reason(e, Reason.RATE_LIMITED, Reason.QUEUE_FULL, Reason.QUOTA_EXCEEDED):
         return Verdict.EXCLUDED
-    if isinstance(e, (UnavailableError, InternalError, ForkedError)):
+    if isinstance(e, UnavailableError) or e.reason in (Reason.INTERNAL, Reason.FORKED):
         return Verdict.FAILURE
     return Verdict.SUCCESS

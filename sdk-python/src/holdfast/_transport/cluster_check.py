@@ -31,7 +31,7 @@ class ClusterCheck:
         self._mismatch = ""
 
     async def verify(self) -> None:
-        """Raise ForkedError if the endpoints are known to differ.
+        """Fail with FORKED if the endpoints are known to differ.
 
         Starts a check if one is due, and waits briefly for it.
         """

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 from urllib.parse import urlsplit
 
-from .._errors import InvalidArgumentError, UnauthenticatedError
+from .._errors import HoldfastError, InvalidArgumentError, Reason
 from .incarnation import Incarnation
 from .token_sources import CallbackToken, FilePath, TokenCallback, WatchedFiles, parse_token
 
@@ -116,7 +116,9 @@ class Credentials:
             started = time.monotonic()
             try:
                 return await send()
-            except UnauthenticatedError:
+            except HoldfastError as e:
+                if e.reason is not Reason.UNAUTHENTICATED:
+                    raise
                 # A call that blocked may outlive any number of credentials.
                 if retried and not (blocking and time.monotonic() - started >= MIN_BLOCKED_TIME):
                     raise

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import ipaddress
+import re
 from typing import Any
-from urllib.parse import urlsplit
 
 from pyqwest import Client as HTTPClient
 
@@ -17,7 +18,6 @@ from .services import (
     ClusterServiceClient,
     LockServiceClient,
     SessionServiceClient,
-    StatsServiceClient,
 )
 
 DISTRUST_PERIOD = 10 * 10**9  # ns for which a failed endpoint is not followed as the leader
@@ -26,30 +26,37 @@ MAX_REDIAL_INTERVAL = 30 * 10**9  # ns
 MAX_RESPONSE_BYTES = 64 << 20
 
 
+_ENDPOINT = re.compile(
+    r"(?:(?P<scheme>https?)://)?"
+    r"(?P<host>[\w-]+(?:\.[\w-]+)*\.?|\[(?P<ipv6>[0-9a-f:.]+)\])"
+    r"(?P<port>:[0-9]{1,5})?"
+    r"(?P<prefix>(?:/[\w.~-]+)*)/*",
+    re.ASCII | re.IGNORECASE,
+)
+
+
 def parse_endpoint(text: str) -> str:
-    """Normalize `host:port` or an HTTP(S) URL to a base URL, or raise `InvalidArgumentError`."""
-    full = text.strip() if isinstance(text, str) else ""
-    if "://" not in full:
-        full = "http://" + full
-    try:
-        url = urlsplit(full)
-        bad = (
-            not url.hostname
-            or url.scheme not in ("http", "https")
-            or bool(url.query)
-            or bool(url.fragment)
-            or "@" in url.netloc
-            or (url.port is not None and url.port < 1)
-        )
-    except ValueError:
-        bad = True
-    if bad:
+    """Normalize an endpoint to a base URL, or raise `InvalidArgumentError` (HF-11.34)."""
+    match = _ENDPOINT.fullmatch(text.strip()) if isinstance(text, str) else None
+    if match is None or not _is_valid(match):
+        # User information and queries may contain secrets.
+        shown = re.sub(r"(?s)[?#].*", "?...", re.sub(r"(?s).*@", "...@", str(text)))
         raise InvalidArgumentError(
-            f"endpoints: {text!r} is not a base URL",
+            f"endpoints: {shown!r} is not of the form [http[s]://]HOST[:PORT][/PREFIX]",
             field="endpoints",
             hint='use a URL such as "http://127.0.0.1:7480"',
         )
-    return f"{url.scheme}://{url.netloc}{url.path.rstrip('/')}"
+    origin = f"{match['scheme'] or 'http'}://{match['host']}{match['port'] or ''}"
+    return origin.lower() + match["prefix"]
+
+
+def _is_valid(match: re.Match[str]) -> bool:
+    try:
+        ipaddress.IPv6Address(match["ipv6"] or "::")
+    except ValueError:
+        return False
+    port = int((match["port"] or ":80")[1:])
+    return 0 < port < 65536 and {".", ".."}.isdisjoint(match["prefix"].split("/"))
 
 
 class Stubs:
@@ -69,7 +76,6 @@ class Stubs:
         self.session = SessionServiceClient(base, **options)
         self.cluster = ClusterServiceClient(base, **options)
         self.admin = AdminServiceClient(base, **options)
-        self.stats = StatsServiceClient(base, **options)
 
 
 class Endpoint:

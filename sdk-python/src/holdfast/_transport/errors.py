@@ -9,7 +9,7 @@ from typing import TypeVar
 from connectrpc.code import Code
 from connectrpc.errors import ConnectError
 
-from .._errors import HoldfastError, InternalError, Reason, error
+from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1.errors_pb import Error
 from .._protoconv import error_from_proto
 
@@ -51,7 +51,7 @@ def translate_error(e: BaseException) -> HoldfastError:
     if isinstance(cause, (OSError, asyncio.TimeoutError)):
         return _network_error("the call failed", cause)
     err = error(_BY_CODE.get(e.code, Reason.INTERNAL), "the call failed", cause=e)
-    if isinstance(err, InternalError) and e.code in (Code.UNIMPLEMENTED, Code.NOT_FOUND):
+    if err.reason is Reason.INTERNAL and e.code in (Code.UNIMPLEMENTED, Code.NOT_FOUND):
         err._permanent = True
         err.hint = "check that the endpoint is a compatible Holdfast server"
     err._unreachable = e.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)

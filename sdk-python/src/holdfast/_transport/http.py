@@ -22,6 +22,7 @@ from pyqwest import Headers, Request, Response
 
 from .._runtime.engine import AsyncWait, Latch, with_timeout
 from .._runtime.threads import start_thread, unpatched
+from .command import before_send
 from .credentials import Credentials
 
 CONNECT_TIMEOUT = 12.0  # seconds; equals the max attempt timeout (ADR 36)
@@ -75,6 +76,7 @@ class ConnectionPool:
             headers.append(("authorization", f"Bearer {token}"))
         if epoch := self._credentials.incarnation.epoch:
             headers.append(("holdfast-min-epoch", str(epoch)))  # HF-11.21
+        before_send()
         response = await connection.send_request(request.method, url.path, headers, body)
         response_headers = Headers(
             [(n.decode("ascii"), v.decode("latin-1")) for n, v in response.headers]

@@ -3,21 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
 
-from .._errors import (
-    HoldfastError,
-    NamespaceUnavailableError,
-    RateLimitedError,
-    RedirectRefusedError,
-    WrongClusterError,
-    retryable,
-)
+from .._errors import HoldfastError, Reason, error, retryable
 from .._gen.holdfast.v1.errors_pb import NamespaceHome
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._gen.holdfast.v1.types_pb import ClusterRef
 from .endpoint import Stubs, parse_endpoint
-from .errors import may_be_proxy_error, translate_error
+from .errors import may_be_proxy_error
 from .transport import READ, Call, CallPolicy, T, Timing, Transport
 from .trust import RedirectPolicy
 
@@ -52,17 +44,18 @@ class Router:
         return next(t for t in self._transports.values() if t.credentials is stubs.credentials)
 
     def failed(self, at: Transport, e: HoldfastError) -> None:
-        """Update `current` after a failed attempt, or raise `RedirectRefusedError`."""
+        """Update `current` after a failed attempt, or fail with REDIRECT_REFUSED."""
         if at is not self.current or self._stopped or not _is_endpoint_specific(e):
             return
         if (home := _home_of(e)) is not None:
             if (refusal := self._follow(at, home)) and at is self.seed:
-                raise RedirectRefusedError(
+                raise error(
+                    Reason.REDIRECT_REFUSED,
                     f"namespace {home.namespace} is in cluster {home.cluster}, but {refusal}",
                     hint="use that cluster's endpoints, or list its https hosts in trusted_hosts"
                     " or HOLDFAST_TRUSTED_HOSTS",
                 ) from None
-        elif at is not self.seed and not isinstance(e, RateLimitedError) and self._lookup is None:
+        elif at is not self.seed and e.reason is not Reason.RATE_LIMITED and self._lookup is None:
             self._lookup = asyncio.create_task(self._look_up(at))
 
     def _follow(self, source: Transport, home: NamespaceHome) -> str:
@@ -126,24 +119,8 @@ class Router:
             transport.close()
 
 
-class CountedCall:
-    """An RPC that counts its attempts, except those at a cluster that does not serve the namespace."""
-
-    def __init__(self, rpc: Call[Any]) -> None:
-        self._rpc, self.attempts = rpc, 0
-
-    async def __call__(self, stubs: Stubs) -> Any:
-        self.attempts += 1
-        try:
-            return await self._rpc(stubs)
-        except Exception as e:
-            if isinstance(translate_error(e), (WrongClusterError, NamespaceUnavailableError)):
-                self.attempts -= 1
-            raise
-
-
 def _home_of(e: HoldfastError) -> NamespaceHome | None:
-    return NamespaceHome.from_binary(e._home) if isinstance(e, WrongClusterError) else None
+    return NamespaceHome.from_binary(e._home) if e.reason is Reason.WRONG_CLUSTER else None
 
 
 def _is_endpoint_specific(e: HoldfastError) -> bool:

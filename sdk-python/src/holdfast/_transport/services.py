@@ -14,7 +14,7 @@ from connectrpc.client import ConnectClient
 from connectrpc.method import IdempotencyLevel, MethodInfo
 from protobuf import Message
 
-from .._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb, stats_pb
+from .._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb
 from .._protoconv import encode_request
 
 Req = TypeVar("Req", bound=Message[Any])
@@ -101,21 +101,6 @@ class ClusterServiceClient(ConnectClient):
     await_leader = _unary(
         _service, "AwaitLeader", cluster_pb.AwaitLeaderRequest, cluster_pb.AwaitLeaderResponse
     )
-    add_member = _unary(
-        _service, "AddMember", cluster_pb.AddMemberRequest, cluster_pb.AddMemberResponse
-    )
-    promote_member = _unary(
-        _service, "PromoteMember", cluster_pb.PromoteMemberRequest, cluster_pb.PromoteMemberResponse
-    )
-    remove_member = _unary(
-        _service, "RemoveMember", cluster_pb.RemoveMemberRequest, cluster_pb.RemoveMemberResponse
-    )
-    transfer_leadership = _unary(
-        _service,
-        "TransferLeadership",
-        cluster_pb.TransferLeadershipRequest,
-        cluster_pb.TransferLeadershipResponse,
-    )
 
 
 class AdminServiceClient(ConnectClient):
@@ -140,8 +125,3 @@ class AdminServiceClient(ConnectClient):
     list_deadlocks = _unary(
         _service, "ListDeadlocks", admin_pb.ListDeadlocksRequest, admin_pb.ListDeadlocksResponse
     )
-
-
-class StatsServiceClient(ConnectClient):
-    _service = "StatsService"
-    get_stats = _unary(_service, "GetStats", stats_pb.GetStatsRequest, stats_pb.GetStatsResponse)

@@ -13,16 +13,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, replace
 from typing import Protocol, TypeVar
 
-from .._errors import (
-    HoldfastError,
-    InvalidArgumentError,
-    NotLeaderError,
-    RateLimitedError,
-    Reason,
-    UnauthenticatedError,
-    error,
-    retryable,
-)
+from .._errors import HoldfastError, InvalidArgumentError, Reason, error, retryable
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._gen.holdfast.v1.types_pb import ClusterRef
 from .._runtime.clock import Clock
@@ -255,7 +246,7 @@ class Transport:
             self._events.moved.cancel()
 
     def _validate_cluster(self, endpoint: Endpoint, ref: ClusterRef | None) -> None:
-        """Raise `ForkedError` for a response from another cluster or an older epoch (HF-11.7)."""
+        """Fail with FORKED for a response from another cluster or an older epoch (HF-11.7)."""
         if ref is None or not ref.cluster_id:
             return
         known = self.credentials.incarnation
@@ -304,10 +295,10 @@ class Transport:
                 failure = e
                 if not retryable(e) and not may_be_proxy_error(e):
                     raise
-                if isinstance(e, RateLimitedError):
+                if e.reason is Reason.RATE_LIMITED:
                     self.last_error = e  # Keep the cause for timeouts, but stay on this endpoint.
                     raise
-                if isinstance(e, NotLeaderError) and self._follow_redirect(e._leader, endpoint):
+                if e.reason is Reason.NOT_LEADER and self._follow_redirect(e._leader, endpoint):
                     redirects += 1
                     if redirects <= MAX_REDIRECTS:
                         continue
@@ -411,7 +402,9 @@ class Transport:
                     async for message in messages:
                         yield message
                 return
-            except UnauthenticatedError:
+            except HoldfastError as e:
+                if e.reason is not Reason.UNAUTHENTICATED:
+                    raise
                 if retried or await self.credentials.get(rejected=used) == used:
                     raise
 
@@ -454,7 +447,7 @@ class Transport:
                 failure = asyncio.CancelledError()  # The breaker does not count cancellations.
                 return
             failure = translate_error(e)
-            if attempt is None and isinstance(failure, UnauthenticatedError):
+            if attempt is None and failure.reason is Reason.UNAUTHENTICATED:
                 return  # The stream outlived its credential. The caller resumes it.
             self._on_stream_error(endpoint, failure)
             raise failure from failure.__cause__
@@ -476,7 +469,7 @@ class Transport:
             endpoint.record_failure(self._clock(), control=False)
         if not retryable(e) and not may_be_proxy_error(e):
             return
-        if not (isinstance(e, NotLeaderError) and self._follow_redirect(e._leader, endpoint)):
+        if not (e.reason is Reason.NOT_LEADER and self._follow_redirect(e._leader, endpoint)):
             self._advance(endpoint, e)
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from typing_extensions import ParamSpec, Unpack
 from .._api.base import AcquireOptions, format_lock_name, reject_lazy_function, reject_lazy_result
 from .._api.client import Client
 from .._api.lock import Handle
-from .._errors import HeldError, WaitLimitError
+from .._errors import BusyError
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -33,7 +33,7 @@ def singleton(
     """Return a decorator that holds a lock while a task runs. Place it below `@app.task`.
 
     `name` is a format string over the task's arguments, such as `"reports/{day}"`, or a callable
-    that receives them. Among the `options`, `wait` defaults to 0, `reentrant` to False, and
+    that receives them. Among the `options`, `wait` defaults to 0, `background` to True, and
     `metadata` to the task's name and ID.
 
     If the lock is busy, "skip" makes the task succeed with the result None, and "retry" calls
@@ -56,10 +56,10 @@ def singleton(
             task = celery.current_task  # false if Task.run is called directly
             label = f"{task.name}[{task.request.id}]" if task else fn.__qualname__
             lock_name = format_lock_name(name, fn, args, kwargs)
-            lock = client.lock(lock_name, wait=0, reentrant=False, metadata=label)
+            defaults: AcquireOptions = {"wait": 0, "background": True, "metadata": label}
             started = False
             try:
-                with lock.hold(**options) as handle:
+                with client.lock(lock_name, **(defaults | options)) as handle:
                     started = True
                     previous = _handle.set(handle)
                     try:
@@ -68,7 +68,7 @@ def singleton(
                         _handle.reset(previous)
                     reject_lazy_result(fn, result)
                     return result
-            except (HeldError, WaitLimitError) as busy:
+            except BusyError as busy:
                 if started:
                     raise  # The error concerns another lock.
                 if on_busy == "skip" and not (task and task.request.retries):

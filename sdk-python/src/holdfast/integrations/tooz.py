@@ -21,7 +21,7 @@ from tooz import coordination, locking, utils
 
 from .._api.client import Client
 from .._api.lock import Handle
-from .._errors import HeldError, HoldfastError, NotHolderError, UnavailableError, WaitLimitError
+from .._errors import BusyError, HoldfastError, Reason, UnavailableError
 from .._names import escape_segment
 from .._transport.credentials import TLSFiles
 from .._types import Mode
@@ -37,6 +37,15 @@ def _translate_errors() -> Iterator[None]:
         raise coordination.ToozConnectionError(str(e), cause=e) from e
     except HoldfastError as e:
         raise tooz.ToozError(str(e), cause=e) from e
+
+
+@contextmanager
+def _suppress_not_holder() -> Iterator[None]:
+    try:
+        yield
+    except HoldfastError as e:
+        if e.reason is not Reason.NOT_HOLDER:
+            raise
 
 
 def _escape(name: bytes | str) -> str:
@@ -73,13 +82,13 @@ class HoldfastLock(locking.Lock):
         """Acquire the lock, or return False. A number as `blocking` is a timeout in seconds."""
         blocking, timeout = utils.convert_blocking(blocking, timeout)
         own = self._own_handle()
-        with _translate_errors(), suppress(HeldError, WaitLimitError):
+        with _translate_errors(), suppress(BusyError):
             lock = self._driver.client.lock(self._path, wait=timeout if blocking else 0)
             if shared and own and own.held and own.claims[0].mode is Mode.SHARED:
                 # A new owner would queue behind any writer that is waiting for this thread.
                 handle = lock.shared().acquire(owner=own.owner)
             else:
-                handle = (lock.shared() if shared else lock).acquire(reentrant=False)
+                handle = (lock.shared() if shared else lock).acquire(background=True)
             with self._mutex:
                 self._handles[handle] = threading.get_ident()
             return True
@@ -93,7 +102,7 @@ class HoldfastLock(locking.Lock):
                 return False
             del self._handles[handle]
         held = handle.held
-        with _translate_errors(), suppress(NotHolderError):
+        with _translate_errors(), _suppress_not_holder():
             handle.release()
             return held
         return False
@@ -108,7 +117,7 @@ class HoldfastLock(locking.Lock):
         client, broken = self._driver.client, False
         with _translate_errors():
             for holder in client.get_lock(self._path).holders:
-                with suppress(NotHolderError):
+                with _suppress_not_holder():
                     ref = f"{holder.grant.id}-{holder.session_id}"
                     client.admin.revoke_grant(ref, "broken through tooz")
                     broken = True
@@ -157,7 +166,7 @@ class HoldfastDriver(coordination.CoordinationDriver):
     def _stop(self) -> None:
         client, self._client = self.client, None
         try:
-            client.close()
+            client.close(release=True)  # tooz requires that `stop` releases the member's locks.
         except HoldfastError as e:  # An exception would leave the coordinator marked as started.
             _logger.warning("failed to close the session, which will expire instead: %s", e)
 

@@ -17,7 +17,7 @@ context.attach(propagate.extract({key.lower(): value for key, value in os.enviro
 
 endpoint, name = sys.argv[1:]
 with holdfast.Client(endpoint, follow_leader=False) as client:
-    with client.lock(name).shared().hold(lease=600) as handle:
+    with client.lock(name, lease=600).shared() as handle:
         provider.get_tracer("test").start_span("work").end()
         handle.upgrade()
         handle.renew()
