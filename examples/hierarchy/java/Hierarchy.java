@@ -18,23 +18,22 @@ public final class Hierarchy {
     try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
         HoldfastClient other = Holdfast.connect(ENDPOINTS)) {
       // Acquire both files atomically.
-      Handle files = client.lockAll("projects/7/a.txt", "projects/7/b.txt").acquire();
-      System.out.println("locked two files in projects/7");
+      try (Handle files = client.lockAll("projects/7/a.txt", "projects/7/b.txt").acquire()) {
+        System.out.println("locked two files in projects/7");
 
-      expectHeld(other.lock("projects/7"));
-      System.out.println("the file locks block a lock on projects/7");
+        expectHeld(other.lock("projects/7"));
+        System.out.println("the file locks block a lock on projects/7");
 
-      Handle sibling = other.lock("projects/70").acquire();
-      System.out.println("the file locks do not block projects/70");
-      sibling.release();
-      files.release();
+        try (Handle sibling = other.lock("projects/70").acquire()) {
+          System.out.println("the file locks do not block projects/70");
+        }
+      }
 
-      Handle project = client.lock("projects/7").shared().acquire();
-      Handle reader = other.lock("projects/7/a.txt").shared().acquire();
-      expectHeld(other.lock("projects/7/a.txt"));
-      System.out.println("a shared lock on projects/7 allows readers and blocks writers");
-      reader.release();
-      project.release();
+      try (Handle project = client.lock("projects/7").shared().acquire();
+          Handle reader = other.lock("projects/7/a.txt").shared().acquire()) {
+        expectHeld(other.lock("projects/7/a.txt"));
+        System.out.println("a shared lock on projects/7 allows readers and blocks writers");
+      }
     }
   }
 

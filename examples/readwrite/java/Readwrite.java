@@ -17,24 +17,23 @@ public final class Readwrite {
     // A thread re-enters its own locks, so each participant uses a separate client.
     try (HoldfastClient clientA = Holdfast.connect(ENDPOINTS);
         HoldfastClient clientB = Holdfast.connect(ENDPOINTS);
-        HoldfastClient clientC = Holdfast.connect(ENDPOINTS)) {
-      Handle first = clientA.lock("catalog").shared().acquire();
-      Handle second = clientB.lock("catalog").shared().acquire();
-      System.out.println("two readers share the lock");
+        HoldfastClient clientC = Holdfast.connect(ENDPOINTS);
+        Handle first = clientA.lock("catalog").shared().acquire()) {
+      try (Handle second = clientB.lock("catalog").shared().acquire()) {
+        System.out.println("two readers share the lock");
 
-      if (clientC.lock("catalog").tryAcquire().isEmpty()) {
-        System.out.println("the readers block a writer");
+        if (clientC.lock("catalog").tryAcquire().isEmpty()) {
+          System.out.println("the readers block a writer");
+        }
       }
 
-      second.release();
       first.upgrade();
       System.out.println("the remaining reader upgraded to an exclusive lock");
 
       first.downgrade();
-      Handle third = clientC.lock("catalog").shared().acquire();
-      System.out.println("after a downgrade, another reader acquired the lock");
-      third.release();
-      first.release();
+      try (Handle third = clientC.lock("catalog").shared().acquire()) {
+        System.out.println("after a downgrade, another reader acquired the lock");
+      }
     }
   }
 }

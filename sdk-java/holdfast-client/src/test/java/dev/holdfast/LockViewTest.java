@@ -153,7 +153,7 @@ class LockViewTest {
     String name = name();
     Lock own = client.lock(name).asLock();
     own.lock();
-    try (Handle theirs = client.lock(name()).acquireAsync().get()) {
+    try (Handle theirs = client.lock(name()).acquire(AcquireOptions.defaults().transferable())) {
       var rival = BlockingTest.spawn(() -> client.lock(name).acquire(AcquireOptions.defaults().owner(theirs.owner())));
       eventually("the rival waits", () -> client.getLock(name).waitersTotal() == 1);
       Lock wanted = client.lock(theirs.name()).asLock();
