@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -156,10 +157,18 @@ class ClusterTest {
     for (int i = 0; i < 3; i++) {
       try (HoldfastClient c = connect(); var events = c.watch("")) {
         events.next();
-        Handle handle = c.lock("a").acquireAsync().join();
-        c.lock("a").acquireAsync();
+        Handle handle = c.lock("a" + i).acquireAsync().join();
+        CompletableFuture<Handle> waiting = c.lock("a" + i).acquireAsync();
         handle.lost().thenAccept(reason -> { });
         assertTrue(sockets() > before);
+        if (i == 0) {
+          c.closeNow();
+        } else if (i == 1) {
+          c.close(Duration.ZERO);
+        } else {
+          handle.release();
+          waiting.join().release();
+        }
       }
     }
     eventually("client threads have ended", () -> threads().isEmpty());
