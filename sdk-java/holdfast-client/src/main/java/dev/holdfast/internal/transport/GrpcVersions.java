@@ -37,7 +37,7 @@ public final class GrpcVersions {
       Channels.builder(Endpoint.parse("localhost"), InsecureChannelCredentials.create()).build().shutdownNow();
     } catch (ReflectiveOperationException | RuntimeException e) {
       throw new IllegalStateException("cannot load gRPC (" + e + "); a single-jar build must keep gRPC's classes and"
-          + " merge the files in META-INF/services, for example with the shade plugin's ServicesResourceTransformer", e);
+          + " merge the files in META-INF/services, as with the shade plugin's ServicesResourceTransformer", e);
     } catch (LinkageError | ServiceConfigurationError e) {
       throw new IllegalStateException("cannot load gRPC, probably because of mismatched gRPC versions (" + e + ")"
           + REMEDY, e);
