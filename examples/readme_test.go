@@ -22,7 +22,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"sync"
 	"testing"
 	"time"
 
@@ -43,19 +42,25 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close(ctx)
+	defer c.Close(ctx, holdfast.ReleaseLocks())
 	other := c
 	{
 		HOLD
-		NEST
-		if counter != 10 {
-			t.Error("counter is", counter)
+		{
+			NEST
+			if counter != 2 || err != nil {
+				t.Error("counter is", counter, err)
+			}
+		}
+		h, err := c.Lock("orders/42").Acquire(ctx)
+		if err != nil {
+			t.Fatal(err)
 		}
 		func() {
 			step := 1
 			LOSE
 		}()
-		if worked != 1 {
+		if worked != 2 {
 			t.Error("the work was not done")
 		}
 		db, err := sql.Open("sqlite", t.TempDir()+"/accounts.db")
@@ -83,7 +88,7 @@ func TestReadme(t *testing.T) {
 		{
 			DECLARE
 		}
-		if worked != 3 {
+		if worked != 4 {
 			t.Error("the work was not done under the semaphore and the declaration")
 		}
 		runs := 0
@@ -118,6 +123,8 @@ func TestReadme(t *testing.T) {
 				t.Error("acquired a lock that another client holds")
 			}
 		}
+		h.Release(ctx)
+		CLOSE
 	}
 	err = func() error {
 		ANYRPC
@@ -145,7 +152,7 @@ func codeBlocks(t *testing.T, language string) [][]string {
 func TestReadmeSnippets(t *testing.T) {
 	t.Parallel()
 	found := codeBlocks(t, "go")
-	parts := []string{"HOLD", "NEST", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "YIELD", "DECLARE", "ERRORS", "ANYRPC", "TESTING"} // in README order
+	parts := []string{"HOLD", "NEST", "CLOSE", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "YIELD", "DECLARE", "ERRORS", "ANYRPC", "TESTING"} // in README order
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
 	}
@@ -176,8 +183,8 @@ import (
 
 func main() {
 	ctx := context.Background()
+	work := func(context.Context) error { return nil }
 	HOLD
-	log.Print("holding ", h.Name())
 }
 `
 

@@ -9,35 +9,15 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// Admin revokes locks and manages the cluster. If a context has no deadline, its calls time out
-// after 30s or the call timeout, whichever is longer. Admin is safe for concurrent use.
+// Admin revokes and freezes locks, and reads the status of the cluster. If a context has no deadline,
+// its calls time out after 30s or the call timeout, whichever is longer. For membership, statistics
+// and the rest of the API, use [Call]. Admin is safe for concurrent use.
 //
-// Status and membership calls address the cluster of the configured endpoints, even if another one
-// serves the client's namespace (HF-11.30).
+// A call that fails with [ErrOutcomeUnknown] may have taken effect (HF-11.7).
 type Admin struct{ c *Client }
 
 // Admin returns the administrative API.
 func (c *Client) Admin() *Admin { return &Admin{c: c} }
-
-// Role is the Raft role of a member.
-type Role string
-
-// Member roles. A learner replicates the log but does not vote.
-const (
-	RoleLeader   Role = "leader"
-	RoleFollower Role = "follower"
-	RoleLearner  Role = "learner"
-)
-
-// Member is one node of the cluster.
-type Member struct {
-	NodeID       string
-	PeerAddress  string
-	ClientURL    string // empty if the member could not be queried
-	Role         Role
-	Reachable    bool
-	AppliedIndex uint64
-}
 
 // Status describes the cluster from the point of view of one node.
 type Status struct {
@@ -45,8 +25,8 @@ type Status struct {
 	Epoch            uint32
 	NodeID           string // the node that responded
 	LeaderID         string // empty if the node knows no leader
+	LeaderURL        string // the leader's advertised endpoint; empty if unknown
 	Term             uint64
-	Members          []Member
 	Stamp            Stamp
 	StateHash        string
 	SemanticsVersion int
@@ -72,8 +52,8 @@ type Deadlock struct {
 // [LostError].Detail.
 //
 // It returns [ErrInvalidArgument] if ref lacks either ID, and [ErrNotHolder] if the session does
-// not hold the grant (HF-5.3). If a retry finds that the grant has already ended, the call
-// succeeds.
+// not hold the grant (HF-5.3). The call succeeds if an attempt has an unknown outcome and a retry
+// finds that the grant has ended.
 func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) error {
 	req := &v1.RevokeGrantRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: a.c.cfg.namespace, Reason: reason}
 	_, err := callRemoval(ctx, a.c, adminCall, "revoke grant "+ref.String(),
@@ -83,8 +63,8 @@ func (a *Admin) RevokeGrant(ctx context.Context, ref GrantRef, reason string) er
 	return err
 }
 
-// RevokeSession forcibly ends a session, with its grants and waiting requests. If a retry finds
-// that the session has already ended, the call succeeds.
+// RevokeSession forcibly ends a session, with its grants and waiting requests. The call succeeds
+// if an attempt has an unknown outcome and a retry finds that the session has ended.
 func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason string) error {
 	req := &v1.RevokeSessionRequest{SessionId: sessionID, Namespace: a.c.cfg.namespace, Reason: reason}
 	_, err := callRemoval(ctx, a.c, adminCall, fmt.Sprintf("revoke session %d", sessionID),
@@ -97,7 +77,7 @@ func (a *Admin) RevokeSession(ctx context.Context, sessionID uint64, reason stri
 // Deadlocks returns up to n resolved deadlocks, newest first. The server retains the last 1000.
 func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Deadlock, error) {
 	req := &v1.ListDeadlocksRequest{Namespace: a.c.cfg.namespace, PageSize: uint32(max(0, n)),
-		Stale: readConfigOf(opts).stale}
+		Stale: configure(opts, ReadOption.applyToRead).stale}
 	resp, err := callSessionless(ctx, a.c, adminCall, "list deadlocks",
 		func(ctx context.Context, svc *transport.Services) (*v1.ListDeadlocksResponse, error) {
 			return svc.Admin().ListDeadlocks(ctx, req)
@@ -116,78 +96,15 @@ func (a *Admin) Deadlocks(ctx context.Context, n int, opts ...ReadOption) ([]Dea
 	}), nil
 }
 
-// Status returns the cluster status from any node that responds.
+// Status returns the status of the cluster of the configured endpoints, from any node that responds,
+// even if another cluster serves the client's namespace (HF-11.30).
 func (a *Admin) Status(ctx context.Context) (*Status, error) {
-	resp, err := callAt(ctx, a.c, a.c.transport, adminCall, "status", getStatus)
+	resp, err := callAt(ctx, a.c, a.c.transport, adminCall, "status",
+		func(ctx context.Context, svc *transport.Services) (*v1.GetStatusResponse, error) {
+			return svc.Cluster().GetStatus(ctx, &v1.GetStatusRequest{})
+		})
 	if err != nil {
 		return nil, err
 	}
 	return statusFromProto(resp), nil
-}
-
-// StatusOf returns the cluster status from the given endpoint. It makes a single attempt, with the
-// short timeout of a read, and does not fail over.
-func (a *Admin) StatusOf(ctx context.Context, endpoint string) (*Status, error) {
-	ep, err := a.c.transport.Endpoint(endpoint)
-	if err != nil {
-		return nil, publicError(err)
-	}
-	ctx, done := a.c.cancelOnClose(ctx)
-	defer done()
-	opts := readCall
-	opts.Diagnostic = true
-	resp, _, err := transport.Attempt(ctx, a.c.transport, ep, opts, getStatus)
-	if err != nil {
-		return nil, a.c.closedOr(publicError(err))
-	}
-	return statusFromProto(resp), nil
-}
-
-func getStatus(ctx context.Context, svc *transport.Services) (*v1.GetStatusResponse, error) {
-	return svc.Cluster().GetStatus(ctx, &v1.GetStatusRequest{})
-}
-
-// AddMember adds a running node to the cluster. The node joins as a learner and becomes a voter
-// once it has caught up.
-func (a *Admin) AddMember(ctx context.Context, nodeID, peerAddress string) error {
-	req := &v1.AddMemberRequest{NodeId: nodeID, PeerAddress: peerAddress}
-	_, err := callAt(ctx, a.c, a.c.transport, adminCall, "add member "+nodeID,
-		func(ctx context.Context, svc *transport.Services) (*v1.AddMemberResponse, error) {
-			return svc.Cluster().AddMember(ctx, req)
-		})
-	return err
-}
-
-// PromoteMember promotes a learner to a voter.
-func (a *Admin) PromoteMember(ctx context.Context, nodeID string) error {
-	req := &v1.PromoteMemberRequest{NodeId: nodeID}
-	_, err := callAt(ctx, a.c, a.c.transport, adminCall, "promote member "+nodeID,
-		func(ctx context.Context, svc *transport.Services) (*v1.PromoteMemberResponse, error) {
-			return svc.Cluster().PromoteMember(ctx, req)
-		})
-	return err
-}
-
-// RemoveMember removes a node from the cluster. If the response is lost, the automatic retry may
-// fail because the node is no longer a member.
-func (a *Admin) RemoveMember(ctx context.Context, nodeID string) error {
-	req := &v1.RemoveMemberRequest{NodeId: nodeID}
-	_, err := callAt(ctx, a.c, a.c.transport, adminCall, "remove member "+nodeID,
-		func(ctx context.Context, svc *transport.Services) (*v1.RemoveMemberResponse, error) {
-			return svc.Cluster().RemoveMember(ctx, req)
-		})
-	return err
-}
-
-// TransferLeadership transfers leadership to the given voter, or to one that the leader chooses if
-// nodeID is empty. It returns the ID of the new leader, or "" if that is not known yet.
-//
-// The call is retried if its response is lost, so with an empty nodeID leadership may move twice.
-func (a *Admin) TransferLeadership(ctx context.Context, nodeID string) (string, error) {
-	req := &v1.TransferLeadershipRequest{NodeId: nodeID}
-	resp, err := callAt(ctx, a.c, a.c.transport, adminCall, "transfer leadership",
-		func(ctx context.Context, svc *transport.Services) (*v1.TransferLeadershipResponse, error) {
-			return svc.Cluster().TransferLeadership(ctx, req)
-		})
-	return resp.GetLeaderId(), err
 }

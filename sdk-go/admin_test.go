@@ -1,7 +1,10 @@
 package holdfast
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -27,11 +30,82 @@ func TestRevokeSucceedsAfterLostResponse(t *testing.T) {
 
 func TestAdminCallTimeout(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "RemoveMember"} })
+		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "GetStatus"} })
 		start := time.Now()
-		wantErr(t, c.Admin().RemoveMember(t.Context(), "n2"), ErrUnavailable)
+		_, err := c.Admin().Status(t.Context())
+		wantErr(t, err, ErrUnavailable)
 		if took := time.Since(start); took != 30*time.Second {
 			t.Errorf("after %v", took)
 		}
+	})
+}
+
+// HF-11.7
+func TestOutcomeOfRetriedCalls(t *testing.T) {
+	reject := func(r v1.ErrorReason) fault {
+		return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: r})}
+	}
+	noQuorum, gone := reject(v1.ErrorReason_ERROR_REASON_NO_QUORUM), reject(v1.ErrorReason_ERROR_REASON_NOT_HOLDER)
+	ref := GrantRef{SessionID: 1, GrantID: 7}
+	for name, test := range map[string]struct {
+		first, rest fault
+		down        bool // the first endpoint refuses connections
+		want        Reason
+	}{
+		"lost response, then no quorum":   {first: fault{dropResponse: true}, rest: noQuorum, want: ErrOutcomeUnknown},
+		"lost response, then throttled":   {first: fault{dropResponse: true}, rest: rateLimited(), want: ErrOutcomeUnknown},
+		"unknown outcome, then no quorum": {first: reject(v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN), rest: noQuorum, want: ErrOutcomeUnknown},
+		"no quorum, then no response":     {first: noQuorum, rest: fault{hang: true}, want: ErrOutcomeUnknown},
+		"no quorum throughout":            {first: noQuorum, rest: noQuorum, want: ErrNoQuorum},
+		"no quorum, then gone":            {first: noQuorum, rest: gone, want: ErrNotHolder},
+		"refused, then gone":              {down: true, first: gone, rest: gone, want: ErrNotHolder},
+	} {
+		for method, call := range map[string]func(context.Context, *Client) error{
+			"RevokeGrant": func(ctx context.Context, c *Client) error { return c.Admin().RevokeGrant(ctx, ref, "") },
+			"Release": func(ctx context.Context, c *Client) error {
+				_, err := c.ReleaseDetached(ctx, ref)
+				return err
+			},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFakeCluster(t)
+				c := f.client([]string{"n2", "n1"})
+				defer f.stop(c)
+				f.setDown("n1", test.down)
+				f.inject(func(call fakeCall) fault {
+					switch {
+					case call.method != method:
+						return fault{}
+					case call.n == 1:
+						return test.first
+					}
+					return test.rest
+				})
+				err := call(t.Context(), c)
+				if reasonOf(err) != test.want || test.want == ErrOutcomeUnknown && errors.Is(err, ErrNoQuorum) {
+					t.Errorf("%s, %s: got %s (%v), want %s", method, name, reasonOf(err), err, test.want)
+				}
+			})
+		}
+	}
+}
+
+// HF-11.7
+func TestOnlyCallsThatChangeStateHaveUnknownOutcomes(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		seen := map[string]bool{}
+		f.inject(func(call fakeCall) fault {
+			if !seen[call.method] {
+				seen[call.method] = true
+				return fault{dropResponse: true}
+			}
+			return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
+		})
+		wantErr(t, h.Release(t.Context()), ErrOutcomeUnknown)
+		if _, err := c.GetLock(t.Context(), "a"); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown) {
+			t.Errorf("a read failed with %v", err)
+		}
+		f.inject(nil)
 	})
 }

@@ -89,7 +89,7 @@ func (c *config) loadToken(ctx context.Context) (source credentials.TokenSource,
 		source, err = credentials.FromEnv()
 	}
 	if err != nil {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "auth token", Message: "auth token", cause: err}
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "auth token", Message: "auth token", cause: err}
 	}
 	return source, nil
 }
@@ -104,12 +104,12 @@ func (c *config) loadTLSFiles() (*credentials.TLSFiles, error) {
 		return nil, nil
 	}
 	if custom {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "tls",
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "tls",
 			Message: "tls: WithTLSFiles cannot be combined with WithTLS or WithTransport"}
 	}
 	files, err := credentials.LoadTLSFiles(paths.ca, paths.cert, paths.key)
 	if err != nil {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "tls", Message: "tls", cause: err}
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "tls", Message: "tls", cause: err}
 	}
 	return files, nil
 }
@@ -129,7 +129,7 @@ func (c *config) openTransport(ctx context.Context, onEpoch func(*v1.ClusterRef)
 		hosts = credentials.TrustedHostsFromEnv()
 	}
 	if err := credentials.ValidateTrustedHosts(hosts); err != nil {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "trusted hosts", Message: "trusted hosts", cause: err}
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "trusted hosts", Message: "trusted hosts", cause: err}
 	}
 	t, err := transport.New(transport.Config{Endpoints: c.endpoints, FollowLeader: c.followLeader,
 		Token: token, InsecureAuth: c.auth.insecure, TLS: c.tls, TLSFiles: files, TrustedHosts: hosts,

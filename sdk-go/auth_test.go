@@ -22,7 +22,7 @@ import (
 // newError creates and closes a client, and checks that neither it nor the error shows the token.
 func newError(t *testing.T, endpoint string, opts ...Option) error {
 	t.Helper()
-	c, err := New(t.Context(), append(opts, Endpoints(endpoint))...)
+	c, err := New(append(opts, Endpoints(endpoint))...)
 	text := fmt.Sprint(err)
 	if err == nil {
 		text = fmt.Sprintf("%+v %#v", c, c.transport)
@@ -80,7 +80,7 @@ func TestEnvironmentTokenIsSentButNotRedirected(t *testing.T) {
 	defer server.Close()
 	t.Setenv(credentials.EnvToken, "s3cret")
 	t.Setenv(credentials.EnvCAFile, filepath.Join(t.TempDir(), "missing")) // ignored for a local plaintext endpoint
-	c := must[*Client](t)(New(t.Context(), Endpoints(server.URL)))
+	c := must[*Client](t)(New(Endpoints(server.URL)))
 	defer c.Close(t.Context())
 	_, err := c.GetLock(t.Context(), "a")
 	wantErr(t, err, ErrPermissionDenied)

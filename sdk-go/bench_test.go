@@ -111,7 +111,7 @@ type benchService struct {
 
 // client returns a client that is closed when the benchmark ends.
 func (w *benchService) client(b *testing.B) *Client {
-	c, err := New(b.Context(), Endpoints("http://bench"), WithTransport(func() http.RoundTripper { return w }))
+	c, err := New(Endpoints("http://bench"), WithTransport(func() http.RoundTripper { return w }))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -33,9 +33,31 @@ func callWithRetry[T any](ctx context.Context, t transport.Target, opts transpor
 	rpc transport.RPC[T]) (T, transport.Timing, error) {
 	resp, timing, err := transport.Retry(ctx, t, opts, rpc)
 	if interrupted, ok := errors.AsType[*transport.InterruptedError](err); ok {
-		return resp, timing, contextError(ctx, label, publicError(interrupted.Last))
+		err := contextError(ctx, label, publicError(interrupted.Last))
+		if interrupted.Unknown != nil {
+			err = unknownOutcome(err, label, fromAPIError(interrupted.Unknown))
+		}
+		return resp, timing, err
 	}
 	return resp, timing, publicError(err)
+}
+
+// unknownOutcome returns the error of a call that ended with err, although an attempt may have taken
+// effect (HF-11.7). It omits later failures, which would claim the opposite. attempt may be nil.
+func unknownOutcome(err error, label string, attempt error) error {
+	timedOut := errors.Is(err, context.DeadlineExceeded)
+	if !timedOut && !reasonOf(err).unavailable() {
+		return err // the caller has cancelled the call or closed the client
+	}
+	e := &Error{Reason: ErrOutcomeUnknown, Message: label + " may or may not have taken effect",
+		Hint: transport.UnknownOutcomeHint, cause: attempt}
+	switch {
+	case timedOut && attempt != nil:
+		e.cause = fmt.Errorf("%w: %w", context.DeadlineExceeded, attempt)
+	case timedOut:
+		e.cause = context.DeadlineExceeded
+	}
+	return e
 }
 
 // callSessionless is callAt for the cluster that serves the client's namespace.
@@ -48,7 +70,7 @@ func callSessionless[T any](ctx context.Context, c *Client, opts transport.CallO
 // The call timeout applies unless ctx has a deadline or the RPC may block forever (opts.Timeout is 0).
 func callAt[T any](ctx context.Context, c *Client, target transport.Target, opts transport.CallOptions, label string,
 	rpc transport.RPC[T]) (T, error) {
-	ctx, done := c.cancelOnClose(ctx)
+	ctx, done := cancelWith(ctx, c.ctx)
 	defer done()
 	if _, ok := ctx.Deadline(); !ok && opts.Timeout > 0 {
 		timeout := c.cfg.callTimeout
@@ -57,38 +79,26 @@ func callAt[T any](ctx context.Context, c *Client, target transport.Target, opts
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout,
-			&Error{Reason: ReasonUnavailable, Message: "no response within " + timeout.String()})
+			&Error{Reason: ErrUnavailable, Message: "no response within " + timeout.String()})
 		defer cancel()
 	}
 	resp, _, err := callWithRetry(ctx, target, opts, label, rpc)
 	return resp, c.closedOr(err)
 }
 
-// callRemoval is callSessionless for an RPC that ends a grant or a session. If a retry finds the target
-// gone, an earlier attempt probably removed it, so the call succeeds with an empty response.
+// callRemoval is callSessionless for an RPC that ends a grant or a session. If an attempt may have
+// taken effect and a retry finds the target gone, the call succeeds with an empty response (HF-11.7).
 func callRemoval[T any](ctx context.Context, c *Client, opts transport.CallOptions, label string,
 	rpc transport.RPC[T]) (T, error) {
-	attempts := 0 // that may have been executed
+	repeated := false
 	resp, err := callSessionless(ctx, c, opts, label, func(ctx context.Context, svc *transport.Services) (T, error) {
-		resp, err := rpc(ctx, svc)
-		if mayHaveExecuted(err) {
-			attempts++
-		}
-		return resp, err
+		repeated = transport.MayHaveExecuted(ctx)
+		return rpc(ctx, svc)
 	})
-	if attempts > 1 && (reasonOf(err) == ReasonNotHolder || reasonOf(err) == ReasonSessionExpired) {
+	if repeated && (reasonOf(err) == ErrNotHolder || reasonOf(err) == ErrSessionExpired) {
 		err = nil
 	}
 	return resp, err
-}
-
-func mayHaveExecuted(err error) bool {
-	if err == nil {
-		return true
-	}
-	code, reason := connect.CodeOf(err), apierror.From(err).Reason
-	return code != connect.CodeUnauthenticated && code != connect.CodeResourceExhausted &&
-		reason != apierror.WrongCluster && reason != apierror.NamespaceUnavailable
 }
 
 // readStream passes the messages of one stream to handle, until the stream ends or handle returns false.
@@ -110,7 +120,8 @@ func publicError(err error) error {
 
 func fromAPIError(e *apierror.Error) *Error {
 	return &Error{Reason: Reason(e.Reason), Message: e.Message, Hint: e.Hint, Field: e.Field, Limit: e.Limit,
-		RetryAfter: e.RetryAfter, Ended: endReasonFromProto(e.Ended), cause: publicError(e.Cause), retryable: e.Retryable()}
+		RetryAfter: e.RetryAfter, Ended: endReasonFromProto(e.Ended), cause: publicError(e.Cause),
+		retryable: e.Retryable(), unknown: transport.LeavesOutcomeUnknown(e)}
 }
 
 // retryable reports whether err is an RPC error after which the same request may still succeed.
@@ -138,7 +149,7 @@ func interruptedError(ctxErr, cause error, label string, last error) error {
 	if last == nil && isClientCause(cause, ctxErr) {
 		return cause
 	}
-	e := &Error{Reason: ReasonCancelled, Message: label, cause: cause}
+	e := &Error{Reason: ErrCancelled, Message: label, cause: cause}
 	if !errors.Is(cause, ctxErr) {
 		e.cause = fmt.Errorf("%w: %w", ctxErr, cause)
 	}
@@ -155,6 +166,6 @@ func interruptedError(ctxErr, cause error, label string, last error) error {
 // *Error may belong to a different call, as in an errgroup, and must not be returned as this call's result.
 func isClientCause(cause, ctxErr error) bool {
 	reason := reasonOf(cause)
-	return reason == ReasonClosed || reason == ReasonReleased ||
-		reason == ReasonUnavailable && errors.Is(ctxErr, context.DeadlineExceeded)
+	return reason == ErrClosed || reason == ErrReleased ||
+		reason == ErrUnavailable && errors.Is(ctxErr, context.DeadlineExceeded)
 }

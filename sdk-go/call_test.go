@@ -142,8 +142,9 @@ func TestFullLimitersAreIndependentAndTimeOutAsUnavailable(t *testing.T) {
 			t.Errorf("%d reads and %d renewals are in flight", reads, renewals)
 		}
 		all.Wait()
-		for _, err := range errs {
-			if reasonOf(err) != ReasonUnavailable || !errors.Is(err, ctx.Err()) {
+		for i, err := range errs {
+			sentRenewal := i%2 == 1 && reasonOf(err) == ErrOutcomeUnknown
+			if reasonOf(err) != ErrUnavailable && !sentRenewal || !errors.Is(err, ctx.Err()) {
 				t.Fatalf("got %v (%v), want UNAVAILABLE", reasonOf(err), err)
 			}
 		}
@@ -166,7 +167,7 @@ func TestCancelledReadsAreNotUnavailable(t *testing.T) {
 		all.Wait()
 		f.inject(nil)
 		for _, err := range errs {
-			if reasonOf(err) != ReasonCancelled || !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
+			if reasonOf(err) != ErrCancelled || !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
 				t.Fatalf("got %v (%v), want CANCELLED", reasonOf(err), err)
 			}
 		}
@@ -188,7 +189,7 @@ func TestDetachedReleaseTimesOutAsUnavailable(t *testing.T) {
 		all.Wait()
 		f.inject(nil)
 		for _, err := range errs {
-			if reasonOf(err) != ReasonUnavailable {
+			if reasonOf(err) != ErrUnavailable && reasonOf(err) != ErrOutcomeUnknown { // the latter if it was sent
 				t.Fatalf("got %v (%v), want UNAVAILABLE", reasonOf(err), err)
 			}
 		}
@@ -199,7 +200,7 @@ func TestDetachedReleaseTimesOutAsUnavailable(t *testing.T) {
 func TestForeignCancelCauseIsNotReturnedAsResult(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		ctx, cancel := context.WithCancelCause(t.Context())
-		cancel(&Error{Reason: ReasonHeld, Message: "another is held"})
+		cancel(&Error{Reason: ErrHeld, Message: "another is held"})
 		_, _, err := c.Lock("free").TryAcquire(ctx)
 		wantErr(t, err, context.Canceled)
 	})

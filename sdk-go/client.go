@@ -36,7 +36,12 @@ type Client struct {
 	telemetry *telemetry
 	log       *slog.Logger
 
-	ctx    context.Context // cancelled by Close
+	warnings func() *slog.Logger // for likely bugs in the program, which are logged by default
+
+	closing      context.Context // cancelled when Close starts to wait, or else with ctx
+	beginClosing context.CancelFunc
+
+	ctx    context.Context // cancelled when Close has ended the session
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	done   chan struct{} // closed when the first Close returns
@@ -61,29 +66,34 @@ type sessionFuture struct {
 	cancel  context.CancelFunc
 }
 
-// New returns a client. [Endpoints] is the only required option. New does not connect and does not
-// retain its context. It returns [ErrInvalidArgument] if an option is invalid.
-func New(_ context.Context, opts ...Option) (*Client, error) {
+// New returns a client. [Endpoints] is the only required option. New does not connect. It
+// returns [ErrInvalidArgument] if an option is invalid.
+func New(opts ...Option) (*Client, error) {
 	cfg := config{ttl: defaultTTL, metadata: defaultMetadata(), followLeader: true, clock: clock.System}
 	for _, opt := range opts {
 		opt(&cfg)
+	}
+	warnings := slog.Default
+	if logger := cfg.logger; logger != nil {
+		warnings = func() *slog.Logger { return logger }
 	}
 	cfg.logger = cmp.Or(cfg.logger, slog.New(slog.DiscardHandler))
 	if cfg.ttl == 0 {
 		cfg.ttl = defaultTTL
 	}
 	if cfg.callTimeout < 0 {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "call timeout", Limit: "at least 0",
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "call timeout", Limit: "at least 0",
 			Message: fmt.Sprintf("call timeout: %v is negative", cfg.callTimeout)}
 	}
 	cfg.callTimeout = min(cmp.Or(cfg.callTimeout, defaultCallTimeout), maxTimeout)
 	if cfg.safetyMargin < 0 || cfg.safetyMargin > 0 && cfg.safetyMargin >= cfg.ttl/2 {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "safety margin",
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "safety margin",
 			Limit:   "at least 0 and less than half the TTL",
 			Message: fmt.Sprintf("safety margin: %v is out of range for a TTL of %v", cfg.safetyMargin, cfg.ttl)}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Client{cfg: cfg, log: cfg.logger, ctx: ctx, cancel: cancel, done: make(chan struct{})}
+	c := &Client{cfg: cfg, log: cfg.logger, warnings: warnings, ctx: ctx, cancel: cancel, done: make(chan struct{})}
+	c.closing, c.beginClosing = context.WithCancel(ctx)
 	t, err := cfg.openTransport(ctx, c.onEpoch, nil)
 	if err != nil {
 		cancel()
@@ -133,7 +143,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	case <-ctx.Done():
 		waitErr = contextError(ctx, "open session", c.lastError())
 	case <-timeout.C:
-		waitErr = &Error{Reason: ReasonUnavailable, Message: "timed out opening a session",
+		waitErr = &Error{Reason: ErrUnavailable, Message: "timed out opening a session",
 			cause: c.lastError()}
 	}
 	c.mu.Lock()
@@ -187,13 +197,14 @@ func (c *Client) callTimer(ctx context.Context) *time.Timer {
 	return time.NewTimer(c.cfg.callTimeout)
 }
 
-// cancelOnClose returns a child of ctx that Close cancels, with ErrClosed as the cause.
-func (c *Client) cancelOnClose(ctx context.Context) (_ context.Context, done func()) {
+// cancelWith returns a child of ctx that is cancelled, with ErrClosed as the cause, when Close reaches
+// a stage: Client.closing or Client.ctx.
+func cancelWith(ctx, stage context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	if c.ctx.Err() != nil {
+	if stage.Err() != nil {
 		cancel(errClosed())
 	}
-	stop := context.AfterFunc(c.ctx, func() { cancel(errClosed()) })
+	stop := context.AfterFunc(stage, func() { cancel(errClosed()) })
 	return ctx, func() {
 		stop()
 		cancel(nil)
@@ -208,38 +219,6 @@ func (c *Client) closedOr(err error) error {
 	return err
 }
 
-// Close ends the session, which releases its locks and cancels its waits (HF-11.9). Handles that
-// were still held are lost with [LostClosed]. Watches, other calls in flight and all later calls
-// fail with [ErrClosed]. Detached grants are not affected.
-//
-// Close tries to reach the server for up to 5s even if ctx is done. Further calls of Close wait
-// until the first has finished or their context is done, and return nil.
-func (c *Client) Close(ctx context.Context) error {
-	c.mu.Lock()
-	if c.closed {
-		c.mu.Unlock()
-		awaitSignal(ctx, c.done)
-		return nil
-	}
-	defer close(c.done)
-	c.closed = true
-	future := c.current
-	c.mu.Unlock()
-
-	var err error
-	if future != nil {
-		future.cancel()
-		<-future.done
-		if future.s != nil {
-			err = future.s.close(ctx)
-		}
-	}
-	c.cancel()
-	c.wg.Wait()
-	c.router.Close()
-	return err
-}
-
 // SessionID returns the ID of the client's session, opening one if necessary.
 func (c *Client) SessionID(ctx context.Context) (uint64, error) {
 	s, err := c.session(ctx)
@@ -249,7 +228,7 @@ func (c *Client) SessionID(ctx context.Context) (uint64, error) {
 	return s.id, nil
 }
 
-func errClosed() error { return &Error{Reason: ReasonClosed, Message: "the client is closed"} }
+func errClosed() error { return &Error{Reason: ErrClosed, Message: "the client is closed"} }
 
 // newNonce returns a random idempotency key.
 func newNonce() string { return strings.ToLower(rand.Text()) }

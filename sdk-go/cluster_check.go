@@ -49,18 +49,18 @@ func (c *Client) checkCluster(ctx context.Context) error {
 	if check.mismatch == "" {
 		return nil
 	}
-	return &Error{Reason: ReasonForked, Message: check.mismatch, Hint: "correct the endpoints or stop the foreign node"}
+	return &Error{Reason: ErrForked, Message: check.mismatch, Hint: "correct the endpoints or stop the foreign node"}
 }
 
 func (c *Client) startClusterCheck() (<-chan struct{}, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
-		return nil, errClosed()
-	}
 	check := &c.clusterCheck
 	check.mu.Lock()
 	defer check.mu.Unlock()
+	if c.closed && (check.ready == nil || check.mismatch != "") { // work under a held lock may still acquire
+		return nil, errClosed()
+	}
 	if check.ready == nil || check.mismatch != "" && !check.running && !time.Now().Before(check.nextAt) {
 		ready := make(chan struct{})
 		check.ready, check.running = ready, true

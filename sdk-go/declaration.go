@@ -25,26 +25,28 @@ type declarationKey struct{ c *Client }
 //
 // Call Declare for each run, because concurrent runs that share a context count as one job.
 // Declarations do not nest: if ctx already has one, Declare returns ctx. Detached acquires ignore it.
-func (c *Client) Declare(ctx context.Context, locks ...*Lock) context.Context {
+func (c *Client) Declare(ctx context.Context, locks ...Lockable) context.Context {
 	return c.DeclareWithID(ctx, newNonce(), locks...)
 }
 
 // DeclareWithID is like [Client.Declare] for a job that spans processes. Each process passes the same
 // locks and the same ID, which has 1 to 128 bytes and is unique to this run of the job (HF-29.5).
-func (c *Client) DeclareWithID(ctx context.Context, id string, locks ...*Lock) context.Context {
-	if c.declarationOf(ctx) != nil {
+func (c *Client) DeclareWithID(ctx context.Context, id string, locks ...Lockable) context.Context {
+	if c.declarationOf(ctx, nil) != nil {
 		return ctx
 	}
 	return context.WithValue(ctx, declarationKey{c}, &declaration{id: id, claims: c.All(locks...).claims})
 }
 
-// declarationOf returns the declaration of ctx or else of its enclosing handle, or nil.
-func (c *Client) declarationOf(ctx context.Context) *declaration {
+// declarationOf returns the declaration of ctx or else of its handle or the parent, or nil.
+func (c *Client) declarationOf(ctx context.Context, parent *Handle) *declaration {
 	if d, ok := ctx.Value(declarationKey{c}).(*declaration); ok {
 		return d
 	}
-	if h := scopeOf(ctx, c).handle; h != nil { // Bind does not keep the values of the acquire's context
-		return h.declaration
+	for _, h := range [...]*Handle{scopeOf(ctx, c).handle, parent} { // Bind does not keep the values of the acquire's context
+		if h != nil && h.declaration != nil {
+			return h.declaration
+		}
 	}
 	return nil
 }

@@ -27,21 +27,27 @@ func (d *Detached) Ref() GrantRef { return GrantRef{SessionID: d.SessionID, Gran
 // AcquireDetached acquires l outside the client's session (HF-4.12). It blocks until the lock is
 // granted, the wait limit expires or ctx is done. A grant that races with the end of ctx is not
 // released, but expires with its TTL; see [WithDetachedTTL]. The acquire is not nested in the
-// handles that enclose ctx; see [WithParents]. Without metadata or a nonce, the grant carries the
+// handles that enclose ctx; see [WithParentGrants]. Without metadata or a nonce, the grant carries the
 // client's metadata (HF-11.19).
 //
 // If the connection breaks, the server cancels the wait and AcquireDetached rejoins the queue at
 // the back. With [WithNonce] it returns [ErrCancelled] instead, because a nonce identifies a single
 // request. Likewise, only a wait without a nonce follows a namespace that moves (HF-11.31).
-func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOption) (*Detached, error) {
-	cfg := *l.config(opts)
+func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...DetachedOption) (*Detached, error) {
+	l := lock.asRequest()
+	cfg := *l.config(nil)
+	for _, opt := range opts {
+		opt.applyToDetached(&cfg)
+	}
 	if err := l.validate(&cfg); err != nil {
 		return nil, err
 	}
-	if cfg.owner != nil {
-		return nil, &Error{Reason: ReasonInvalidArgument, Field: "owner",
-			Message: "owner: a detached grant has its own session and owner", Hint: "use WithParents to nest it"}
+	if cfg.owner != nil || cfg.parent != nil { // among the lock's default options
+		return nil, &Error{Reason: ErrInvalidArgument, Field: "owner",
+			Message: "owner: a detached grant has its own session and owner", Hint: "use WithParentGrants to nest it"}
 	}
+	ctx, done := cancelWith(ctx, c.closing)
+	defer done()
 	waitDeadline := time.Now().Add(cfg.waitLimit)
 	if limit := c.responseTimeout(ctx, &cfg); limit > 0 {
 		var cancel context.CancelFunc
@@ -80,7 +86,7 @@ func (c *Client) AcquireDetached(ctx context.Context, l *Lock, opts ...AcquireOp
 }
 
 // acquireSessionless sends one Acquire request. All retries use the same nonce.
-func (c *Client) acquireSessionless(ctx context.Context, l *Lock, cfg acquireConfig) (*v1.AcquireResponse, error) {
+func (c *Client) acquireSessionless(ctx context.Context, l *request, cfg acquireConfig) (*v1.AcquireResponse, error) {
 	req := newAcquireRequest(l.claims, &cfg, serverWaitLimit(ctx, &cfg))
 	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationToProto(cfg.detachedTTL)
 	if req.GetNonce() == "" {
@@ -99,7 +105,7 @@ func (c *Client) acquireSessionless(ctx context.Context, l *Lock, cfg acquireCon
 
 func detachedFromProto(resp *v1.AcquireResponse, label string) (*Detached, error) {
 	if resp.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED {
-		return nil, &Error{Reason: ReasonNotHolder, Ended: endReasonFromProto(resp.GetEnded()),
+		return nil, &Error{Reason: ErrNotHolder, Ended: endReasonFromProto(resp.GetEnded()),
 			Message: fmt.Sprintf("%s: the grant for this nonce has already ended", label),
 			Hint:    "acquire with another nonce"}
 	}
@@ -127,8 +133,8 @@ func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, er
 // ReleaseDetached releases a detached grant and returns its remaining re-entry depth. Retries are
 // deduplicated, and continue for up to 5s even if ctx is done.
 //
-// It returns the same errors as [Client.RenewDetached], except that it succeeds if a retry finds
-// that the grant has already ended.
+// It returns the same errors as [Client.RenewDetached], except that it succeeds if an attempt has an
+// unknown outcome and a retry finds that the grant has ended.
 func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, err error) {
 	ctx, cancel := withReleaseGrace(ctx, c.cfg.callTimeout)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 )
 
 // acquireDetachedAsync acquires in the background.
-func acquireDetachedAsync(ctx context.Context, c *Client, opts ...AcquireOption) <-chan error {
+func acquireDetachedAsync(ctx context.Context, c *Client, opts ...DetachedOption) <-chan error {
 	got := make(chan error, 1)
 	go func() {
 		_, err := c.AcquireDetached(ctx, c.Lock("a"), opts...)

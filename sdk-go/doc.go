@@ -5,16 +5,17 @@
 // A [Client] connects to one cluster. A [Lock] describes what to acquire, and a [Handle] represents
 // a held lock.
 //
-//	c, err := holdfast.New(ctx, holdfast.Endpoints("http://127.0.0.1:7480"))
+//	c, err := holdfast.New(holdfast.Endpoints("http://127.0.0.1:7480"))
 //	defer c.Close(ctx)
 //
-//	h, err := c.Lock("orders/42").Acquire(ctx)
-//	defer h.Release(ctx)
-//	work(h.Context(), h.Token())
+//	err = c.Lock("orders/42").Do(ctx, func(ctx context.Context, h *holdfast.Handle) error {
+//		return work(ctx, h.Token())
+//	})
 //
 // Locks are exclusive by default; use [Lock.Shared] for readers. Names are hierarchical, so a lock
-// on "orders" also covers "orders/42". [Client.LockAll] acquires several locks atomically. Acquire
-// waits until its context is done or the [WithWaitLimit] expires; [Lock.TryAcquire] does not wait.
+// on "orders" also covers "orders/42". [Client.All] combines several locks into one. [Lock.Do] and
+// [Lock.Acquire] wait until their context is done or the [WithWaitLimit] expires; [Lock.TryAcquire]
+// does not wait. [Client.Close] waits for held locks to be released.
 //
 // # Losing a lock
 //
@@ -33,22 +34,20 @@
 // fencing token ([Handle.Token]). Package fence checks tokens for SQL databases, HTTP handlers and
 // compare-and-set stores.
 //
-// # Scopes and owners
+// # Nested locks
 //
-// An acquire that uses the context of a handle ([Handle.Context], [Handle.Bind], [Lock.Do]) is
-// nested in that handle. It does not wait for the enclosing handles, but it waits for every other
-// holder, so goroutines that share a context exclude each other. The exception is [Lock.Acquire] of
-// a lock that the innermost handle already holds, which re-enters it without an RPC. Each handle is
-// then released separately.
+// Every acquire waits for every other holder, including those in the same program. An acquire that
+// uses the context of a handle ([Lock.Do], [Handle.Context], [Handle.Bind]) is in the block of that
+// handle. This lets the server detect deadlocks, but never grants entry: an acquire that would wait
+// for its own block returns [ErrSelfDeadlock].
 //
-// [WithOwner] lets several acquires share locks on purpose, and [WithoutReentry] makes an acquire
-// wait even for its enclosing handles. [Client.Run] releases a function's locks when it returns,
-// and retries it after a deadlock.
+// To enter a held lock, use [Client.ReentrantLock], [WithParent] or [WithOwner]. To wait until the
+// block has ended, use [InBackground]. [Client.Run] retries a function after a deadlock.
 //
 // # Errors and retries
 //
 // A failed call returns an [*Error], or a [*LostError] if the lock was lost. Match them with
-// [errors.Is] and the Err variables. Contention is reported as [ErrHeld] or [ErrWaitLimit], and by
+// [errors.Is] and the Err constants. Contention is reported as [ErrHeld] or [ErrWaitLimit], and by
 // TryAcquire as ok == false.
 //
 // The client retries transient failures until the context is done. Retries of a lock operation

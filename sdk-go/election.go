@@ -36,9 +36,9 @@ func (c *Client) Election(name string, opts ...AcquireOption) *Election {
 // leader's work under the handle's context, which is cancelled when leadership is lost.
 //
 // Each call is a separate candidate, so calling Campaign while leading blocks until Resign. A
-// campaign is never nested in the handles that enclose ctx; see [WithoutReentry].
+// campaign ignores the handles that enclose ctx; see [InBackground].
 func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) {
-	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), WithoutReentry())
+	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), InBackground())
 	h, err := e.c.Lock(e.name).Acquire(ctx, opts...)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last int64
 		for event, err := range e.c.WatchLocks(ctx, e.name) {
-			if err != nil && reasonOf(err) != ReasonCompacted {
+			if err != nil && reasonOf(err) != ErrCompacted {
 				yield(Leader{}, err)
 				return
 			}

@@ -11,8 +11,8 @@ import (
 
 // Lead campaigns with value, calls fn while this candidate is the leader, and campaigns again whenever
 // leadership is lost. Each term has a new handle with a higher fencing token. The context of fn is
-// cancelled when the term is lost (HF-11.3) or ctx is done. Lead waits for fn to return before it
-// resigns or campaigns again, but after a loss another process may already be leading.
+// cancelled when the term is lost (HF-11.3), ctx is done or Close is called. Lead waits for fn to return
+// before it resigns or campaigns again, but after a loss another process may already be leading.
 //
 // If fn returns while it is still the leader, Lead resigns and returns the error of fn, or else that of
 // the release. After a loss, the result of fn is only logged. If ctx ends outside a term, Lead returns an
@@ -28,11 +28,13 @@ func (e *Election) Lead(ctx context.Context, value string, fn func(ctx context.C
 	for failures := 1; ; failures++ {
 		var elected, lost bool
 		err := lock.Do(ctx, func(ctx context.Context, h *Handle) error {
+			ctx, done := cancelWith(ctx, e.c.closing)
+			defer done()
 			err := fn(ctx, h)
 			// The handle decides, because fn may also return ErrLost for one of its own locks.
 			elected, lost = true, errors.Is(h.Check(), ErrLost)
 			return err
-		}, WithMetadata(value), WithoutReentry())
+		}, WithMetadata(value), InBackground())
 
 		var retryAfter time.Duration
 		switch {
@@ -56,10 +58,10 @@ func (e *Election) Lead(ctx context.Context, value string, fn func(ctx context.C
 // endsCandidacy reports whether a campaign that failed for this reason must not be repeated.
 func endsCandidacy(r Reason) bool {
 	switch r {
-	case ReasonInvalidName, ReasonInvalidMode, ReasonInvalidTTL, ReasonInvalidArgument,
-		ReasonPermitsMismatch, ReasonLockOrderViolated, ReasonDeclarationViolated,
-		ReasonUnauthenticated, ReasonPermissionDenied,
-		ReasonClosed, ReasonReleased, ReasonHeld, ReasonWaitLimitReached:
+	case ErrInvalidName, ErrInvalidMode, ErrInvalidTTL, ErrInvalidArgument,
+		ErrPermitsMismatch, ErrLockOrderViolated, ErrDeclarationViolated,
+		ErrUnauthenticated, ErrPermissionDenied,
+		ErrClosed, ErrReleased, ErrHeld, ErrWaitLimit:
 		return true
 	}
 	return false

@@ -10,14 +10,16 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// Two campaigns must not both lead, even with the same owner and a nested context.
+// Two campaigns must not both lead, even with a nested context or the same owner.
 func TestCampaignIsNotReentrant(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		e := c.Election("scheduler", WithOwner(c.NewOwner()))
+		_, err := c.Election("scheduler", WithOwner(c.NewOwner())).Campaign(t.Context(), "one")
+		wantErr(t, err, ErrInvalidArgument)
+		e := c.Election("scheduler")
 		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
 		ctx, cancel := context.WithTimeout(h.Context(), time.Second)
 		defer cancel()
-		_, err := e.Campaign(ctx, "two")
+		_, err = e.Campaign(ctx, "two")
 		wantErr(t, err, context.DeadlineExceeded)
 	})
 }

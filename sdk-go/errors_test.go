@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -14,24 +15,21 @@ import (
 )
 
 // HF-11.10
-func TestEveryReasonHasASentinel(t *testing.T) {
+func TestEveryReasonHasAConstant(t *testing.T) {
+	source := string(must[[]byte](t)(os.ReadFile("errors.go")))
+	declared := func(r Reason) bool { return strings.Contains(source, fmt.Sprintf(" Reason = %q", string(r))) }
 	for n, text := range v1.ErrorReason_name {
 		r := v1.ErrorReason(n)
 		if r == v1.ErrorReason_ERROR_REASON_UNSPECIFIED {
 			continue
 		}
-		sentinel := sentinels[reasonFromProto(r)]
-		if sentinel == nil {
-			t.Errorf("%s has no sentinel", text)
-			continue
+		if !declared(reasonFromProto(r)) {
+			t.Errorf("%s has no constant", text)
 		}
-		err := callError(wireError(connect.CodeInternal, &v1.Error{Reason: r, Message: "m"}))
-		if !errors.Is(err, sentinel) || !errors.Is(fmt.Errorf("wrapped: %w", err), sentinel) {
-			t.Errorf("%s does not match its sentinel", text)
-		}
-		for reason, other := range sentinels {
-			if reason != reasonFromProto(r) && reason != ReasonUnavailable && errors.Is(err, other) {
-				t.Errorf("%s matches %s", text, reason)
+		err := fmt.Errorf("wrapped: %w", callError(wireError(connect.CodeInternal, &v1.Error{Reason: r, Message: "m"})))
+		for other := range v1.ErrorReason_name {
+			if reason := reasonFromProto(v1.ErrorReason(other)); errors.Is(err, reason) != (other == n) {
+				t.Errorf("errors.Is(%s, %s) is wrong", text, reason)
 			}
 		}
 	}
@@ -40,8 +38,8 @@ func TestEveryReasonHasASentinel(t *testing.T) {
 		case v1.Outcome_OUTCOME_UNSPECIFIED, v1.Outcome_OUTCOME_GRANTED, v1.Outcome_OUTCOME_QUEUED,
 			v1.Outcome_OUTCOME_SESSION_ENDED: // reported as ErrSessionExpired
 		default:
-			if sentinels[outcomeFromProto(o)] == nil {
-				t.Errorf("%s has no sentinel", text)
+			if !declared(outcomeFromProto(o)) {
+				t.Errorf("%s has no constant", text)
 			}
 		}
 	}
@@ -88,23 +86,23 @@ func TestErrorsWithoutDetail(t *testing.T) {
 }
 
 func TestErrUnavailableMatchesSpecificReasons(t *testing.T) {
-	for _, r := range []Reason{ReasonNotLeader, ReasonNoQuorum, ReasonOutcomeUnknown,
-		ReasonShuttingDown, ReasonCircuitOpen} {
+	for _, r := range []Reason{ErrNotLeader, ErrNoQuorum, ErrOutcomeUnknown,
+		ErrShuttingDown, ErrCircuitOpen} {
 		if !errors.Is(&Error{Reason: r}, ErrUnavailable) {
 			t.Errorf("%s", r)
 		}
 	}
-	if errors.Is(&Error{Reason: ReasonHeld}, ErrUnavailable) {
+	if errors.Is(&Error{Reason: ErrHeld}, ErrUnavailable) {
 		t.Error("HELD matches ErrUnavailable")
 	}
 }
 
 func TestErrorText(t *testing.T) {
-	e := &Error{Reason: ReasonHeld, Message: "a is held", Hint: "wait", cause: context.Canceled}
+	e := &Error{Reason: ErrHeld, Message: "a is held", Hint: "wait", cause: context.Canceled}
 	if got, want := e.Error(), "a is held: context canceled (hint: wait)"; got != want {
 		t.Errorf("%q", got)
 	}
-	if got := (&Error{Reason: ReasonHeld}).Error(); got != "held" {
+	if got := (&Error{Reason: ErrHeld}).Error(); got != "held" {
 		t.Errorf("%q", got)
 	}
 	l := &LostError{Name: "a", Token: 7, Reason: LostRevoked, Detail: "maintenance"}

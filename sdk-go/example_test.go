@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log"
 	"net/http"
-	"sync"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -24,19 +23,17 @@ var (
 func work(context.Context) error { return nil }
 
 func Example() {
-	c, err := holdfast.New(ctx, holdfast.Endpoints("http://127.0.0.1:7480"))
+	c, err := holdfast.New(holdfast.Endpoints("http://127.0.0.1:7480"))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close(ctx)
 
-	h, err := c.Lock("orders/42").Acquire(ctx)
+	err = c.Lock("orders/42").Do(ctx, func(ctx context.Context, h *holdfast.Handle) error {
+		log.Print("holding ", h)
+		return work(ctx) // ctx is cancelled if the lock is lost
+	})
 	if err != nil {
-		log.Fatal(err)
-	}
-	defer h.Release(ctx)
-
-	if err := work(h.Context()); err != nil {
 		log.Print(err)
 	}
 }
@@ -147,43 +144,27 @@ func ExampleHandle_Token_http() {
 	fence.SetHeader(req.Header, h.Token()) // the server checks it with fence.Handler
 }
 
-// An acquire within a handle's context re-enters the lock that the handle holds.
-func ExampleHandle_Context() {
-	outer, err := c.Lock("orders/42").Acquire(ctx)
-	if err != nil {
-		log.Fatal(err)
+// A reentrant lock enters the blocks around it. Goroutines in one block still exclude each other.
+func ExampleClient_ReentrantLock() {
+	lock, counter := c.ReentrantLock("counter"), 0
+	increment := func(ctx context.Context) error {
+		return lock.Do(ctx, func(context.Context, *holdfast.Handle) error { counter++; return nil })
 	}
-	defer outer.Release(ctx)
-
-	inner, err := c.Lock("orders/42").Acquire(outer.Context()) // returns immediately, without an RPC
+	err := lock.Do(ctx, func(ctx context.Context, _ *holdfast.Handle) error {
+		return errors.Join(increment(ctx), increment(ctx))
+	})
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
 	}
-	defer inner.Release(ctx)
 }
 
-// Goroutines that run under one lock exclude each other on another.
-func ExampleLock_Do_nested() {
-	h, err := c.Lock("job").Acquire(ctx)
-	if err != nil {
-		log.Fatal(err)
+// After a signal, Close gives the work that holds locks up to 30s to finish.
+func ExampleClient_Close() {
+	closeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	if err := c.Close(closeCtx); err != nil {
+		log.Print(err)
 	}
-	defer h.Release(ctx)
-
-	var wg sync.WaitGroup
-	counter := 0
-	for range 10 {
-		wg.Go(func() {
-			err := c.Lock("counter").Do(h.Context(), func(context.Context, *holdfast.Handle) error {
-				counter++ // one goroutine at a time
-				return nil
-			})
-			if err != nil {
-				log.Print(err)
-			}
-		})
-	}
-	wg.Wait()
 }
 
 func ExampleLock_Shared() {
@@ -197,8 +178,8 @@ func ExampleLock_Shared() {
 	}
 }
 
-func ExampleClient_LockAll() {
-	h, err := c.LockAll(ctx, c.Lock("accounts/7"), c.Lock("accounts/9"), c.Lock("rates").Shared())
+func ExampleClient_All() {
+	h, err := c.All(c.Lock("accounts/7"), c.Lock("accounts/9"), c.Lock("rates").Shared()).Acquire(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -223,15 +204,15 @@ func ExampleHandle_Renew() {
 	}
 }
 
-// Acquiring locks one by one can deadlock. If the server aborts this function's wait, Run releases
-// its locks and calls it again.
+// Acquiring locks one by one can deadlock. If the server aborts this function's wait, Run calls it again.
 func ExampleClient_Run() {
 	err := c.Run(ctx, func(ctx context.Context) error {
-		if _, err := c.Lock("accounts/7").Acquire(ctx); err != nil {
-			return err
-		}
-		if _, err := c.Lock("accounts/9").Acquire(ctx); err != nil {
-			return err
+		for _, name := range []string{"accounts/7", "accounts/9"} {
+			h, err := c.Lock(name).Acquire(ctx)
+			if err != nil {
+				return err
+			}
+			defer h.Release(ctx)
 		}
 		return work(ctx)
 	})
@@ -304,7 +285,7 @@ func ExampleClient_Semaphore() {
 func ExampleWithMinHold() {
 	h, ok, err := c.Lock("jobs/hourly-report").TryAcquire(ctx, holdfast.WithMinHold(5*time.Minute))
 	if !ok {
-		log.Print("skipped: ", cmp.Or(err, holdfast.ErrHeld))
+		log.Print("skipped: ", cmp.Or[error](err, holdfast.ErrHeld))
 		return
 	}
 	defer h.Release(ctx)

@@ -167,27 +167,36 @@ func (f *fakeCluster) grantable(w *fakeWait) bool {
 	}
 	for id, g := range f.grants {
 		parent := slices.ContainsFunc(w.acquire.GetParents(), func(p *v1.GrantRef) bool { return p.GetGrantId() == id })
-		if parent || g.session == w.session && g.owner == owner {
-			continue
-		}
-		for _, have := range g.claims {
-			for _, want := range claims {
-				if have.GetName() == want.GetName() && (have.GetMode() != v1.Mode_MODE_SHARED ||
-					want.GetMode() != v1.Mode_MODE_SHARED) {
-					return false
-				}
-			}
+		if !parent && (g.session != w.session || g.owner != owner) && claimsConflict(g.claims, claims) {
+			return false
 		}
 	}
 	return true
 }
 
+func claimsConflict(held, wanted []*v1.Claim) bool {
+	for _, have := range held {
+		for _, want := range wanted {
+			if have.GetName() == want.GetName() && (have.GetMode() != v1.Mode_MODE_SHARED || want.GetMode() != v1.Mode_MODE_SHARED) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *durationpb.Duration, stamp *v1.Stamp) *v1.OperationResult {
-	if f.grantable(w) && len(f.queue) == 0 || f.grantable(w) && f.unrelated(w) {
+	if f.grantable(w) && f.unrelated(w) {
 		return f.grant(w, stamp)
 	}
 	if wait.AsDuration() == 0 {
 		return f.result(w, v1.Outcome_OUTCOME_HELD, stamp)
+	}
+	for _, ref := range w.acquire.GetEnclosing() {
+		if g := f.grants[ref.GetGrantId()]; g != nil && claimsConflict(g.claims, claimsOf(w.acquire)) {
+			return &v1.OperationResult{Result: &v1.OperationResult_Error{Error: &v1.Error{
+				Reason: v1.ErrorReason_ERROR_REASON_SELF_DEADLOCK, Message: "it would wait for an enclosing lock"}}}
+		}
 	}
 	w.deadline = f.now() + wait.AsDuration().Milliseconds()
 	f.queue = append(f.queue, w)
@@ -195,10 +204,10 @@ func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation,
 	return queued(o, f.position(w), stamp)
 }
 
-// unrelated reports whether w can skip the queue: it is a conversion, or shares no name with a
-// waiter.
+// unrelated reports whether w can skip the queue: it is a conversion, has parents, or shares no
+// name with a waiter.
 func (f *fakeCluster) unrelated(w *fakeWait) bool {
-	if w.convert != nil {
+	if w.convert != nil || len(w.acquire.GetParents()) > 0 {
 		return true
 	}
 	for _, other := range f.queue {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -137,8 +138,8 @@ func (f *fakeCluster) client(hosts []string, opts ...Option) *Client {
 		f.serve(h)
 		opts = append([]Option{Endpoints("http://" + h)}, opts...)
 	}
-	opts = append([]Option{WithTransport(f.transport), withClock(fakeClock{f.start})}, opts...)
-	c, err := New(context.Background(), opts...)
+	opts = append([]Option{WithTransport(f.transport), withClock(fakeClock{f.start}), WithLogger(slog.New(slog.DiscardHandler))}, opts...)
+	c, err := New(opts...)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -167,7 +168,7 @@ func (f *fakeCluster) serve(host string) {
 // stop closes the clients and stops all hosts. It must be called inside the synctest bubble.
 func (f *fakeCluster) stop(c ...*Client) {
 	for _, one := range c {
-		if err := one.Close(context.Background()); err != nil {
+		if err := one.Close(context.Background(), ReleaseLocks()); err != nil {
 			f.t.Errorf("close: %v", err)
 		}
 	}

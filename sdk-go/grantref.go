@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,7 +16,11 @@ type GrantRef struct {
 // String returns the reference as GRANT-SESSION, the form that all SDKs and the CLI accept (HF-5.3).
 func (r GrantRef) String() string { return fmt.Sprintf("%d-%d", r.GrantID, r.SessionID) }
 
-// ParseGrantRef parses the result of GrantRef.String. It returns an error with ReasonInvalidArgument
+func (r GrantRef) compare(other GrantRef) int {
+	return cmp.Or(cmp.Compare(r.GrantID, other.GrantID), cmp.Compare(r.SessionID, other.SessionID))
+}
+
+// ParseGrantRef parses the result of GrantRef.String. It returns an error with ErrInvalidArgument
 // for anything else, including a grant ID without its session.
 func ParseGrantRef(s string) (GrantRef, error) {
 	grant, session, _ := strings.Cut(s, "-")
@@ -23,7 +28,7 @@ func ParseGrantRef(s string) (GrantRef, error) {
 	sessionID, sessionErr := strconv.ParseUint(session, 10, 63)
 	ref := GrantRef{GrantID: int64(grantID), SessionID: sessionID}
 	if grantErr != nil || sessionErr != nil || grantID == 0 || sessionID == 0 || ref.String() != s {
-		return GrantRef{}, &Error{Reason: ReasonInvalidArgument, Field: "ref", Limit: "GRANT-SESSION",
+		return GrantRef{}, &Error{Reason: ErrInvalidArgument, Field: "ref", Limit: "GRANT-SESSION",
 			Message: fmt.Sprintf("ref: %q is not of the form GRANT-SESSION", s),
 			Hint:    "a grant ID alone is not enough; use the reference of the detached grant"}
 	}

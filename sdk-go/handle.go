@@ -11,13 +11,12 @@ import (
 type Handle struct {
 	hold        *hold
 	acquireCtx  context.Context // used only for its values
-	enclosing   *Handle         // the handle whose context was passed to the acquire, or nil
-	nesting     nesting         // its parents
+	outer       *Handle         // the handle of the acquire's context, or else its parent; may be nil
+	nesting     nesting
 	run         *runScope
 	acquiredAt  time.Time    // zero if telemetry is disabled
 	endSpan     func()       // nil unless the hold span is recorded
-	block       bool         // acquired by Do
-	unused      bool         // its grant is new, and is released before the application sees it
+	isNew       bool         // it did not re-enter a grant of its owner
 	declaration *declaration // nil if the acquire had none
 
 	// The remaining fields are guarded by session.mu.
@@ -26,7 +25,6 @@ type Handle struct {
 	cancelBlock       context.CancelCauseFunc // set while the function of Do runs
 	leaveRun          func() bool             // stops a loss from cancelling the Run; nil outside a Run
 	lost              chan struct{}           // created on demand
-	reserved          []Claim                 // its entries in owner.reserved
 	released          bool
 	lostBeforeRelease bool
 	cancelCause       error // also applies to a context that is created later
@@ -46,7 +44,7 @@ func (h *Handle) Claims() []Claim {
 // resource can reject stale holders; see package fence.
 //
 // The token is greater than that of every earlier grant in the namespace (HF-6.1), unless it is
-// inherited from an enclosing handle of the same lock (HF-5.4). An upgrade assigns a new token.
+// inherited from the lock that the acquire entered (HF-5.4). An upgrade assigns a new token.
 func (h *Handle) Token() int64 {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -59,7 +57,7 @@ func (h *Handle) GrantID() int64 { return h.hold.id }
 // SessionID returns the ID of the session that holds the lock.
 func (h *Handle) SessionID() uint64 { return h.hold.s.id }
 
-// Ref returns the grant reference, which Admin.RevokeGrant and WithParents take (HF-5.3).
+// Ref returns the grant reference, which Admin.RevokeGrant and WithParentGrants take (HF-5.3).
 func (h *Handle) Ref() GrantRef { return GrantRef{SessionID: h.SessionID(), GrantID: h.GrantID()} }
 
 // Lost returns a channel that is closed when the lock is lost (HF-11.3). Release does not close it.
@@ -101,7 +99,7 @@ func (h *Handle) AtRisk() <-chan struct{} {
 // lock is lost. The cause is [ErrReleased] or a [*LostError].
 //
 // The context has the values of the one passed to Acquire, but not its deadline or cancellation.
-// Acquires that use it are nested in this handle; see [Lock.Acquire].
+// Acquires that use it are in the block of this handle; see [Lock.Acquire].
 func (h *Handle) Context() context.Context {
 	h.hold.s.lock()
 	defer h.hold.s.unlock()
@@ -180,22 +178,16 @@ func (h *Handle) Release(ctx context.Context) error {
 		s.unlock()
 		return nil
 	}
-	// Keep the names reserved until the response, or a sibling could overtake the release and reuse
-	// the token.
-	defer h.updateReservation()
 	h.markReleasedLocked()
 	o := h.hold.unrefLocked()
 	if o != nil {
-		o.trace, o.unused = trace, h.unused
+		o.trace = trace
 	}
 	if o != nil && s.submitLocked(o, timeout) != nil {
 		o = nil // the session has ended, and the grant with it
 	}
 	s.unlock()
 
-	if h.run != nil {
-		h.run.remove(h)
-	}
 	if h.endSpan != nil {
 		h.endSpan() // before the caller can shut down its tracer provider
 	}
@@ -206,11 +198,14 @@ func (h *Handle) Release(ctx context.Context) error {
 		return nil
 	}
 	if cause := s.awaitRelease(ctx, o, timeout); cause != nil {
-		return interruptedError(context.DeadlineExceeded, cause, "release "+o.label, s.c.lastError())
+		err := interruptedError(context.DeadlineExceeded, cause, "release "+o.label, s.c.lastError())
+		s.lock()
+		defer s.unlock()
+		return o.unfinishedErrorLocked(err, "release "+o.label)
 	}
 	_, err := s.c.ops.recycle(o)
 	switch reasonOf(err) {
-	case ReasonSessionExpired, ReasonSessionNotFound, ReasonClosed:
+	case ErrSessionExpired, ErrSessionNotFound, ErrClosed:
 		return nil
 	}
 	return err
@@ -220,10 +215,9 @@ func (h *Handle) Release(ctx context.Context) error {
 // client renews their session. If the handle inherited its token, Renew also renews the parent's
 // lease. It returns a [*LostError] if the lease has already expired.
 //
-// Renew accepts two options (HF-11.26). [WithLease] changes the duration of an existing lease, but
-// never moves its deadline earlier. [WithMinHold] replaces the minimum hold with one that counts from
-// now.
-func (h *Handle) Renew(ctx context.Context, opts ...AcquireOption) error {
+// [WithLease] changes the duration of an existing lease, but never moves its deadline earlier.
+// [WithMinHold] replaces the minimum hold with one that counts from now (HF-11.26).
+func (h *Handle) Renew(ctx context.Context, opts ...RenewOption) error {
 	if err := h.Check(); err != nil {
 		return err
 	}
@@ -232,17 +226,14 @@ func (h *Handle) Renew(ctx context.Context, opts ...AcquireOption) error {
 	h.hold.s.unlock()
 	for _, parent := range leased {
 		// A parent that is not held was either released, which is harmless, or lost, which Check reports.
-		if err := parent.renew(ctx, &noOptions, nil); err != nil && reasonOf(err) != ReasonNotHolder {
+		if err := parent.renew(ctx, &noOptions, nil); err != nil && reasonOf(err) != ErrNotHolder {
 			return err
 		}
 		if err := h.Check(); err != nil {
 			return err
 		}
 	}
-	var cfg acquireConfig
-	for _, opt := range opts {
-		opt(&cfg)
-	}
+	cfg := configure(opts, RenewOption.applyToRenew)
 	if err := h.hold.renew(ctx, &cfg, traceContextOf(h.acquireCtx)); err != nil {
 		return err
 	}
@@ -250,11 +241,12 @@ func (h *Handle) Renew(ctx context.Context, opts ...AcquireOption) error {
 }
 
 // Upgrade converts each of the handle's names to [Exclusive], waiting for other holders to release
-// it. It also waits for handles nested in this one, unless they enclose ctx (HF-5.4).
+// it. It also waits for handles that have entered this one, unless they enclose ctx (HF-5.4). It
+// returns [ErrSelfDeadlock] if it would wait for any other handle that encloses ctx.
 //
 // If two shared holders both upgrade, they deadlock. One of them receives [ErrDeadlockVictim] and,
 // by default, keeps its shared lock.
-func (h *Handle) Upgrade(ctx context.Context, opts ...AcquireOption) error {
+func (h *Handle) Upgrade(ctx context.Context, opts ...ConvertOption) error {
 	return h.convertAll(ctx, Exclusive, opts)
 }
 
@@ -266,38 +258,42 @@ func (h *Handle) Upgrade(ctx context.Context, opts ...AcquireOption) error {
 func (h *Handle) Downgrade(ctx context.Context) error { return h.convertAll(ctx, Shared, nil) }
 
 // Convert changes the mode of one of the handle's names (HF-5.2). If other holders conflict with
-// the new mode, it waits and keeps the old mode meanwhile. It accepts [WithWaitLimit],
-// [WithPriority] and [WithDeadlockAction]. The mode is never weakened while other handles share the
-// grant through re-entry.
+// the new mode, it waits and keeps the old mode meanwhile. The mode is never weakened while other
+// handles share the grant through re-entry.
 //
 // A conversion between [Shared] and [IntentionExclusive] goes through [SharedIntentionExclusive],
 // so the old mode is still held if it fails or is cancelled (HF-11.5).
-func (h *Handle) Convert(ctx context.Context, name string, mode Mode, opts ...AcquireOption) error {
+func (h *Handle) Convert(ctx context.Context, name string, mode Mode, opts ...ConvertOption) error {
 	return h.convert(ctx, name, mode, false, opts)
 }
 
 // Drop releases one of the handle's names and keeps the others. It has no effect while other
 // handles share the grant through re-entry.
 func (h *Handle) Drop(ctx context.Context, name string) error {
-	defer h.updateReservation()
 	return h.convert(ctx, name, Exclusive, true, nil)
 }
 
-// newHandle completes the handle in alloc and registers it with its Run, if any.
-func newHandle(ctx context.Context, hd *hold, alloc *acquireAlloc) (*Handle, error) {
-	h := &alloc.handle
-	h.hold, h.acquireCtx = hd, ctx
-	h.updateReservation()
-	if t := hd.s.c.telemetry; t.enabled(ctx) {
-		h.acquiredAt = time.Now()
-		h.startHoldSpan(t)
-	}
-	if h.run != nil && !h.run.add(h) {
-		h.unused = hd == &alloc.hold
-		_ = h.Release(ctx) // on error, the release continues in the background
-		return nil, &Error{Reason: ReasonReleased, Message: hd.name + " was released because its Run had returned"}
-	}
-	return h, nil
+// discardOnPanic runs code of the application, such as a tracer, before the acquire has returned h. If
+// that code does not return, the lock is released in the background (HF-11.9), and the minimum hold of
+// a new grant is waived (HF-11.26). h may be nil.
+func (h *Handle) discardOnPanic(fn func()) {
+	returned := false
+	defer func() {
+		if returned || h == nil {
+			return
+		}
+		s := h.hold.s
+		s.lock()
+		defer s.unlock()
+		h.markReleasedLocked()
+		if o := h.hold.unrefLocked(); o != nil && s.ended == nil {
+			o.unused = h.isNew
+			s.enqueueLocked(o)
+			s.flushLocked()
+		}
+	}()
+	fn()
+	returned = true
 }
 
 // markReleasedLocked unsubscribes the handle from losses and cancels its contexts.
@@ -305,8 +301,7 @@ func (h *Handle) markReleasedLocked() {
 	h.released, h.lostBeforeRelease = true, h.hold.lost != nil
 	h.hold.lostChans = slices.DeleteFunc(h.hold.lostChans, func(lost chan struct{}) bool { return lost == h.lost })
 	if h.leaveRun != nil {
-		h.leaveRun()
-		h.run.recordLoss(h.hold.lost)
+		h.run.removeLocked(h)
 	}
 	h.eachHold(func(hd *hold) {
 		delete(hd.subscribers, h)
@@ -320,5 +315,5 @@ func (h *Handle) markReleasedLocked() {
 }
 
 func releasedError(h *hold) error {
-	return &Error{Reason: ReasonReleased, Message: h.name + " was released"}
+	return &Error{Reason: ErrReleased, Message: h.name + " was released"}
 }

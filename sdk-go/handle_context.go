@@ -82,7 +82,7 @@ func (h *Handle) cancelLocked(cause error) {
 // eachHold calls visit for the holds of h and of its enclosing handles.
 func (h *Handle) eachHold(visit func(*hold)) {
 	visit(h.hold)
-	for outer := h.enclosing; outer != nil; outer = outer.enclosing {
+	for outer := h.outer; outer != nil; outer = outer.outer {
 		if outer.hold != h.hold {
 			visit(outer.hold)
 		}

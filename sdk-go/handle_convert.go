@@ -12,7 +12,7 @@ import (
 // convertAll converts each claim that is not in the given mode. While another conversion is in
 // progress, it also converts claims that are already exclusive, because a cancelled upgrade may be
 // about to be rolled back.
-func (h *Handle) convertAll(ctx context.Context, mode Mode, opts []AcquireOption) error {
+func (h *Handle) convertAll(ctx context.Context, mode Mode, opts []ConvertOption) error {
 	s := h.hold.s
 	s.lock()
 	claims, converting := h.hold.claims, h.hold.converting
@@ -31,28 +31,25 @@ func (h *Handle) convertAll(ctx context.Context, mode Mode, opts []AcquireOption
 // convert changes the mode of one claim, or drops it. Conversions of a hold are serialized: each
 // holds the hold's permit until its outcome is known, even if its caller has stopped waiting.
 func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
-	opts []AcquireOption) error {
+	opts []ConvertOption) error {
 	hd, s := h.hold, h.hold.s
 	if err := h.Check(); err != nil {
 		return err
 	}
 	if !utf8.ValidString(name) {
-		return invalidUTF8Error(ReasonInvalidName, "name")
+		return invalidUTF8Error(ErrInvalidName, "name")
 	}
 	if ctx.Err() != nil {
 		return contextError(ctx, "convert "+name, nil)
 	}
-	var cfg acquireConfig
-	for _, opt := range opts {
-		opt(&cfg)
-	}
+	cfg := configure(opts, ConvertOption.applyToConvert)
 	o := convertOp(hd, name, mode, drop, cfg, serverWaitLimit(ctx, &cfg))
 	o.trace = traceContextOf(h.acquireCtx)
-	inner := scopeOf(ctx, s.c).handle
+	inner, done, timeout := scopeOf(ctx, s.c).handle, ctx.Done(), s.c.responseTimeout(ctx, &cfg)
 	s.lock()
 	if inner != nil && inner.hold.s == s { // an inner scope must not wait for its own grants (HF-5.4)
-		parents, _ := nesting{handle: inner}.parentsLocked(hd.owner, []Claim{{Name: name}})
-		o.convert.Parents = grantRefsToProto(parents)
+		grants := nesting{blocks: []*Handle{inner}}.grantsLocked(hd.owner, []Claim{{Name: name}}, nil)
+		o.convert.Parents = grantRefsToProto(mapSlice(grants[:min(len(grants), maxParents)], func(g listedGrant) GrantRef { return g.ref }))
 	}
 	skip := o.skipDowngradeLocked()
 	permit, loss := hd.convertPermitLocked(), hd.lossContextLocked()
@@ -61,17 +58,17 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		return nil
 	}
 	var timedOut <-chan time.Time
-	if timeout := s.c.responseTimeout(ctx, &cfg); timeout > 0 {
+	if timeout > 0 {
 		timedOut = time.After(timeout)
 	}
 	select {
 	case <-permit:
 	case <-loss.Done():
 		return h.Check()
-	case <-ctx.Done():
+	case <-done:
 		return contextError(ctx, "convert "+name, nil)
 	case <-timedOut:
-		return &Error{Reason: ReasonUnavailable, Message: "convert " + name + ": timed out waiting for another conversion"}
+		return &Error{Reason: ErrUnavailable, Message: "convert " + name + ": timed out waiting for another conversion"}
 	}
 	s.lock()
 	if o.skipDowngradeLocked() { // another handle re-entered the hold during the wait
@@ -84,7 +81,7 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 		o.convert.Mode = v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE
 	}
 	hd.converting, hd.reentered = true, false
-	err := s.submitLocked(o, s.c.responseTimeout(ctx, &cfg))
+	err := s.submitLocked(o, timeout)
 	if err == nil && o.downgrades() {
 		s.beginDowngradeLocked(hd.id)
 	}
@@ -92,7 +89,7 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	if err != nil {
 		return h.Check()
 	}
-	if err := s.wait(ctx, o); err != nil {
+	if err := s.wait(ctx, done, o); err != nil {
 		return err
 	}
 	if o.downgrade != nil {
@@ -103,10 +100,10 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	if lost := h.Check(); lost != nil {
 		return lost
 	}
-	if reasonOf(o.err) == ReasonWaitLimitReached && !cfg.hasLimit && ctx.Err() == nil {
+	if reasonOf(o.err) == ErrWaitLimit && !cfg.hasLimit && ctx.Err() == nil {
 		return h.convert(ctx, name, mode, drop, opts) // the server's 24h limit expired, not the caller's
 	}
-	return o.err
+	return explainSelfDeadlock(o.err, o.label)
 }
 
 func convertOp(hd *hold, name string, mode Mode, drop bool, cfg acquireConfig, wait time.Duration) *op {

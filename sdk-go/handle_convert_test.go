@@ -44,7 +44,7 @@ func TestNoOpDowngradeDuringQueuedUpgrade(t *testing.T) {
 // A queued conversion has not weakened the grant yet, so the old mode can be re-entered.
 func TestReentryDuringQueuedConversion(t *testing.T) {
 	duringQueuedConversion(t, IntentionExclusive, func(c *Client, h *Handle) {
-		if _, ok, err := c.Lock("a").Shared().TryAcquire(h.Context()); !ok || err != nil {
+		if _, ok, err := c.Lock("a").Shared().TryAcquire(h.Context(), WithOwner(h.Owner())); !ok || err != nil {
 			t.Errorf("re-entry failed: %v", err)
 		}
 	})
@@ -57,8 +57,8 @@ func TestReenteredGrantIsNotDowngraded(t *testing.T) {
 		"drop":       func(ctx context.Context, h *Handle) error { return h.Drop(ctx, "a") },
 	} {
 		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-			outer := must[*Handle](t)(c.LockAll(t.Context(), c.Lock("a"), c.Lock("b")))
-			inner := must[*Handle](t)(c.LockAll(outer.Context(), c.Lock("a"), c.Lock("b")))
+			outer := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context()))
+			inner := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(outer.Context(), WithOwner(outer.Owner())))
 			calls := f.count("Execute")
 			if err := weaken(t.Context(), inner); err != nil {
 				t.Fatalf("%s: %v", name, err)
@@ -83,7 +83,7 @@ func TestReenteredGrantIsNotDowngraded(t *testing.T) {
 func TestConversionOfReenteredGrantKeepsOldMode(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		inner := must[*Handle](t)(c.Lock("a").Shared().Acquire(outer.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Shared().Acquire(outer.Context(), WithOwner(outer.Owner())))
 		if err := inner.Convert(t.Context(), "a", IntentionExclusive); err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func TestReentryCancelsDowngradeWaitingForPermit(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- outer.Downgrade(t.Context()) }()
 		synctest.Wait()
-		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
 		permit <- struct{}{}
 		if err := <-done; err != nil {
 			t.Fatal(err)
@@ -262,7 +262,7 @@ func TestReentryDuringConversionGoesToServer(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- outer.Downgrade(t.Context()) }()
 		time.Sleep(500 * time.Millisecond)
-		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
 		if inner.GrantID() == outer.GrantID() {
 			t.Fatal("a shared grant was re-entered as an exclusive one")
 		}

@@ -91,7 +91,7 @@ func TestReleaseGracePeriod(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		start := time.Now()
-		if err := h.Release(ctx); !errors.Is(err, context.Canceled) || time.Since(start) != releaseGrace {
+		if err := h.Release(ctx); !errors.Is(err, context.DeadlineExceeded) || reasonOf(err) != ErrOutcomeUnknown || time.Since(start) != releaseGrace {
 			t.Fatalf("%v after %v", err, time.Since(start))
 		}
 		f.inject(nil)
@@ -106,9 +106,9 @@ func TestReleaseGracePeriod(t *testing.T) {
 func TestReleasedHandleIgnoresLaterLoss(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Second)))
-		early := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
-		late := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
-		stays := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
+		early := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
+		late := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
+		stays := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
 		earlyLost := early.Lost()
 		wantErr(t, early.Release(t.Context()), nil)
 		wantErr(t, late.Release(t.Context()), nil)

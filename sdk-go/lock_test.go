@@ -55,8 +55,8 @@ func TestReentrancy(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		calls := f.count("Execute")
-		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
-		shared := must[*Handle](t)(c.Lock("a").Shared().Acquire(inner.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
+		shared := must[*Handle](t)(c.Lock("a").Shared().Acquire(inner.Context(), WithOwner(inner.Owner())))
 		if n := f.count("Execute"); n != calls {
 			t.Fatalf("re-entering made %d calls", n-calls)
 		}
@@ -79,8 +79,8 @@ func TestReentrancy(t *testing.T) {
 func TestServerSideReentryIsReleased(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithLease(time.Minute)))
-		third := must[*Handle](t)(c.Lock("a").Acquire(inner.Context()))
+		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner()), WithLease(time.Minute)))
+		third := must[*Handle](t)(c.Lock("a").Acquire(inner.Context(), WithOwner(inner.Owner())))
 		if inner.GrantID() != outer.GrantID() {
 			t.Fatal("re-entry created a new grant")
 		}
@@ -127,7 +127,7 @@ func TestWaitLimitWithoutAServer(t *testing.T) {
 
 func TestLockAll(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.LockAll(t.Context(), c.Lock("a"), c.Lock("b").Shared()))
+		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b").Shared()).Acquire(t.Context()))
 		if got := h.Claims(); len(got) != 2 || got[1] != (Claim{Name: "b", Mode: Shared}) {
 			t.Fatal(got)
 		}
@@ -135,7 +135,7 @@ func TestLockAll(t *testing.T) {
 			t.Fatal("acquired b although it is held")
 		}
 		_ = h.Release(t.Context())
-		_, err := c.LockAll(t.Context())
+		_, err := c.All().Acquire(t.Context())
 		wantErr(t, err, ErrInvalidArgument)
 	})
 }
@@ -156,7 +156,7 @@ func TestInvalidUTF8IsRejectedLocally(t *testing.T) {
 				return err
 			}, ErrInvalidName, "name"},
 			{"one of two names", func(ctx context.Context) error {
-				_, err := c.LockAll(ctx, c.Lock("b"), c.Lock(bad))
+				_, err := c.All(c.Lock("b"), c.Lock(bad)).Acquire(ctx)
 				return err
 			}, ErrInvalidName, "claims[1].name"},
 			{"metadata", func(ctx context.Context) error {

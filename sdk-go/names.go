@@ -3,7 +3,6 @@ package holdfast
 import (
 	"crypto/sha256"
 	"fmt"
-	"iter"
 	"net/url"
 	"strings"
 )
@@ -34,62 +33,28 @@ func EscapeSegment(text string) string {
 	return escaped
 }
 
-// ancestors yields the names above name: "a" and "a/b" for "a/b/c".
-func ancestors(name string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for i := range len(name) {
-			if name[i] == '/' && !yield(name[:i]) {
-				return
-			}
-		}
+// namesOverlap reports whether a is equal to, above or below b.
+func namesOverlap(a, b string) bool {
+	if len(a) > len(b) {
+		a, b = b, a
 	}
+	return strings.HasPrefix(b, a) && (len(a) == len(b) || b[len(a)] == '/')
 }
 
-// claimsOverlap reports whether a name in a is equal to, above or below a name in b.
+// claimsOverlap reports whether a name in a overlaps a name in b.
 func claimsOverlap(a, b []Claim) bool {
-	index := nameIndex{}
-	index.add(a, +1)
-	return index.overlaps(b)
+	return anyPair(a, b, func(x, y Claim) bool { return namesOverlap(x.Name, y.Name) })
 }
 
-// nameIndex is a multiset of lock names. The cost of its methods does not depend on its size.
-type nameIndex map[string]nameCount
-
-// nameCount counts the members that are equal to a name, and those below it. An index stores no zero nameCount.
-type nameCount struct{ equal, below int }
-
-// add changes the count of each claim's name by delta. It does nothing on a nil index.
-func (x nameIndex) add(claims []Claim, delta int) {
-	if x == nil {
-		return
-	}
-	for _, c := range claims {
-		x.adjust(c.Name, delta, 0)
-		for above := range ancestors(c.Name) {
-			x.adjust(above, 0, delta)
-		}
-	}
+// mayConflict is like claimsOverlap, but ignores pairs in which both claims are shared.
+func mayConflict(a, b []Claim) bool {
+	return anyPair(a, b, func(x, y Claim) bool { return (x.Mode != Shared || y.Mode != Shared) && namesOverlap(x.Name, y.Name) })
 }
 
-func (x nameIndex) adjust(name string, equal, below int) {
-	n := x[name]
-	n.equal += equal
-	n.below += below
-	if n == (nameCount{}) {
-		delete(x, name)
-	} else {
-		x[name] = n
-	}
-}
-
-// overlaps reports whether a claim's name is equal to, above or below a member.
-func (x nameIndex) overlaps(claims []Claim) bool {
-	for _, c := range claims {
-		if _, ok := x[c.Name]; ok {
-			return true
-		}
-		for above := range ancestors(c.Name) {
-			if x[above].equal > 0 {
+func anyPair(a, b []Claim, match func(x, y Claim) bool) bool {
+	for _, x := range a {
+		for _, y := range b {
+			if match(x, y) {
 				return true
 			}
 		}

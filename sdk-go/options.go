@@ -33,8 +33,8 @@ type config struct {
 	clock        clock.Clock
 }
 
-// Endpoints adds the base URLs of cluster nodes, such as "http://127.0.0.1:7480". The scheme
-// defaults to http. A host name may resolve to several nodes, and is resolved again after failures.
+// Endpoints adds the base URLs of cluster nodes, in the form [http[s]://]HOST[:PORT][/PREFIX] (HF-11.34).
+// The scheme defaults to http. A host name may resolve to several nodes, and is resolved again after failures.
 func Endpoints(urls ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, urls...) }
 }
@@ -83,8 +83,11 @@ func WithTransport(newTransport func() http.RoundTripper) Option {
 	return func(c *config) { c.newTransport = newTransport }
 }
 
-// WithLogger sets the logger for overdue renewals, lost sessions and circuit breaker changes
-// (default: no logging). A blocked handler delays Close, but not renewals or loss notifications.
+// WithLogger sets the logger for overdue renewals, lost sessions, circuit breaker changes, and two
+// likely bugs: a long wait for a lock of the same client (HF-11.5), and locks that outlast Close. By
+// default, only those two are logged, to [slog.Default].
+//
+// A blocked handler delays Close, but not renewals or loss notifications.
 func WithLogger(l *slog.Logger) Option { return func(c *config) { c.logger = l } }
 
 // WithTracerProvider sets the OpenTelemetry tracer provider (default: the global provider).
@@ -96,8 +99,43 @@ func WithTraceLockNames(include bool) Option { return func(c *config) { c.omitNa
 // WithMeterProvider sets the OpenTelemetry meter provider (default: the global provider).
 func WithMeterProvider(p metric.MeterProvider) Option { return func(c *config) { c.meter = p } }
 
-// AcquireOption configures one acquire or conversion.
-type AcquireOption func(*acquireConfig)
+// AcquireOption configures an acquire.
+type AcquireOption interface{ applyToAcquire(*acquireConfig) }
+
+// DetachedOption configures [Client.AcquireDetached].
+type DetachedOption interface{ applyToDetached(*acquireConfig) }
+
+// ConvertOption configures [Handle.Upgrade] and [Handle.Convert].
+type ConvertOption interface{ applyToConvert(*acquireConfig) }
+
+// RenewOption configures [Handle.Renew].
+type RenewOption interface{ applyToRenew(*acquireConfig) }
+
+// GrantOption configures an acquire, detached or not.
+type GrantOption interface {
+	AcquireOption
+	DetachedOption
+}
+
+// WaitOption configures an acquire, detached or not, or a conversion.
+type WaitOption interface {
+	GrantOption
+	ConvertOption
+}
+
+// LeaseOption configures an acquire, detached or not, or a renewal.
+type LeaseOption interface {
+	GrantOption
+	RenewOption
+}
+
+// lockOption implements all of the interfaces above. The result type of each constructor limits its use.
+type lockOption func(*acquireConfig)
+
+func (o lockOption) applyToAcquire(c *acquireConfig)  { o(c) }
+func (o lockOption) applyToDetached(c *acquireConfig) { o(c) }
+func (o lockOption) applyToConvert(c *acquireConfig)  { o(c) }
+func (o lockOption) applyToRenew(c *acquireConfig)    { o(c) }
 
 type acquireConfig struct {
 	waitLimit        time.Duration
@@ -111,8 +149,11 @@ type acquireConfig struct {
 	declaration      *declaration // from the context
 	onDeadlock       DeadlockAction
 	owner            *Owner
-	noReentry        bool
-	parents          []GrantRef
+	parent           *Handle
+	background       bool
+	parents          []GrantRef    // from WithParentGrants, until setGrants replaces them
+	enclosing        []GrantRef    // from setGrants
+	listed           []listedGrant // from setGrants: parents and enclosing
 	metadata         string
 	nonce            string
 	detachedTTL      time.Duration
@@ -121,97 +162,142 @@ type acquireConfig struct {
 // WithWaitLimit limits the time spent in the wait queue, up to 24h. When it expires, the call
 // returns [ErrWaitLimit]. With 0, the call returns [ErrHeld] instead of waiting. By default it
 // waits until its context is done.
-func WithWaitLimit(d time.Duration) AcquireOption {
-	return func(c *acquireConfig) { c.waitLimit, c.hasLimit = d, true }
+func WithWaitLimit(d time.Duration) WaitOption {
+	return lockOption(func(c *acquireConfig) { c.waitLimit, c.hasLimit = d, true })
 }
 
 // WithPriority sets the priority in the wait queue, from -100 to 100 (default: 0). Higher
 // priorities are granted first.
-func WithPriority(p int) AcquireOption { return func(c *acquireConfig) { c.priority = clampInt32(p) } }
+func WithPriority(p int) WaitOption {
+	return lockOption(func(c *acquireConfig) { c.priority = clampInt32(p) })
+}
 
 // WithLease makes the grant expire after d, from 100ms to 30 days, unless [Handle.Renew] is called
 // (HF-2.5). The client does not renew leases automatically. Call Renew from the work loop, so that
 // a hung worker loses the lock even though its process is alive.
-func WithLease(d time.Duration) AcquireOption { return func(c *acquireConfig) { c.lease = d } }
+func WithLease(d time.Duration) LeaseOption {
+	return lockOption(func(c *acquireConfig) { c.lease = d })
+}
 
 // WithMaxHold makes the grant expire after d, from 100ms to 30 days, regardless of renewals. By
 // default there is no limit.
-func WithMaxHold(d time.Duration) AcquireOption { return func(c *acquireConfig) { c.maxHold = d } }
+func WithMaxHold(d time.Duration) GrantOption {
+	return lockOption(func(c *acquireConfig) { c.maxHold = d })
+}
 
 // WithMinHold keeps the lock taken until d after it was granted, up to 30 days, even if it is released
 // or its holder dies sooner (default: 0, HF-11.26). Release does not wait for that. Use it with
 // [Lock.TryAcquire] so that a short scheduled job runs only once although its hosts' clocks differ.
 // Re-entry ignores the option.
-func WithMinHold(d time.Duration) AcquireOption { return func(c *acquireConfig) { c.minHold = d } }
+func WithMinHold(d time.Duration) LeaseOption {
+	return lockOption(func(c *acquireConfig) { c.minHold = d })
+}
 
 // WithNotifyContention signals [Handle.ReleaseRequested] when another owner waits for the lock
 // (HF-11.27). Re-entry ignores the option.
 func WithNotifyContention() AcquireOption {
-	return func(c *acquireConfig) { c.notifyContention = true }
+	return lockOption(func(c *acquireConfig) { c.notifyContention = true })
 }
 
 // WithLockDelay keeps the lock unavailable for d, up to 60s, if the grant ends uncleanly, for
 // example by expiry (default: 0). The delay gives the former holder time to notice the loss.
-func WithLockDelay(d time.Duration) AcquireOption {
-	return func(c *acquireConfig) { c.lockDelay = d }
+func WithLockDelay(d time.Duration) GrantOption {
+	return lockOption(func(c *acquireConfig) { c.lockDelay = d })
 }
 
 // WithDeadlockAction sets what happens if the request is chosen as a deadlock victim (default:
 // [AbortWait]).
-func WithDeadlockAction(a DeadlockAction) AcquireOption {
-	return func(c *acquireConfig) { c.onDeadlock = a }
+func WithDeadlockAction(a DeadlockAction) WaitOption {
+	return lockOption(func(c *acquireConfig) { c.onDeadlock = a })
 }
 
-// WithOwner acquires for an explicit owner instead of the one that the context implies (HF-11.5); nil restores the
-// default. The acquire fails with ErrInvalidArgument if the owner belongs to another client or the acquire is detached.
-func WithOwner(o *Owner) AcquireOption { return func(c *acquireConfig) { c.owner = o } }
+// WithOwner acquires for an explicit owner, whose acquires share its locks and do not exclude each other
+// (HF-11.5). By default, or if o is nil, every acquire is a new owner. The acquire returns
+// [ErrInvalidArgument] if the owner belongs to another client.
+func WithOwner(o *Owner) AcquireOption {
+	return lockOption(func(c *acquireConfig) { c.owner = o })
+}
 
-// WithoutReentry makes an acquire wait like an unrelated caller, even for the handles that enclose its context
-// (HF-11.5). It overrides WithOwner and WithParents. Releasing a handle cancels its context, so use
-// context.WithoutCancel to wait for that release.
-func WithoutReentry() AcquireOption { return func(c *acquireConfig) { c.noReentry = true } }
+// WithParent enters the lock of h, and the locks that h has entered, from any goroutine (HF-11.5). The
+// acquire does not wait for them, but still excludes other acquires with the same parent. A nil h has
+// no effect. The acquire returns [ErrInvalidArgument] if h belongs to another client.
+func WithParent(h *Handle) AcquireOption {
+	return lockOption(func(c *acquireConfig) { c.parent = h })
+}
 
-// WithParents nests an acquire, detached or not, in grants that other processes hold (HF-5.4). The acquire does not
-// wait for these grants, but still excludes other acquires with the same parents. List all enclosing grants, at
-// most 256; the server ignores those that are no longer held. The client does not notice when such a parent is lost.
-// For a parent held by this client, pass its Handle.Context to the acquire instead.
-func WithParents(parents ...GrantRef) AcquireOption {
-	return func(c *acquireConfig) { c.parents = append(c.parents, parents...) }
+// InBackground makes an acquire wait like an unrelated caller, even for the handles that enclose its
+// context (HF-11.5). Releasing a handle cancels its context, so use [context.WithoutCancel] to wait
+// for that release. Combined with a parent or an owner, the acquire returns [ErrInvalidArgument].
+func InBackground() AcquireOption {
+	return lockOption(func(c *acquireConfig) { c.background = true })
+}
+
+// WithParentGrants is like [WithParent] for grants that other processes hold (HF-5.4). List their
+// parents too, at most 256 in all; the server ignores those that are no longer held. The client does
+// not notice when such a parent is lost.
+func WithParentGrants(parents ...GrantRef) GrantOption {
+	return lockOption(func(c *acquireConfig) { c.parents = append(c.parents, parents...) })
 }
 
 // WithMetadata attaches up to 4 KiB of text to the request. It appears in [HolderInfo] and
 // [WaiterInfo].
-func WithMetadata(text string) AcquireOption { return func(c *acquireConfig) { c.metadata = text } }
+func WithMetadata(text string) GrantOption {
+	return lockOption(func(c *acquireConfig) { c.metadata = text })
+}
 
 // WithDetachedTTL sets how long a grant from [Client.AcquireDetached] survives without a renewal
-// (default: 30s). Other acquires ignore it.
-func WithDetachedTTL(d time.Duration) AcquireOption {
-	return func(c *acquireConfig) { c.detachedTTL = d }
+// (default: 30s).
+func WithDetachedTTL(d time.Duration) DetachedOption {
+	return lockOption(func(c *acquireConfig) { c.detachedTTL = d })
 }
 
 // WithNonce sets the idempotency key of [Client.AcquireDetached] (default: random). Calls with the
-// same nonce count as one request, even from different processes. Other acquires ignore it.
-func WithNonce(nonce string) AcquireOption { return func(c *acquireConfig) { c.nonce = nonce } }
+// same nonce count as one request, even from different processes.
+func WithNonce(nonce string) DetachedOption {
+	return lockOption(func(c *acquireConfig) { c.nonce = nonce })
+}
 
-// ReadOption configures a read.
-type ReadOption func(*readConfig)
+// ListOption configures a listing.
+type ListOption interface{ applyToList(*readConfig) }
+
+// ReadOption configures a read or a listing.
+type ReadOption interface {
+	ListOption
+	applyToRead(*readConfig)
+}
+
+// WatchOption configures [Client.WatchLocks].
+type WatchOption interface{ applyToWatch(*readConfig) }
+
+type readOption func(*readConfig)
+
+func (o readOption) applyToList(c *readConfig)  { o(c) }
+func (o readOption) applyToRead(c *readConfig)  { o(c) }
+func (o readOption) applyToWatch(c *readConfig) { o(c) }
 
 type readConfig struct {
 	stale    bool
 	pageSize int
 	cursor   string
-	window   time.Duration
-	limit    int
-	series   bool
 }
 
 // Stale lets a node serve the read from its local state, which may lag behind the leader. Stale
 // reads work without a quorum. By default, reads are linearizable.
-func Stale() ReadOption { return func(c *readConfig) { c.stale = true } }
+func Stale() ReadOption { return readOption(func(c *readConfig) { c.stale = true }) }
 
 // PageSize sets the number of entries that a listing fetches per request, from 1 to 1000 (default:
 // 100).
-func PageSize(n int) ReadOption { return func(c *readConfig) { c.pageSize = n } }
+func PageSize(n int) ListOption { return readOption(func(c *readConfig) { c.pageSize = n }) }
 
 // FromCursor makes WatchLocks resume after the event that carried the cursor.
-func FromCursor(cursor string) ReadOption { return func(c *readConfig) { c.cursor = cursor } }
+func FromCursor(cursor string) WatchOption {
+	return readOption(func(c *readConfig) { c.cursor = cursor })
+}
+
+// configure applies opts to a zero configuration.
+func configure[C, O any](opts []O, apply func(O, *C)) (cfg C) {
+	for _, opt := range opts {
+		apply(opt, &cfg)
+	}
+	return cfg
+}

@@ -2,6 +2,9 @@ package holdfast
 
 import (
 	"crypto/tls"
+	"maps"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +20,7 @@ var acquireOptions = map[string]struct {
 	opt  AcquireOption
 	want *v1.AcquireRequest
 }{
-	"none":         {func(*acquireConfig) {}, &v1.AcquireRequest{}},
+	"none":         {WithOwner(nil), &v1.AcquireRequest{}},
 	"wait limit":   {WithWaitLimit(2 * time.Second), &v1.AcquireRequest{Wait: seconds(2)}},
 	"wait limit 0": {WithWaitLimit(0), &v1.AcquireRequest{}},
 	"priority":     {WithPriority(-7), &v1.AcquireRequest{Priority: -7}},
@@ -29,8 +32,8 @@ var acquireOptions = map[string]struct {
 	"abort wait": {WithDeadlockAction(AbortWait), &v1.AcquireRequest{}},
 	"release owner": {WithDeadlockAction(ReleaseOwner),
 		&v1.AcquireRequest{OnDeadlock: v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER}},
-	"without reentry": {WithoutReentry(), &v1.AcquireRequest{}},
-	"parents": {WithParents(GrantRef{SessionID: 3, GrantID: 4}),
+	"background": {InBackground(), &v1.AcquireRequest{}},
+	"parents": {WithParentGrants(GrantRef{SessionID: 3, GrantID: 4}),
 		&v1.AcquireRequest{Parents: []*v1.GrantRef{{SessionId: 3, GrantId: 4}}}},
 	"metadata": {WithMetadata("worker-1"), &v1.AcquireRequest{Metadata: "worker-1"}},
 }
@@ -115,9 +118,13 @@ func TestSessionOptionsSetRequestFields(t *testing.T) {
 func TestInvalidAcquireNamesTheField(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_, foreign := c.Lock("a").Acquire(t.Context(), WithOwner(new(Client).NewOwner()))
-		_, detached := c.AcquireDetached(t.Context(), c.Lock("a"), WithOwner(c.NewOwner()))
-		_, tooMany := c.Lock("a").Acquire(t.Context(), WithParents(make([]GrantRef, maxParents+1)...))
-		for err, field := range map[error]string{foreign: "owner", detached: "owner", tooMany: "parents"} {
+		_, detached := c.AcquireDetached(t.Context(), c.Lock("a", WithOwner(c.NewOwner())))
+		_, tooMany := c.Lock("a").Acquire(t.Context(), WithParentGrants(make([]GrantRef, maxParents+1)...))
+		other := f.client(nil)
+		defer other.Close(t.Context(), ReleaseLocks())
+		_, parent := c.Lock("a").Acquire(t.Context(), WithParent(must[*Handle](t)(other.Lock("a").Acquire(t.Context()))))
+		_, background := c.Lock("a").Acquire(t.Context(), InBackground(), WithOwner(c.NewOwner()))
+		for err, field := range map[error]string{foreign: "owner", detached: "owner", tooMany: "parents", parent: "parent", background: "background"} {
 			wantErr(t, err, ErrInvalidArgument)
 			if asError(err).Field != field {
 				t.Errorf("%v: want field %s", err, field)
@@ -134,7 +141,38 @@ func TestInvalidAcquireNamesTheField(t *testing.T) {
 // HF-11.11
 func TestTLSRejectsPlaintextEndpoints(t *testing.T) {
 	for _, plaintext := range []string{"n2:7480", "http://n2:7480"} {
-		_, err := New(t.Context(), Endpoints("https://n1:7480", plaintext), WithTLS(&tls.Config{}))
+		_, err := New(Endpoints("https://n1:7480", plaintext), WithTLS(&tls.Config{}))
 		wantErr(t, err, ErrInvalidArgument)
+	}
+}
+
+// An option that means nothing to an operation does not compile there.
+func TestOptionsBelongToTheirOperations(t *testing.T) {
+	operations := map[string]reflect.Type{
+		"acquire": reflect.TypeFor[AcquireOption](), "convert": reflect.TypeFor[ConvertOption](),
+		"detached": reflect.TypeFor[DetachedOption](), "renew": reflect.TypeFor[RenewOption](),
+		"list": reflect.TypeFor[ListOption](), "read": reflect.TypeFor[ReadOption](), "watch": reflect.TypeFor[WatchOption](),
+	}
+	for want, constructors := range map[string][]any{
+		"acquire":                  {WithOwner, WithParent, InBackground, WithNotifyContention},
+		"acquire detached":         {WithMaxHold, WithLockDelay, WithMetadata, WithParentGrants},
+		"acquire convert detached": {WithWaitLimit, WithPriority, WithDeadlockAction},
+		"acquire detached renew":   {WithLease, WithMinHold},
+		"detached":                 {WithDetachedTTL, WithNonce},
+		"list":                     {PageSize},
+		"list read":                {Stale},
+		"watch":                    {FromCursor},
+	} {
+		for i, constructor := range constructors {
+			got := slices.DeleteFunc(slices.Sorted(maps.Keys(operations)), func(name string) bool {
+				return !reflect.TypeOf(constructor).Out(0).AssignableTo(operations[name])
+			})
+			if strings.Join(got, " ") != want {
+				t.Errorf("option %d of %q is accepted by %v", i, want, got)
+			}
+		}
+	}
+	if _, ok := reflect.TypeFor[*Semaphore]().MethodByName("Shared"); ok {
+		t.Error("a semaphore has a mode")
 	}
 }

@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"context"
 	"strconv"
 	"sync/atomic"
 )
@@ -13,49 +12,29 @@ import (
 // remains usable and starts again with no locks.
 type Owner struct {
 	c       *Client
-	binding *ownerBinding
+	current atomic.Pointer[owner] // its counterpart in the session that used it last
 	nesting nesting
 }
 
-// NewOwner returns an owner that holds nothing. It has no parents, so it also waits for the locks of enclosing scopes.
-func (c *Client) NewOwner() *Owner { return &Owner{c: c, binding: &ownerBinding{}} }
+// NewOwner returns an owner that holds nothing and has no parents.
+func (c *Client) NewOwner() *Owner { return &Owner{c: c} }
 
 // Owner returns the owner of the handle. Its acquires have the same parents as the handle.
 func (h *Handle) Owner() *Owner {
-	o := h.hold.s.c.NewOwner()
-	o.binding.current.Store(h.hold.owner)
-	o.nesting = h.nesting
+	o := &Owner{c: h.hold.s.c, nesting: h.nesting}
+	o.current.Store(h.hold.owner)
 	return o
-}
-
-// RunOwner returns the owner of the Run that encloses ctx, or nil if there is none. Its parents are the handles
-// that enclose ctx or the acquire. Use it when sequential code in a Run acquires overlapping names.
-func (c *Client) RunOwner(ctx context.Context) *Owner {
-	sc := scopeOf(ctx, c)
-	if sc.run == nil {
-		return nil
-	}
-	return &Owner{c: c, binding: &sc.run.root.owner, nesting: nesting{handle: sc.handle}}
-}
-
-// ownerBinding maps an explicit owner, or that of a Run, to an owner in the current session.
-type ownerBinding struct {
-	current atomic.Pointer[owner]
-	ofRun   bool
 }
 
 // ownerLocked returns the owner in s, which must not have ended, and creates it on first use.
-func (b *ownerBinding) ownerLocked(s *session) *owner {
-	o := b.current.Load()
-	if o == nil || o.s != s {
-		o = &owner{}
-		s.initOwner(o)
-		if b.ofRun {
-			o.reserved = nameIndex{}
-		}
-		b.current.Store(o)
+func (o *Owner) ownerLocked(s *session) *owner {
+	own := o.current.Load()
+	if own == nil || own.s != s {
+		own = &owner{}
+		s.initOwner(own)
+		o.current.Store(own)
 	}
-	return o
+	return own
 }
 
 // owner is an owner within one session (HF-2.4). It never waits for itself.
@@ -63,12 +42,6 @@ type owner struct {
 	s      *session
 	number uint64    // unique within the session; see key
 	holds  holdIndex // guarded by s.mu
-	// reserved is nil except for the owner of a Run. It counts the names of acquires in flight and of unreleased handles.
-	// Lost handles count too: their work may still be running, and a sibling must not re-enter their grant.
-	// The contents are guarded by s.mu.
-	reserved nameIndex
-	// plainClaims counts the reserved claims that do not belong to a Do. It is guarded by s.mu.
-	plainClaims int
 }
 
 // key returns the string that identifies the owner to the server.
@@ -91,41 +64,4 @@ func (o *owner) coveringLocked(claims []Claim) *hold {
 		}
 	}
 	return best
-}
-
-// reserveLocked adds (+1) or removes (-1) reservations, if this is the owner of a Run. block is true for Do.
-func (o *owner) reserveLocked(claims []Claim, block bool, delta int) {
-	if o.reserved == nil {
-		return
-	}
-	o.reserved.add(claims, delta)
-	if !block {
-		o.plainClaims += delta * len(claims)
-	}
-}
-
-// unreserve removes the names of a finished acquire from the owner's reservations.
-func (o *owner) unreserve(claims []Claim, block bool) {
-	if o.reserved == nil {
-		return
-	}
-	o.s.lock()
-	defer o.s.unlock()
-	o.reserveLocked(claims, block, -1)
-}
-
-// updateReservation reserves for the owner exactly the names that the handle has now, or none if it was released.
-func (h *Handle) updateReservation() {
-	o := h.hold.owner
-	if o.reserved == nil {
-		return
-	}
-	o.s.lock()
-	defer o.s.unlock()
-	o.reserveLocked(h.reserved, h.block, -1)
-	h.reserved = nil
-	if !h.released {
-		h.reserved = h.hold.claims
-		o.reserveLocked(h.reserved, h.block, +1)
-	}
 }

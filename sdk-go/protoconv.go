@@ -87,6 +87,7 @@ func newAcquireRequest(claims []Claim, cfg *acquireConfig, wait time.Duration) *
 		OnDeadlock: deadlockActionToProto(cfg.onDeadlock),
 		Metadata:   cfg.metadata,
 		Parents:    grantRefsToProto(cfg.parents),
+		Enclosing:  grantRefsToProto(cfg.enclosing),
 
 		NotifyContention: cfg.notifyContention,
 		Declaration:      cfg.declaration.toProto(),
@@ -266,19 +267,19 @@ func explanationFromProto(r *v1.ExplainWaitResponse) *Explanation {
 }
 
 func statusFromProto(s *v1.GetStatusResponse) *Status {
+	var leaderURL string
+	for _, m := range s.GetMembers() {
+		if m.GetNodeId() == s.GetLeaderId() {
+			leaderURL = m.GetClientUrl()
+		}
+	}
 	return &Status{ClusterID: s.GetCluster().GetClusterId(), Epoch: s.GetCluster().GetEpoch(),
-		NodeID: s.GetNodeId(), LeaderID: s.GetLeaderId(), Term: s.GetTerm(),
-		Members: mapSlice(s.GetMembers(), memberFromProto), Stamp: stampFromProto(s.GetStamp()),
+		NodeID: s.GetNodeId(), LeaderID: s.GetLeaderId(), LeaderURL: leaderURL, Term: s.GetTerm(),
+		Stamp:     stampFromProto(s.GetStamp()),
 		StateHash: s.GetStateHash(), SemanticsVersion: int(s.GetSemanticsVersion()),
 		Sessions: s.GetSessions(), Grants: s.GetGrants(), Waiting: s.GetWaiting(),
 		ServerVersion: s.GetServerVersion(), Uptime: s.GetUptime().AsDuration(),
 		Healthy: s.GetHealthy(), Redacted: s.GetRedacted(), GraceRemaining: s.GetGraceRemaining().AsDuration()}
-}
-
-func memberFromProto(m *v1.Member) Member {
-	return Member{NodeID: m.GetNodeId(), PeerAddress: m.GetPeerAddress(), ClientURL: m.GetClientUrl(),
-		Role:      Role(strings.ToLower(strings.TrimPrefix(m.GetRole().String(), "MEMBER_ROLE_"))),
-		Reachable: m.GetReachable(), AppliedIndex: m.GetAppliedIndex()}
 }
 
 func durationToProto(d time.Duration) *durationpb.Duration {

@@ -11,17 +11,9 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-func readConfigOf(opts []ReadOption) readConfig {
-	var cfg readConfig
-	for _, opt := range opts {
-		opt(&cfg)
-	}
-	return cfg
-}
-
 // GetLock returns the holders, waiters and lock-delay tombstones of a lock.
 func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (*LockInfo, error) {
-	cfg := readConfigOf(opts)
+	cfg := configure(opts, ReadOption.applyToRead)
 	req := &v1.GetLockRequest{Name: name, Namespace: c.cfg.namespace, Stale: cfg.stale}
 	resp, err := callSessionless(ctx, c, readCall, "get "+name,
 		func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
@@ -36,8 +28,8 @@ func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (
 
 // ListLocks yields the locks at and below prefix, ordered by name. An empty prefix matches all
 // locks. Pages are fetched on demand, and an error ends the sequence.
-func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockInfo, error] {
-	cfg := readConfigOf(opts)
+func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[LockInfo, error] {
+	cfg := configure(opts, ListOption.applyToList)
 	return paginate(func(token string) ([]LockInfo, string, error) {
 		req := &v1.ListLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
@@ -54,8 +46,8 @@ func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ReadOptio
 
 // ListSessions yields the sessions of the namespace, ordered by ID. Pages are fetched on demand,
 // and an error ends the sequence.
-func (c *Client) ListSessions(ctx context.Context, opts ...ReadOption) iter.Seq2[SessionInfo, error] {
-	cfg := readConfigOf(opts)
+func (c *Client) ListSessions(ctx context.Context, opts ...ListOption) iter.Seq2[SessionInfo, error] {
+	cfg := configure(opts, ListOption.applyToList)
 	return paginate(func(token string) ([]SessionInfo, string, error) {
 		req := &v1.ListSessionsRequest{Namespace: c.cfg.namespace, Stale: cfg.stale,
 			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
@@ -100,12 +92,12 @@ func paginate[T any](fetch func(token string) ([]T, string, error)) iter.Seq2[T,
 // If the server has already discarded the next events, WatchLocks yields [ErrCompacted] once and
 // continues from the present. Any other error ends the sequence, as when ctx is done or the client
 // is closed.
-func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[LockEvent, error] {
+func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...WatchOption) iter.Seq2[LockEvent, error] {
 	return func(yield func(LockEvent, error) bool) {
-		ctx, done := c.cancelOnClose(ctx)
+		ctx, done := cancelWith(ctx, c.closing)
 		defer done()
 		req := &v1.WatchLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace,
-			Cursor: readConfigOf(opts).cursor}
+			Cursor: configure(opts, WatchOption.applyToWatch).cursor}
 		more, moved := true, false
 		var at, source *transport.Transport // of the current stream and of the last event
 		for failures := 0; more; {
@@ -133,7 +125,7 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...ReadOpti
 			case ctx.Err() != nil:
 				yield(LockEvent{}, contextError(ctx, "watch "+prefix, nil))
 				return
-			case reasonOf(err) == ReasonCompacted && req.GetCursor() != "":
+			case reasonOf(err) == ErrCompacted && req.GetCursor() != "":
 				req.Cursor = ""
 				moved = source != nil && source != at
 				more = moved || yield(LockEvent{}, err)
@@ -161,7 +153,7 @@ func (c *Client) ExplainRequest(ctx context.Context, sessionID, requestID uint64
 
 func (c *Client) explain(ctx context.Context, req *v1.ExplainWaitRequest,
 	opts []ReadOption) (*Explanation, error) {
-	req.Stale = readConfigOf(opts).stale
+	req.Stale = configure(opts, ReadOption.applyToRead).stale
 	resp, err := callSessionless(ctx, c, readCall, "explain",
 		func(ctx context.Context, svc *transport.Services) (*v1.ExplainWaitResponse, error) {
 			return svc.Lock().ExplainWait(ctx, req)

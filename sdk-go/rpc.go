@@ -60,6 +60,13 @@ func (c *RPCClient) Nodes() []Node {
 // explain a failure, because a rejected certificate can look like any broken connection.
 func (c *RPCClient) CertificateRequested() bool { return c.generic.CertificateRequested.Load() }
 
+// ParseEndpoint returns the base URL of an endpoint of the form [http[s]://]HOST[:PORT][/PREFIX]. It
+// returns [ErrInvalidArgument] for anything else (HF-11.34).
+func ParseEndpoint(endpoint string) (string, error) {
+	baseURL, err := transport.ParseEndpoint(endpoint)
+	return baseURL, publicError(err)
+}
+
 // Node is the connection to one endpoint. Pass it and its URL to the constructor of a generated client.
 // It is safe for concurrent use.
 type Node struct{ node transport.Node }
@@ -97,6 +104,9 @@ type CallOptions struct {
 // Errors of rpc, usually of type *connect.Error, are returned unchanged. After a timeout, Call returns
 // the failure that best explains it, and after a cancellation context.Canceled. Failures in the client
 // itself, such as [ErrRedirectRefused], are of type [*Error].
+//
+// Once an attempt may have changed state, a call that fails as unavailable, throttled or out of time
+// returns a *connect.Error with the reason OUTCOME_UNKNOWN, whatever later attempts returned.
 func Call[T any](ctx context.Context, c *RPCClient, opts CallOptions, rpc func(context.Context, Node) (T, error)) (T, error) {
 	options := transport.InvokeOptions{Idempotent: opts.Idempotent}
 	if opts.Only != nil {
@@ -111,7 +121,7 @@ func Call[T any](ctx context.Context, c *RPCClient, opts CallOptions, rpc func(c
 	return resp, publicError(err)
 }
 
-// MayHaveExecuted reports whether one attempt of a [Call], which ended with err, may have been executed.
-// It is false if the request was not sent, not authenticated, or rejected by a node that could not
-// serve it (HF-7.3). It says nothing about earlier attempts.
-func MayHaveExecuted(err error) bool { return transport.MayHaveExecuted(err) }
+// MayHaveExecuted takes the context that [Call] passed to its function, and reports whether an earlier
+// attempt may have changed state. That is the case if it failed with OUTCOME_UNKNOWN, or timed out or
+// lost its connection after it could have been sent (HF-11.7).
+func MayHaveExecuted(ctx context.Context) bool { return transport.MayHaveExecuted(ctx) }

@@ -134,9 +134,6 @@ func TestCallRepeatsOnlyWhatIsSafe(t *testing.T) {
 		"broken":    {connect.NewError(connect.CodeUnknown, io.ErrUnexpectedEOF), true},
 		"unknown":   {rejection(t, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN}), true},
 	} {
-		if got := MayHaveExecuted(c.err); got != c.mayExecute {
-			t.Errorf("%s: MayHaveExecuted = %t, want %t", name, got, c.mayExecute)
-		}
 		for _, idempotent := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				_, err := callFailing(t, idempotent, []error{c.err}, Endpoints("a"))

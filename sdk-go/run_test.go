@@ -9,22 +9,20 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// A nested Run shares the outer Run's owner and leaves retries to it.
+// A nested Run continues the outer one, and leaves retries to it.
 func TestRunWithinRun(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer, inner := 0, 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			outer++
-			owner := c.RunOwner(ctx)
+			a := must[*Handle](t)(c.Lock("a").Acquire(ctx))
+			defer a.Release(ctx)
 			return c.Run(ctx, func(ctx context.Context) error {
 				inner++
-				a := must[*Handle](t)(c.Lock("a").Acquire(ctx))
-				again := must[*Handle](t)(c.Lock("a").Acquire(ctx, WithOwner(owner), WithWaitLimit(0)))
-				if a.GrantID() != again.GrantID() {
-					t.Error("the acquire did not re-enter the grant")
-				}
+				defer must[*Handle](t)(c.Lock("b").Acquire(ctx)).Release(ctx)
+				wantListed(t, f, nil, []*Handle{a})
 				if inner == 1 {
-					return &Error{Reason: ReasonDeadlockVictim}
+					return &Error{Reason: ErrDeadlockVictim}
 				}
 				return nil
 			})
@@ -32,6 +30,56 @@ func TestRunWithinRun(t *testing.T) {
 		if err != nil || outer != 2 || inner != 2 || f.held() != 0 {
 			t.Fatal(err, outer, inner, f.held())
 		}
+	})
+}
+
+// HF-11.5
+func TestRunListsItsEarlierHandles(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		acquire := must[*Handle](t)
+		var later context.Context
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			later = context.WithoutCancel(ctx) //nolint:fatcontext // The function runs once.
+			wantErr(t, acquire(c.Lock("released").Acquire(ctx)).Release(ctx), nil)
+			acquire(c.Lock("background").Acquire(ctx, InBackground()))
+			reader, writer := acquire(c.Lock("r").Shared().Acquire(ctx)), acquire(c.Lock("w").Acquire(ctx))
+			return c.Lock("block").Do(ctx, func(context.Context, *Handle) error {
+				for lock, want := range map[*Lock][]*Handle{
+					c.Lock("r").Shared():   {reader, writer},
+					c.Lock("r/1"):          {writer},
+					c.ReentrantLock("w/1"): {reader},
+					c.Lock("wx"):           {writer, reader},
+				} {
+					h := acquire(lock.Acquire(ctx))
+					wantListed(t, f, nil, want)
+					wantErr(t, h.Release(ctx), nil)
+				}
+				if n := len(scopeOf(ctx, c).run.handles); n != 2 {
+					t.Errorf("%d handles are kept", n)
+				}
+				return nil
+			})
+		}), nil)
+		acquire(c.Lock("after").Acquire(later))
+		wantListed(t, f, nil, nil)
+	})
+}
+
+// HF-11.7
+func TestRunRetriesAfterLosingTheLockOfABlock(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
+		attempts := 0
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			return c.Lock("a").Do(ctx, func(ctx context.Context, h *Handle) error {
+				attempts++
+				if attempts == 1 {
+					f.endAsVictim(h.GrantID())
+					<-ctx.Done()
+				}
+				return nil
+			})
+		}), nil)
 	})
 }
 
@@ -54,9 +102,7 @@ func TestRunRetriesADeadlockVictim(t *testing.T) {
 		attempts := 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			attempts++
-			if _, err := c.Lock("a").Acquire(ctx); err != nil {
-				return err
-			}
+			defer must[*Handle](t)(c.Lock("a").Acquire(ctx)).Release(ctx)
 			if f.held() != 2 {
 				t.Errorf("attempt %d: %d held", attempts, f.held())
 			}
@@ -74,40 +120,7 @@ func TestRunRetriesADeadlockVictim(t *testing.T) {
 			t.Fatal(err, attempts)
 		}
 		if f.held() != 1 || busy.Check() != nil {
-			t.Fatal("Run did not release its locks")
-		}
-	})
-}
-
-func TestAcquireFailsAfterRunReturns(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		later := make(chan context.Context, 1)
-		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
-			later <- context.WithoutCancel(ctx)
-			return nil
-		}), nil)
-		h, err := c.Lock("a").Acquire(<-later)
-		wantErr(t, err, ErrReleased)
-		if h != nil || f.held() != 0 {
-			t.Error("the grant was leaked")
-		}
-	})
-}
-
-func TestRunDropsReleasedHandles(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
-			must[*Handle](t)(c.Lock("kept").Acquire(ctx))
-			for range 10 {
-				wantErr(t, must[*Handle](t)(c.Lock("a").Acquire(ctx)).Release(ctx), nil)
-			}
-			if n := len(scopeOf(ctx, c).run.handles); n != 1 {
-				t.Errorf("%d handles are kept", n)
-			}
-			return nil
-		}), nil)
-		if f.held() != 0 {
-			t.Error("Run did not release its locks")
+			t.Fatal("the locks were not released")
 		}
 	})
 }

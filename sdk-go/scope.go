@@ -1,17 +1,22 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 )
 
-// This file decides the owner and the parents of an acquire (HF-11.5). If job holds "orders":
+// This file decides the owner of an acquire, the grants that it enters (its parents), and those that
+// merely enclose it (HF-11.5). If job holds "orders" and ctx is job.Context():
 //
-//	Lock("orders").Acquire(job.Context())    re-enters job's grant
-//	Lock("orders").Do(job.Context(), ...)    new owner, parent job, inherits job's token
-//	Lock("orders/1").Acquire(job.Context())  new owner, parent job, new token
+//	Lock("stock").Acquire(ctx)                          job encloses it, which adds a wait-for edge
+//	Lock("orders").Acquire(ctx)                         job encloses it, so it fails with ErrSelfDeadlock
+//	ReentrantLock("orders").Acquire(ctx)                enters job, and inherits its token
+//	Lock("orders/1").Acquire(other, WithParent(job))    enters job, and gets a new token
+//	Lock("orders").Acquire(ctx, InBackground())         waits for job
 //
-// Handles are linked only within one session, so that session's mutex guards a whole chain of scopes.
+// Handles are linked only within one session, so that session's mutex guards all the links.
 
 // scope is the context value that records which handle and Run enclose the code.
 type scope struct {
@@ -38,95 +43,71 @@ func scopeOf(ctx context.Context, c *Client) scope {
 	return scope{}
 }
 
-// nesting holds the sources of an acquire's parents.
+// nesting links an acquire to the grants directly around it. Its slices are shared, and therefore
+// never modified.
 type nesting struct {
-	handle   *Handle    // the innermost parent; nil if there is none
-	external []GrantRef // from WithParents; shared, and therefore never modified
+	blocks   []*Handle  // handles that enclose it
+	parents  []*Handle  // handles that it enters
+	external []GrantRef // grants of other clients that it enters
 }
 
-// acquirePlan is the owner and the parents chosen for an acquire.
+// acquirePlan is the owner and the surrounding grants chosen for an acquire.
 type acquirePlan struct {
 	owner     *owner
-	cfg       *acquireConfig // lists all parents
-	parents   []*hold        // the parents that this session holds
+	cfg       *acquireConfig // lists the grants to send
 	reentered *hold          // set if the acquire re-entered a grant locally and needs no RPC
 }
 
-// plan chooses the owner and the parents of an acquire, and links the future handle to its scope. block is true for Do.
-// It reserves the names for the owner; the caller must unreserve them when the acquire ends.
-func (l *Lock) plan(ctx context.Context, cfg *acquireConfig, block bool, alloc *acquireAlloc) (acquirePlan, error) {
-	sc, h := scopeOf(ctx, l.c), &alloc.handle
-	h.run, h.block, h.nesting.external = sc.run, block, cfg.parents
-	if !cfg.noReentry {
-		h.enclosing = sc.handle.innermostUnreleased()
-	}
-	s, err := l.c.sessionUnder(ctx, h.enclosing)
+// plan chooses the owner of an acquire and the grants that it lists, and links the future handle to them.
+func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, alloc *acquireAlloc) (acquirePlan, error) {
+	h, block := &alloc.handle, sc.handle.innermostUnreleased()
+	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
+	h.nesting.external = cfg.parents
+	s, err := r.c.sessionUnder(ctx, h.outer)
 	if err != nil {
 		return acquirePlan{}, err
 	}
 	p := acquirePlan{owner: &alloc.owner, cfg: cfg}
 	s.initOwner(p.owner)
-	if cfg.noReentry || sc.c == nil && cfg.owner == nil {
+	if sc.c == nil && cfg.owner == nil && cfg.parent == nil {
 		return p, nil
 	}
+	earlier := sc.run.snapshot()
 
 	s.lock()
 	defer s.unlock()
 	if s.ended != nil {
 		return acquirePlan{}, s.ended
 	}
-	var covering *hold
-	h.nesting.handle = h.enclosing
-	switch {
-	case cfg.owner != nil:
-		p.owner = cfg.owner.binding.ownerLocked(s)
-		h.nesting = nesting{cfg.owner.parentIn(s, sc), slices.Concat(cfg.parents, cfg.owner.nesting.external)}
-		covering = p.owner.coveringLocked(l.claims)
-	case !block && h.enclosing != nil && sc.handle.heldLocked() && sc.handle.hold.coversLocked(l.claims):
-		p.owner, covering = sc.handle.hold.owner, sc.handle.hold
-	case sc.run != nil:
-		if own := sc.run.root.owner.ownerLocked(s); (!block || own.plainClaims > 0) && !own.reserved.overlaps(l.claims) {
-			p.owner = own
-		}
+	if block != nil {
+		h.nesting.blocks = []*Handle{block}
 	}
-	p.owner.reserveLocked(l.claims, block, +1)
-	if covering != nil && !covering.converting && cfg.lease == 0 {
+	if cfg.parent != nil {
+		h.nesting.parents = []*Handle{cfg.parent}
+	}
+	if o := cfg.owner; o != nil {
+		p.owner = o.ownerLocked(s)
+		h.nesting = nesting{slices.Concat(h.nesting.blocks, o.nesting.blocks),
+			slices.Concat(h.nesting.parents, o.nesting.parents), slices.Concat(cfg.parents, o.nesting.external)}
+	}
+	if r.reentrant {
+		h.nesting = h.nesting.enteringLocked(s, r.claims)
+	}
+	if covering := p.owner.coveringLocked(r.claims); covering != nil && cfg.lease == 0 {
 		covering.refs++
 		p.reentered = covering
 		return p, nil
 	}
 	nested := *cfg
-	nested.parents, p.parents = h.nesting.parentsLocked(p.owner, l.claims)
 	p.cfg = &nested
-	return p, nil
-}
-
-// parentIn returns the innermost parent of an acquire that names o from sc, or nil. The owner of a Run is also nested
-// in the blocks of that Run that enclose the acquire, because they may have owners of their own.
-func (o *Owner) parentIn(s *session, sc scope) *Handle {
-	parent := o.nesting.handle
-	if sc.run != nil && o.binding == &sc.run.root.owner && sc.handle.isWithin(parent) {
-		parent = sc.handle
-	}
-	if parent != nil && parent.hold.s != s {
-		return nil
-	}
-	return parent
-}
-
-// isWithin reports whether outer is h, encloses h, or is nil.
-func (h *Handle) isWithin(outer *Handle) bool {
-	for h != nil && h != outer {
-		h = h.enclosing
-	}
-	return h == outer
+	return p, nested.setGrants(h.nesting.grantsLocked(p.owner, r.claims, earlier))
 }
 
 // sessionUnder returns the session of the enclosing handle, if there is one. Work under a lock must fail with its
 // session instead of continuing in a new one.
-func (c *Client) sessionUnder(ctx context.Context, enclosing *Handle) (*session, error) {
-	if enclosing != nil {
-		return enclosing.hold.s, c.checkCluster(ctx)
+func (c *Client) sessionUnder(ctx context.Context, outer *Handle) (*session, error) {
+	if outer != nil {
+		return outer.hold.s, c.checkCluster(ctx)
 	}
 	return c.session(ctx)
 }
@@ -140,52 +121,128 @@ func (h *Handle) innermostUnreleased() *Handle {
 	s.lock()
 	defer s.unlock()
 	for h != nil && h.released {
-		h = h.enclosing
+		h = h.outer
 	}
 	return h
 }
 
 func (h *Handle) heldLocked() bool { return !h.released && h.hold.checkLocked() == nil }
 
-// parentsLocked lists the held grants of the enclosing scopes, except those of own. If there are too many, refs has
-// those that overlap the claims, then external ones (whose names are unknown), then the innermost. Overlapping
-// grants are never omitted: the request would wait for them forever instead of being rejected.
-func (n nesting) parentsLocked(own *owner, claims []Claim) (refs []GrantRef, holds []*hold) {
-	var overlapping, others []GrantRef
-	external := slices.Clone(n.external)
-	visited, listed := map[*Handle]bool{nil: true}, map[*hold]bool{}
-	for queue := []*Handle{n.handle}; len(queue) > 0; queue = queue[1:] {
-		h := queue[0]
-		if visited[h] {
-			continue
+// walk returns the handles of s that n leads to, innermost first, and the external grants on the way.
+// It follows links to parents, and with blocks also those to enclosing handles.
+func (n nesting) walk(s *session, blocks bool) (handles []*Handle, external []GrantRef) {
+	visited := map[*Handle]bool{}
+	for i := 0; ; i++ {
+		external = append(external, n.external...)
+		next := n.parents
+		if blocks {
+			next = slices.Concat(n.blocks, n.parents)
 		}
-		visited[h] = true
-		queue = append(queue, h.enclosing, h.nesting.handle) // these differ only with an explicit owner
-		external = append(external, h.nesting.external...)
-		if h.hold.owner == own || listed[h.hold] || !h.heldLocked() {
-			continue
+		for _, h := range next {
+			if h.hold.s == s && !visited[h] {
+				visited[h] = true
+				handles = append(handles, h)
+			}
 		}
-		listed[h.hold] = true
-		holds = append(holds, h.hold)
-		if ref := (GrantRef{GrantID: h.hold.id}); claimsOverlap(h.hold.claims, claims) {
-			overlapping = append(overlapping, ref)
-		} else {
-			others = append(others, ref)
+		if i == len(handles) {
+			return handles, external
+		}
+		n = handles[i].nesting
+	}
+}
+
+// enteringLocked returns n for a reentrant lock, which enters the surrounding grants that overlap its
+// claims. The names of external grants are unknown, so it enters them all.
+func (n nesting) enteringLocked(s *session, claims []Claim) nesting {
+	handles, external := n.walk(s, true)
+	handles = slices.DeleteFunc(handles, func(h *Handle) bool { return !h.heldLocked() || !claimsOverlap(h.hold.claims, claims) })
+	slices.SortFunc(external, GrantRef.compare)
+	return nesting{n.blocks, slices.Concat(n.parents, handles), slices.Compact(external)}
+}
+
+// listedGrant is a parent or an enclosing grant of a request.
+type listedGrant struct {
+	ref      GrantRef
+	hold     *hold // nil for an external grant
+	entered  bool
+	overlaps bool
+}
+
+// grantsLocked lists the held grants around an acquire, except those of its owner. Those that overlap
+// the claims come first, then external ones, and then the rest, innermost first.
+func (n nesting) grantsLocked(own *owner, claims []Claim, earlier []*Handle) []listedGrant {
+	var overlapping, external, others []listedGrant
+	listed := map[GrantRef]bool{}
+	add := func(handles []*Handle, refs []GrantRef, entered bool) {
+		for _, ref := range refs {
+			if !listed[ref] {
+				listed[ref] = true
+				external = append(external, listedGrant{ref: ref, entered: entered})
+			}
+		}
+		for _, h := range handles {
+			g := listedGrant{GrantRef{GrantID: h.hold.id}, h.hold, entered, claimsOverlap(h.hold.claims, claims)}
+			if h.hold.owner == own || listed[g.ref] || !h.heldLocked() {
+				continue
+			}
+			listed[g.ref] = true
+			if g.overlaps {
+				overlapping = append(overlapping, g)
+			} else {
+				others = append(others, g)
+			}
 		}
 	}
-	refs = slices.Concat(overlapping, external, others)
-	return refs[:max(len(overlapping), min(len(refs), maxParents))], holds
+	handles, refs := n.walk(own.s, false)
+	add(handles, refs, true)
+	handles, refs = n.walk(own.s, true)
+	add(handles, refs, false)
+	// An earlier handle of the Run may belong to another goroutine by now, so the request must be able to wait for it.
+	add(slices.DeleteFunc(earlier, func(h *Handle) bool { return h.hold.s != own.s || mayConflict(h.hold.claims, claims) }), nil, false)
+	return slices.Concat(overlapping, external, others)
+}
+
+// setGrants stores as many grants as the server accepts. It never omits one that overlaps the request,
+// which would then wait for it forever.
+func (c *acquireConfig) setGrants(grants []listedGrant) error {
+	if len(grants) > maxParents && grants[maxParents].overlaps {
+		return &Error{Reason: ErrInvalidArgument, Field: "parents", Limit: "at most 256",
+			Message: fmt.Sprintf("parents: more than %d enclosing locks overlap the request", maxParents)}
+	}
+	c.listed, c.parents = grants[:min(len(grants), maxParents)], nil
+	for _, g := range c.listed {
+		if g.entered {
+			c.parents = append(c.parents, g.ref)
+		} else {
+			c.enclosing = append(c.enclosing, g.ref)
+		}
+	}
+	return nil
+}
+
+// explainSelfDeadlock replaces the server's hint, which refers to fields of the request.
+func explainSelfDeadlock(err error, label string) error {
+	e := asError(err)
+	if e == nil || e.Reason != ErrSelfDeadlock {
+		return err
+	}
+	explained := *e
+	explained.Message = label + ": " + e.Message
+	explained.Hint = "to enter the enclosing lock, use Client.ReentrantLock or WithParent; " +
+		"to wait for it in another goroutine, use InBackground and context.WithoutCancel"
+	return &explained
 }
 
 // inherit ties the hold to the parents whose token it shares, so that it is lost with them.
-func (h *hold) inherit(parents []*hold) {
-	if len(parents) == 0 {
+func (h *hold) inherit(grants []listedGrant) {
+	if len(grants) == 0 {
 		return
 	}
 	h.s.lock()
 	defer h.s.unlock()
-	for _, parent := range parents {
-		if parent.token != h.token || h.lost != nil || parent.inheritors[h] {
+	for _, g := range grants {
+		parent := g.hold
+		if parent == nil || parent.token != h.token || h.lost != nil || parent.inheritors[h] {
 			continue
 		}
 		if parent.lost != nil {

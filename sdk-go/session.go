@@ -17,7 +17,7 @@ import (
 // the goroutines keepAlive, eventLoop and up to two of sendLoop, and a timer calls checkDeadlines.
 //
 // mu guards the fields below it, and the session's ops, holds, owners and handles. It is locked
-// after Client.mu and runScope.mu and before the transport's mutexes, and is never held during an
+// after Client.mu, and before runScope.mu and the transport's mutexes. It is never held during an
 // RPC.
 type session struct {
 	c         *Client
@@ -45,6 +45,9 @@ type session struct {
 	checkTimer       *time.Timer   // calls checkDeadlines
 	nextCheck        time.Duration // when lock deadlines are checked next, on s.clock
 	nextCheckElapsed time.Duration // when checkTimer fires, in s.elapsed time
+	nextBlockedCheck time.Duration // when warnIfBlockedLocked may run next, in s.elapsed time
+	phase            closePhase
+	progress         chan struct{} // capacity 1; see notifyCloseLocked
 
 	lastOwner atomic.Uint64
 	holds     map[int64]*hold
@@ -82,6 +85,7 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 		id: resp.GetSessionId(), ttl: resp.GetTtl().AsDuration(),
 		epoch:       resp.GetCluster().GetEpoch(),
 		atRisk:      make(chan struct{}),
+		progress:    make(chan struct{}, 1),
 		holds:       make(map[int64]*hold),
 		earlyEvents: make(map[int64]*v1.EventsResponse), pendingReleases: make(map[int64]int),
 		downgrades: make(map[int64]*downgrade)}
@@ -135,9 +139,9 @@ func (s *session) checkSessionError(err error) {
 	s.lock()
 	defer s.unlock()
 	switch e.Reason {
-	case ReasonSessionExpired:
+	case ErrSessionExpired:
 		s.endedByServerLocked(e.Ended, e.Message)
-	case ReasonSessionNotFound:
+	case ErrSessionNotFound:
 		s.markLostLocked(LostForked, e.Message, false)
 	}
 }
@@ -164,7 +168,7 @@ func (s *session) endedByServerLocked(ended EndReason, detail string) {
 		s.markLostLocked(lostReasonOf(ended), detail, false)
 	} else if s.ended == nil {
 		const moved = "the namespace is moving to another cluster"
-		s.endLocked(&Error{Reason: ReasonSessionExpired, Ended: ended,
+		s.endLocked(&Error{Reason: ErrSessionExpired, Ended: ended,
 			Message: fmt.Sprintf("session %d has ended: %s", s.id, moved)}, LostRevoked, moved)
 		s.logLocked(slog.LevelInfo, moved)
 	}
@@ -174,7 +178,7 @@ func (s *session) endedByServerLocked(ended EndReason, detail string) {
 const endedMoved EndReason = "MOVED"
 
 func endedByMove(err error) bool {
-	return reasonOf(err) == ReasonSessionExpired && asError(err).Ended == endedMoved
+	return reasonOf(err) == ErrSessionExpired && asError(err).Ended == endedMoved
 }
 
 // markLostLocked ends the session permanently. With notifyServer it also abandons the session at
@@ -183,7 +187,7 @@ func (s *session) markLostLocked(reason LostReason, detail string, notifyServer 
 	if s.ended != nil {
 		return
 	}
-	s.endLocked(&Error{Reason: ReasonSessionExpired,
+	s.endLocked(&Error{Reason: ErrSessionExpired,
 		Message: fmt.Sprintf("session %d is lost: %s: %s", s.id, reason, detail)}, reason, detail)
 	if reason != LostClosed {
 		s.logLocked(slog.LevelError, "session is lost", "reason", reason, "detail", detail)
@@ -235,7 +239,7 @@ func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
 			return svc.Session().CloseSession(ctx, req)
 		})
 	switch reasonOf(err) {
-	case ReasonSessionExpired, ReasonSessionNotFound:
+	case ErrSessionExpired, ErrSessionNotFound:
 		return nil // already ended
 	}
 	return err

@@ -247,7 +247,7 @@ func (s *session) send(b *batch) {
 			return svc.Lock().Execute(ctx, req)
 		})
 	if err == nil && len(resp.GetResults()) != len(ops) {
-		err = &Error{Reason: ReasonInternal, Message: fmt.Sprintf(
+		err = &Error{Reason: ErrInternal, Message: fmt.Sprintf(
 			"sent %d operations but received %d results", len(ops), len(resp.GetResults()))}
 	}
 	if err != nil {
@@ -284,7 +284,7 @@ func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timin
 		o.inFlight--
 		if e := r.GetError(); e != nil {
 			err := fromAPIError(apierror.FromProto(e))
-			if err.Reason == ReasonSessionExpired {
+			if err.Reason == ErrSessionExpired {
 				s.endedByServerLocked(err.Ended, err.Message)
 				return
 			}

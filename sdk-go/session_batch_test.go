@@ -163,7 +163,7 @@ func TestUnencodableOperationFailsAlone(t *testing.T) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		s := held.hold.s
 		acquire := func(name string) *op {
-			return &op{kind: opAcquire, owner: new(ownerBinding).ownerLocked(s), claims: []Claim{{Name: name}}, cfg: &noOptions, hold: &hold{}}
+			return &op{kind: opAcquire, owner: c.NewOwner().ownerLocked(s), claims: []Claim{{Name: name}}, cfg: &noOptions, hold: &hold{}}
 		}
 		bad, good := acquire("caf\xe9"), acquire("b")
 		s.lock()
@@ -173,7 +173,7 @@ func TestUnencodableOperationFailsAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, o := range []*op{bad, good} {
-			if err := s.wait(t.Context(), o); err != nil {
+			if err := s.wait(t.Context(), nil, o); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -321,7 +321,7 @@ func TestBatchesUseDedicatedConnections(t *testing.T) {
 	srv.Config.Protocols.SetUnencryptedHTTP2(true)
 	srv.Start()
 	defer srv.Close()
-	c, err := New(t.Context(), Endpoints(srv.URL))
+	c, err := New(Endpoints(srv.URL))
 	if err != nil {
 		t.Fatal(err)
 	}

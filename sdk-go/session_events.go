@@ -37,7 +37,7 @@ func (s *session) eventLoop() {
 		if s.ctx.Err() != nil {
 			return
 		}
-		if reasonOf(err) == ReasonCompacted {
+		if reasonOf(err) == ErrCompacted {
 			s.lock()
 			s.cursor = ""
 			s.unlock()

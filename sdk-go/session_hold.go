@@ -29,6 +29,7 @@ type hold struct {
 	depth          int   // number of releases that the server expects; at most refs
 	released       bool  // the last handle was released; the RPC may still be in flight
 	converting     bool
+	warned         bool  // it has been logged as the blocker of an acquire
 	reentered      bool  // the server granted a re-entry since the last conversion began
 	heapPos        int32 // 1-based position in session.timed; 0 if absent
 	leaseMS        int64 // this and maxHoldMS are deadlines in cluster time; 0 means none
@@ -259,6 +260,7 @@ func (h *hold) removeLocked() {
 	h.s.timed.remove(h)
 	h.owner.holds.remove(h)
 	h.unverifiedUpTo = 0
+	h.s.notifyCloseLocked()
 	for _, parent := range h.inheritedFrom {
 		delete(parent.inheritors, h)
 	}
@@ -315,10 +317,7 @@ func releaseOp(own *owner, grantID int64, name string) *op {
 func (h *hold) renew(ctx context.Context, cfg *acquireConfig, trace *traceContext) error {
 	o, s := renewOp(h), h.s
 	o.cfg, o.trace = cfg, trace
-	if err := s.submit(o, s.c.responseTimeout(ctx, &acquireConfig{hasLimit: true})); err != nil {
-		return err
-	}
-	if err := s.wait(ctx, o); err != nil {
+	if err := s.execute(ctx, o, s.c.responseTimeout(ctx, &acquireConfig{hasLimit: true})); err != nil {
 		return err
 	}
 	return o.err

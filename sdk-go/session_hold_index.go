@@ -51,6 +51,8 @@ func (idx *holdIndex) remove(h *hold) {
 	}
 }
 
+func (idx *holdIndex) empty() bool { return len(idx.unindexed) == 0 && len(idx.byName) == 0 }
+
 // candidates appends to dst a small superset of the holds that cover claims.
 func (idx *holdIndex) candidates(dst []*hold, claims []Claim) []*hold {
 	rarest := idx.byName[claims[0].Name]

@@ -121,6 +121,7 @@ func (s *session) checkDeadlines() {
 	s.nextCheck = max(next, now+time.Millisecond)
 	wait := s.nextCheck - now
 	elapsed := s.elapsed()
+	s.warnIfBlockedLocked(elapsed)
 	if next := s.timeOutOpsLocked(elapsed); next > 0 {
 		wait = min(wait, max(next-elapsed, time.Millisecond))
 	}

@@ -44,11 +44,12 @@ type op struct {
 	wake      chan struct{} // capacity 1; receives at most one wake-up per submission
 	awaited   bool          // the caller is waiting and has not been woken
 	deadline  time.Duration // the caller's timeout, in session.elapsed time; 0 means none
+	warnAt    time.Duration // when warnIfBlockedLocked examines it, in session.elapsed time; 0 means never
 	timedOut  bool          // the caller was woken because deadline passed
 	solo      bool          // is sent alone, to find the cause of a rejected batch
 	isolated  bool          // is sent without acquires, which could get its batch throttled
 	parked    bool          // backing off, and none of its attempts was applied
-	uncertain bool          // an attempt had an unknown outcome
+	uncertain bool          // an attempt failed without a guarantee that it had no effect
 	enqueued  bool          // is in newQueue or retryQueue
 	inFlight  int           // number of batches that contain it and have had no response
 	waiting   bool          // the server responded QUEUED
@@ -64,6 +65,7 @@ type op struct {
 	blockersTotal uint32
 	blockers      []*v1.Blocker
 	lastErr       error // error of the last attempt; nil after a response
+	unknownErr    error // error of the first attempt that may have been executed (HF-11.7)
 	rejections    int   // number of calls of retryLaterLocked, whose timer references it
 	staleCount    int   // number of STALE_REQUEST responses
 
@@ -141,16 +143,29 @@ func (l *opList) find(id uint64) *op {
 // use s.clock.
 func (s *session) elapsed() time.Duration { return time.Since(s.start) }
 
-// submit queues o for sending; the caller must then wait for it. A timeout of 0 means none.
-func (s *session) submit(o *op, timeout time.Duration) error {
+// execute submits o and waits for it. It calls no method of ctx in between, so that a panic there
+// cannot leave a request without a caller.
+func (s *session) execute(ctx context.Context, o *op, timeout time.Duration) error {
+	done := ctx.Done()
 	s.lock()
-	defer s.unlock()
-	return s.submitLocked(o, timeout)
+	err := s.submitLocked(o, timeout)
+	s.unlock()
+	if err != nil {
+		return err
+	}
+	return s.wait(ctx, done, o)
 }
 
+// submitLocked queues o for sending; the caller must then wait for it. A timeout of 0 means none.
 func (s *session) submitLocked(o *op, timeout time.Duration) error {
 	if s.ended != nil {
 		return s.ended
+	}
+	if !s.admitsLocked(o) {
+		return errClosed()
+	}
+	if o.kind == opAcquire && !o.cfg.background {
+		o.warnAt = s.elapsed() + blockedWarningDelay
 	}
 	if o.wake == nil {
 		o.wake = make(chan struct{}, 1)
@@ -195,13 +210,17 @@ func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
 }
 
 // wait returns nil once the result of o is in o.err. If ctx is done or the timeout expires first,
-// it abandons o and returns an error.
-func (s *session) wait(ctx context.Context, o *op) error {
+// it abandons o and returns an error. done is ctx.Done().
+func (s *session) wait(ctx context.Context, done <-chan struct{}, o *op) error {
 	woken := true
-	if ctx.Done() == nil {
+	if done == nil {
 		<-o.wake // cheaper than a select
 	} else {
-		woken = awaitSignal(ctx, o.wake) || s.stopWaiting(o)
+		select {
+		case <-o.wake:
+		case <-done:
+			woken = s.stopWaiting(o)
+		}
 	}
 	if woken && !o.timedOut {
 		return nil
@@ -217,18 +236,29 @@ func (s *session) abandon(ctx context.Context, o *op) error {
 	if o.finished {
 		return nil
 	}
+	defer s.abandonLocked(o) // even if a method of ctx panics
 	var err error
 	if ctx.Err() != nil {
 		err = contextError(ctx, o.label, o.lastErr)
 	} else {
-		err = &Error{Reason: ReasonUnavailable, Message: o.label + ": timed out waiting for a response",
+		err = &Error{Reason: ErrUnavailable, Message: o.label + ": timed out waiting for a response",
 			cause: o.lastErr}
 	}
-	if e := asError(err); e != nil && e.Reason == ReasonCancelled && o.waiting {
+	if e := asError(err); e != nil && e.Reason == ErrCancelled && o.waiting {
 		o.describeBlockers(e)
 	}
-	s.abandonLocked(o)
-	return err
+	if o.kind == opAcquire { // the session undoes it, so its outcome does not matter
+		return err
+	}
+	return o.unfinishedErrorLocked(err, o.label)
+}
+
+// unfinishedErrorLocked returns err, or OUTCOME_UNKNOWN if o has had no response but may have taken effect.
+func (o *op) unfinishedErrorLocked(err error, label string) error {
+	if o.waiting || o.unknownErr == nil && o.inFlight == 0 {
+		return err
+	}
+	return unknownOutcome(err, label, o.unknownErr)
 }
 
 // awaitSignal reports whether it received from signal before ctx was done.
@@ -259,7 +289,7 @@ func (s *session) abandonLocked(o *op) {
 	o.abandoned = true
 	switch {
 	case o.id == 0 || o.parked: // the server has no trace of it
-		s.finishLocked(o, &Error{Reason: ReasonCancelled, Message: o.label})
+		s.finishLocked(o, &Error{Reason: ErrCancelled, Message: o.label})
 	case o.kind == opAcquire || o.kind == opConvert:
 		if o.kind == opConvert && o.downgrades() {
 			s.beginDowngradeLocked(o.hold.id) // it may take effect before the cancel does
@@ -283,7 +313,7 @@ func (o *op) size() int {
 
 // acquireSize returns an upper bound on the encoded size of an acquire's variable-length fields.
 func acquireSize(claims []Claim, cfg *acquireConfig) int {
-	size := len(cfg.metadata) + parentBytes*len(cfg.parents) + claimsSize(claims)
+	size := len(cfg.metadata) + parentBytes*(len(cfg.parents)+len(cfg.enclosing)) + claimsSize(claims)
 	if cfg.declaration != nil {
 		size += claimsSize(cfg.declaration.claims)
 	}
@@ -350,10 +380,10 @@ func (s *session) finishLocked(o *op, err error) {
 	if o.waiting {
 		delete(s.waits, o.id)
 	}
-	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == ReasonStaleRequest {
+	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == ErrStaleRequest {
 		s.trackStaleLocked(o)
 	}
-	if o.kind == opRenew && reasonOf(err) == ReasonNotHolder {
+	if o.kind == opRenew && reasonOf(err) == ErrNotHolder {
 		o.hold.notHeldLocked(asError(err).Ended)
 	}
 	if o.kind == opCancel && err != nil {
@@ -364,6 +394,7 @@ func (s *session) finishLocked(o *op, err error) {
 		s.endDowngradeLocked(o)
 		o.hold.convertPermit <- struct{}{}
 	}
+	s.notifyCloseLocked()
 	s.wakeLocked(o)
 }
 

@@ -25,7 +25,7 @@ func TestOpIsReusableOnlyWhenUnreferenced(t *testing.T) {
 			{"in a batch", op{inFlight: 1}, nil, false},
 			{"queued for retry", op{waiting: true, enqueued: true}, nil, false},
 			{"abandoned", op{abandoned: true}, nil, false},
-			{"stale", op{waiting: true}, &Error{Reason: ReasonStaleRequest}, false},
+			{"stale", op{waiting: true}, &Error{Reason: ErrStaleRequest}, false},
 		} {
 			s.finishLocked(&x.op, x.err)
 			if x.op.reusable != x.free {

@@ -94,7 +94,7 @@ func (s *session) applyGrantLocked(o *op, out outcome) {
 		err = errGrantExpiring
 	}
 	if o.finished || o.abandoned {
-		err = &Error{Reason: ReasonCancelled, Message: o.label}
+		err = &Error{Reason: ErrCancelled, Message: o.label}
 	}
 	if err != nil {
 		s.finishLocked(o, err)
@@ -119,7 +119,7 @@ func (s *session) releaseUnusedLocked(o *op, g *v1.Grant) {
 	s.releasePendingLocked(o.owner, g.GetId(), o.label)
 }
 
-// errGrantExpiring makes Lock.request retry the acquire.
+// errGrantExpiring makes request.send retry the acquire.
 var errGrantExpiring = errors.New("the re-entered grant is about to expire")
 
 // reenteredExpiringLocked reports whether o re-entered a grant that the client no longer tracks,

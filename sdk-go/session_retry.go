@@ -7,11 +7,11 @@ import "time"
 // batchFailedLocked handles the failure of a whole Execute call.
 func (s *session) batchFailedLocked(ops []*op, err error) {
 	switch {
-	case reasonOf(err) == ReasonRateLimited:
+	case reasonOf(err) == ErrRateLimited:
 		s.throttleLocked(ops, asError(err))
 	case retryable(err):
 		s.retryLocked(ops, err)
-	case reasonOf(err) == ReasonUnauthenticated:
+	case reasonOf(err) == ErrUnauthenticated:
 		s.unauthenticatedLocked(ops, err)
 	case len(ops) > 1: // resend them one by one, to find out which of them caused the error
 		for _, o := range ops {
@@ -27,13 +27,13 @@ func (s *session) batchFailedLocked(ops []*op, err error) {
 func (s *session) opFailedLocked(o *op, err *Error) {
 	switch {
 	case o.finished:
-	case err.Reason == ReasonRateLimited:
+	case err.Reason == ErrRateLimited:
 		s.throttleLocked([]*op{o}, err)
 	case retryable(err):
 		s.retryLocked([]*op{o}, err)
-	case err.Reason == ReasonPermissionDenied, err.Reason == ReasonQuotaExceeded && o.acquires():
+	case err.Reason == ErrPermissionDenied, err.Reason == ErrQuotaExceeded && o.acquires():
 		s.rejectLocked(o, stripBatchPath(err)) // these say nothing about earlier attempts
-	case err.Reason != ReasonStaleRequest:
+	case err.Reason != ErrStaleRequest:
 		s.finishLocked(o, stripBatchPath(err))
 	case s.throttled[o.id] == o && !o.mayBeApplied() && !o.abandoned:
 		s.renumberLocked(o)
@@ -107,6 +107,9 @@ func (s *session) unauthenticatedLocked(ops []*op, err error) {
 func (s *session) retryLocked(ops []*op, err error) {
 	for _, o := range ops {
 		o.lastErr, o.uncertain = err, true
+		if o.unknownErr == nil && asError(err).unknown {
+			o.unknownErr = err
+		}
 	}
 	s.requeueLocked(ops)
 	if s.backingOff {

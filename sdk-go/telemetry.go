@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -71,8 +72,8 @@ func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (_ context
 	}
 	return ctx, func(h *Handle, err error) {
 		outcome := "GRANTED"
-		if err != nil {
-			outcome = string(reasonOf(err))
+		if h == nil { // err is nil after a panic
+			outcome = string(cmp.Or(reasonOf(err), ErrCancelled))
 			span.SetStatus(codes.Error, outcome)
 		} else if span.IsRecording() {
 			span.SetAttributes(attribute.Int64("holdfast.token", h.Token()))

@@ -65,7 +65,7 @@ func ParseMode(s string) (Mode, error) {
 			return m, nil
 		}
 	}
-	return 0, &Error{Reason: ReasonInvalidMode, Field: "mode",
+	return 0, &Error{Reason: ErrInvalidMode, Field: "mode",
 		Message: fmt.Sprintf("mode: %q is not a mode", s), Hint: "one of X, S, IS, IX, SIX"}
 }
 

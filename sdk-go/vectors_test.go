@@ -1,9 +1,13 @@
 package holdfast
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"net/url"
 	"os"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -170,5 +174,32 @@ func TestEscapeVectors(t *testing.T) {
 	}
 	if got := EscapeSegment("\xff"); got != "%FF" {
 		t.Errorf("invalid UTF-8 was escaped as %q", got)
+	}
+}
+
+// HF-11.34
+func TestEndpointVectors(t *testing.T) {
+	all := loadVectors[struct {
+		Endpoints []struct {
+			Text, Scheme, Host, Prefix string
+			Valid                      bool
+			Port                       int
+		}
+	}](t, "endpoints.json")
+	for _, v := range all.Endpoints {
+		c, err := New(Endpoints(v.Text))
+		if !v.Valid {
+			if reasonOf(err) != ErrInvalidArgument || asError(err).Field != "endpoints" || strings.Contains(err.Error(), "secret") {
+				t.Errorf("%q: got %v, want INVALID_ARGUMENT without the password", v.Text, err)
+			}
+			continue
+		}
+		wantErr(t, err, nil)
+		u := must[*url.URL](t)(url.Parse(c.transport.Endpoints()[0].URL))
+		port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+		if u.Scheme != v.Scheme || u.Hostname() != v.Host || port != strconv.Itoa(v.Port) || u.Path != v.Prefix {
+			t.Errorf("got %s, want %+v", u, v)
+		}
+		wantErr(t, c.Close(t.Context()), nil)
 	}
 }

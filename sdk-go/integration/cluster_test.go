@@ -105,7 +105,7 @@ func TestThousandGoroutinesShareClient(t *testing.T) {
 func TestCloseLeaksNoGoroutines(t *testing.T) {
 	srv := holdfasttest.Start(t)
 	before := goleak.IgnoreCurrent()
-	c, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()))
+	c, err := holdfast.New(holdfast.Endpoints(srv.URL()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestCloseLeaksNoGoroutines(t *testing.T) {
 	_, err = c.Lock("a").Acquire(ctx)
 	wantErr(t, err, context.DeadlineExceeded)
 	for _, err = range c.WatchLocks(testContext(t), "a") { // keeps a connection busy during Close
-		if err := c.Close(t.Context()); err != nil {
+		if err := c.Close(t.Context(), holdfast.ReleaseLocks()); err != nil {
 			t.Fatal(err)
 		}
 	}

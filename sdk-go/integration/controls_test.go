@@ -43,7 +43,7 @@ func TestOperatorControls(t *testing.T) {
 func TestInvalidPermitCounts(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
-	for _, lock := range []*holdfast.Lock{c.Semaphore("s", holdfast.PolicyPermits).Take(0), c.Semaphore("s", -1), c.Semaphore("s", 1<<32+1)} {
+	for _, lock := range []*holdfast.Semaphore{c.Semaphore("s", holdfast.PolicyPermits).Take(0), c.Semaphore("s", -1), c.Semaphore("s", 1<<32+1)} {
 		_, err := lock.Acquire(testContext(t))
 		wantErr(t, err, holdfast.ErrInvalidArgument)
 	}

@@ -18,12 +18,12 @@ import (
 
 func newClient(t *testing.T, opts ...holdfast.Option) *holdfast.Client {
 	t.Helper()
-	c, err := holdfast.New(t.Context(), opts...)
+	c, err := holdfast.New(opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := c.Close(context.Background()); err != nil {
+		if err := c.Close(context.Background(), holdfast.ReleaseLocks()); err != nil {
 			t.Errorf("close: %v", err)
 		}
 	})
@@ -130,7 +130,7 @@ func TestLocks(t *testing.T) {
 	})
 
 	t.Run("multiple names and hierarchy", func(t *testing.T) {
-		h, err := c.LockAll(testContext(t), c.Lock("tree/a"), c.Lock("tree/b").Shared())
+		h, err := c.All(c.Lock("tree/a"), c.Lock("tree/b").Shared()).Acquire(testContext(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,15 +152,17 @@ func TestLocks(t *testing.T) {
 
 	t.Run("reentrancy", func(t *testing.T) {
 		outer := acquire(t, c.Lock("again"))
-		inner, err := c.Lock("again").Acquire(outer.Context())
+		inner, err := c.Lock("again").Acquire(outer.Context(), holdfast.WithOwner(outer.Owner()))
 		if err != nil || inner.GrantID() != outer.GrantID() {
 			t.Fatal(err)
 		}
-		leased, err := c.Lock("again").Acquire(outer.Context(), holdfast.WithLease(time.Minute))
+		leased, err := c.Lock("again").Acquire(outer.Context(), holdfast.WithOwner(outer.Owner()), holdfast.WithLease(time.Minute))
 		if err != nil || leased.GrantID() != outer.GrantID() {
 			t.Fatal(err)
 		}
-		_, err = c.Lock("again").Acquire(outer.Context(), holdfast.WithoutReentry(), holdfast.WithWaitLimit(0))
+		_, err = c.Lock("again").Acquire(outer.Context())
+		wantErr(t, err, holdfast.ErrSelfDeadlock)
+		_, err = c.Lock("again").Acquire(outer.Context(), holdfast.InBackground(), holdfast.WithWaitLimit(0))
 		wantErr(t, err, holdfast.ErrHeld)
 		release(t, outer)
 		release(t, inner)
@@ -244,11 +246,13 @@ func testDeadlock(t *testing.T, c, other *holdfast.Client) {
 		wg.Go(func() {
 			err := cl.Run(testContext(t), func(ctx context.Context) error {
 				runs.Add(1)
-				if _, err := cl.Lock(first).Acquire(ctx); err != nil {
+				h, err := cl.Lock(first).Acquire(ctx)
+				if err != nil {
 					return err
 				}
+				defer h.Release(ctx)
 				barrier()
-				_, err := cl.Lock(second).Acquire(ctx)
+				err = cl.Lock(second).Do(ctx, func(context.Context, *holdfast.Handle) error { return nil })
 				if errors.Is(err, holdfast.ErrDeadlockVictim) {
 					victims.Add(1)
 				}

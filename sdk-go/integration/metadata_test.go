@@ -32,7 +32,7 @@ func TestSessionsAndDetachedGrantsCarryTheMetadata(t *testing.T) {
 			}
 			return info.Holders[0]
 		}
-		detached := func(name string, opts ...holdfast.AcquireOption) string {
+		detached := func(name string, opts ...holdfast.DetachedOption) string {
 			if _, err := c.AcquireDetached(testContext(t), c.Lock(name), opts...); err != nil {
 				t.Fatal(err)
 			}

@@ -44,19 +44,19 @@ func nest(outer, inner section) section {
 func TestGoroutinesInOneScopeExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
-	job, n := c.Lock("job"), c.Lock("n")
+	job, n := c.ReentrantLock("job"), c.Lock("n")
 	for name, test := range map[string]struct {
 		outer section
 		inner []section
 	}{
 		"unrelated name":         {withAcquire(job), []section{withAcquire(n), withDo(n)}},
-		"below the parent":       {withDo(job), []section{withAcquire(c.Lock("job/1"))}},
-		"the parent's name":      {withDo(job), []section{withDo(job)}},
+		"below the parent":       {withDo(job), []section{withAcquire(c.ReentrantLock("job/1"))}},
+		"the parent's name":      {withDo(job), []section{withDo(job), withAcquire(job)}},
 		"the grandparent's name": {nest(withDo(job), withDo(n)), []section{withAcquire(job)}},
 		"in a Run":               {c.Run, []section{withAcquire(n), withDo(n)}},
 		"a subtree in a Run":     {c.Run, []section{withDo(n), withDo(c.Lock("n/1")), withDo(c.Lock("n/1/2"))}},
-		"under a lock in a Run":  {nest(c.Run, withDo(job)), []section{withDo(job), withAcquire(c.Lock("job/1"))}},
-		"Runs under a lock":      {withDo(job), []section{nest(c.Run, withAcquire(c.Lock("job/1")))}},
+		"under a lock in a Run":  {nest(c.Run, withDo(job)), []section{withDo(job), withAcquire(c.ReentrantLock("job/1"))}},
+		"Runs under a lock":      {withDo(job), []section{nest(c.Run, withAcquire(c.ReentrantLock("job/1")))}},
 		"Runs in a Run":          {c.Run, []section{nest(c.Run, withAcquire(n))}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -102,11 +102,11 @@ func TestParents(t *testing.T) {
 
 	t.Run("held by another client", func(t *testing.T) {
 		parent := acquire(t, other.Lock("a"))
-		nested := holdfast.WithParents(holdfast.GrantRef{SessionID: parent.SessionID(), GrantID: parent.GrantID()})
+		nested := holdfast.WithParentGrants(holdfast.GrantRef{SessionID: parent.SessionID(), GrantID: parent.GrantID()})
 		child := tryIn(testContext(t), t, c.Lock("a/1"), nil, nested)
 		tryIn(testContext(t), t, c.Lock("a/1"), holdfast.ErrHeld, nested)
-		tryIn(testContext(t), t, c.Lock("a/2"), holdfast.ErrHeld, nested, holdfast.WithoutReentry())
-		tryIn(child.Context(), t, c.Lock("a/2"), nil)
+		tryIn(child.Context(), t, c.Lock("a/2"), holdfast.ErrHeld)
+		tryIn(child.Context(), t, c.ReentrantLock("a/2"), nil)
 		tryIn(testContext(t), t, c.Lock("a/3"), nil, holdfast.WithOwner(child.Owner()))
 		_, err := c.AcquireDetached(testContext(t), c.Lock("a/4"), nested, holdfast.WithWaitLimit(0))
 		wantErr(t, err, nil)
@@ -118,23 +118,26 @@ func TestParents(t *testing.T) {
 	})
 
 	t.Run("kept by the owner of a handle", func(t *testing.T) {
-		step := tryIn(acquire(t, c.Lock("b")).Context(), t, c.Lock("step"), nil)
+		step := tryIn(testContext(t), t, c.Lock("step"), nil, holdfast.WithParent(acquire(t, c.Lock("b"))))
 		elsewhere := tryIn(testContext(t), t, c.Lock("b/1"), nil, holdfast.WithOwner(step.Owner()))
-		tryIn(elsewhere.Context(), t, c.Lock("b/1/x"), nil)
+		tryIn(elsewhere.Context(), t, c.ReentrantLock("b/1/x"), nil)
 	})
 
-	t.Run("not those of a released or non-reentrant handle", func(t *testing.T) {
+	t.Run("not those of a released or background handle", func(t *testing.T) {
 		outer := acquire(t, c.Lock("c"))
-		tryIn(outer.Context(), t, c.Lock("c"), nil) // keeps the grant
-		background := tryIn(outer.Context(), t, c.Lock("background"), nil, holdfast.WithoutReentry())
-		tryIn(background.Context(), t, c.Lock("c"), holdfast.ErrHeld)
+		tryIn(outer.Context(), t, c.Lock("c"), nil, holdfast.WithOwner(outer.Owner())) // keeps the grant
+		background := tryIn(outer.Context(), t, c.Lock("background"), nil, holdfast.InBackground())
+		tryIn(background.Context(), t, c.ReentrantLock("c"), holdfast.ErrHeld)
 		release(t, outer)
-		tryIn(context.WithoutCancel(outer.Context()), t, c.Lock("c"), holdfast.ErrHeld)
+		tryIn(context.WithoutCancel(outer.Context()), t, c.ReentrantLock("c"), holdfast.ErrHeld)
 	})
 
 	t.Run("of an upgrade from an inner scope", func(t *testing.T) {
 		outer := acquire(t, c.Lock("d").Shared())
-		inner := tryIn(outer.Context(), t, c.Lock("d/1").Shared(), nil)
+		enclosed := tryIn(outer.Context(), t, c.Lock("d/1").Shared(), nil)
+		wantErr(t, outer.Upgrade(enclosed.Context()), holdfast.ErrSelfDeadlock)
+		release(t, enclosed)
+		inner := tryIn(outer.Context(), t, c.ReentrantLock("d/1").Shared(), nil)
 		wantErr(t, outer.Upgrade(outer.Context(), holdfast.WithWaitLimit(0)), holdfast.ErrHeld)
 		wantErr(t, outer.Upgrade(inner.Context(), holdfast.WithWaitLimit(0)), nil)
 	})
@@ -142,7 +145,7 @@ func TestParents(t *testing.T) {
 	t.Run("more than the limit", func(t *testing.T) {
 		h := acquire(t, c.Lock("deep"))
 		for i := range 260 {
-			h = tryIn(h.Context(), t, c.Lock(fmt.Sprint("deep/", i)), nil)
+			h = tryIn(h.Context(), t, c.ReentrantLock(fmt.Sprint("deep/", i)), nil)
 		}
 	})
 
@@ -150,7 +153,7 @@ func TestParents(t *testing.T) {
 		e := c.Election("boss")
 		h, err := e.Campaign(testContext(t), "me")
 		wantErr(t, err, nil)
-		wantErr(t, withDo(c.Lock("boss"))(h.Context(), func(ctx context.Context) error {
+		wantErr(t, withDo(c.ReentrantLock("boss"))(h.Context(), func(ctx context.Context) error {
 			leader, _, err := e.Leader(ctx)
 			if leader.Value != "me" {
 				t.Errorf("leader is %+v", leader)
@@ -176,9 +179,8 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 				}()
 				waitFor(t, func() bool { return waiters(t, c, "left") == 1 })
 			}
-			// This overlaps "left", so it does not use the owner of the Run.
-			_, err := c.All(c.Lock("left/1"), c.Lock("right")).Acquire(ctx, holdfast.WithDeadlockAction(action))
-			return err
+			both := c.All(c.ReentrantLock("left/1"), c.ReentrantLock("right", holdfast.WithDeadlockAction(action)))
+			return withDo(both)(ctx, func(context.Context) error { return nil })
 		}), nil)
 		wantErr(t, <-rival, nil)
 		if attempts != 2 {
@@ -189,7 +191,7 @@ func TestRunRetriesWhenANestedScopeIsTheVictim(t *testing.T) {
 
 // HF-11.5
 func TestNestingBeyondTheLimitIsRejected(t *testing.T) {
-	lock := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL())).Lock("a", holdfast.WithWaitLimit(0))
+	lock := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL())).ReentrantLock("a", holdfast.WithWaitLimit(0))
 	var recurse func(context.Context, *holdfast.Handle) error
 	recurse = func(ctx context.Context, _ *holdfast.Handle) error { return lock.Do(ctx, recurse) }
 	wantErr(t, recurse(testContext(t), nil), holdfast.ErrInvalidArgument)
@@ -222,23 +224,22 @@ func TestRunRetriesDeadlocksOfBlocksAndPlainAcquires(t *testing.T) {
 	c := newClient(t, holdfast.Endpoints(holdfasttest.Start(t).URL()))
 	a, b := c.Lock("a"), c.Lock("b")
 	noop := func(context.Context) error { return nil }
-	var runOwner *holdfast.Owner
 	unnested := func(ctx context.Context, fn func(context.Context) error) error {
 		return withAcquire(a)(ctx, func(context.Context) error { return fn(ctx) })
 	}
 	explicit := func(ctx context.Context, fn func(context.Context) error) error {
-		return withAcquire(c.Lock("b", holdfast.WithOwner(runOwner)))(ctx, fn)
+		return withAcquire(c.Lock("b", holdfast.WithOwner(c.NewOwner())))(ctx, fn)
 	}
 	for name, steps := range map[string][2]section{
-		"block in block":           {withDo(a), withDo(b)},
-		"plain in block":           {withDo(a), withAcquire(b)},
-		"block after plain":        {unnested, withDo(b)},
-		"the run's owner in block": {withDo(a), explicit},
+		"block in block":          {withDo(a), withDo(b)},
+		"plain in block":          {withDo(a), withAcquire(b)},
+		"block after plain":       {unnested, withDo(b)},
+		"plain after plain":       {unnested, withAcquire(b)},
+		"explicit owner in block": {withDo(a), explicit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rival, done, attempts := acquire(t, b), make(chan error, 1), 0
 			wantErr(t, c.Run(testContext(t), func(ctx context.Context) error {
-				runOwner = c.RunOwner(ctx)
 				return steps[0](ctx, func(ctx context.Context) error {
 					attempts++
 					if attempts == 1 {

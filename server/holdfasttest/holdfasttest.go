@@ -2,7 +2,7 @@
 //
 //	func TestTransfer(t *testing.T) {
 //		srv := holdfasttest.Start(t)
-//		client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()))
+//		client, err := holdfast.New(holdfast.Endpoints(srv.URL()))
 //		...
 //	}
 //

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -8,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
@@ -25,15 +25,20 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 		return &pb.Result{Driver: &pb.Driver{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
 			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "auth", "context", "context-cause"}}}
 	case *pb.Command_Open:
-		return d.open(ctx, a.Open)
+		return d.open(a.Open)
 	case *pb.Command_Close:
-		return result(d.client(a.Close.GetClient()).Close(ctx))
+		return result(closeClient(ctx, d.client(a.Close.GetClient()), a.Close))
+	case *pb.Command_Revoke:
+		ref := holdfast.GrantRef{SessionID: a.Revoke.GetSessionId(), GrantID: a.Revoke.GetGrantId()}
+		ctx, stop := context.WithTimeout(ctx, d.callTimeout(a.Revoke.GetClient()))
+		defer stop()
+		return result(d.client(a.Revoke.GetClient()).Admin().RevokeGrant(ctx, ref, "conformance"))
 	case *pb.Command_Acquire:
 		return d.acquire(ctx, c.GetLine(), a.Acquire)
 	case *pb.Command_Release:
 		return d.withHandle(a.Release.GetHandle(), func(h *namedHandle) error { return d.release(ctx, h, a.Release) })
 	case *pb.Command_Renew:
-		opts := options(&pb.Acquire{LeaseMs: a.Renew.LeaseMs, MinHoldMs: a.Renew.MinHoldMs})
+		opts := []holdfast.RenewOption{holdfast.WithLease(ms(a.Renew.GetLeaseMs())), holdfast.WithMinHold(ms(a.Renew.GetMinHoldMs()))}
 		return d.withHandle(a.Renew.GetHandle(), func(h *namedHandle) error { return h.Renew(ctx, opts...) })
 	case *pb.Command_Convert:
 		return d.withHandle(a.Convert.GetHandle(), func(h *namedHandle) error { return convert(ctx, h, a.Convert) })
@@ -70,6 +75,25 @@ func (d *driver) client(name string) *holdfast.Client {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.clients[name]
+}
+
+// callTimeout returns the deadline for an administrative call, whose default is too long for a case.
+func (d *driver) callTimeout(client string) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return cmp.Or(d.callTimeouts[client], 30*time.Second)
+}
+
+func closeClient(ctx context.Context, c *holdfast.Client, request *pb.Close) error {
+	if request.TimeoutMs != nil {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, ms(request.GetTimeoutMs()))
+		defer stop()
+	}
+	if request.GetRelease() {
+		return c.Close(ctx, holdfast.ReleaseLocks())
+	}
+	return c.Close(ctx)
 }
 
 func (d *driver) cancel(command uint64) {
@@ -117,7 +141,7 @@ func handleToProto(h *namedHandle) *pb.Handle {
 		RemainingMs: uint32(h.Remaining().Milliseconds()), AtRisk: atRisk, Ended: h.Context().Err() != nil}
 }
 
-func (d *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
+func (d *driver) open(o *pb.Open) *pb.Result {
 	opts := []holdfast.Option{holdfast.Endpoints(o.GetEndpoints()...), holdfast.WithNamespace(o.GetNamespace())}
 	if o.GetMetadata() != "" {
 		opts = append(opts, holdfast.WithClientMetadata(o.GetMetadata()))
@@ -138,13 +162,13 @@ func (d *driver) open(ctx context.Context, o *pb.Open) *pb.Result {
 	if o.GetAuthority() != "" {
 		opts = append(opts, holdfast.WithTLS(tlsOf(o)))
 	}
-	c, err := holdfast.New(ctx, append(opts, credentialOptions(o)...)...)
+	c, err := holdfast.New(append(opts, credentialOptions(o)...)...)
 	if err != nil {
 		return result(err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.clients[o.GetClient()] = c
+	d.clients[o.GetClient()], d.callTimeouts[o.GetClient()] = c, ms(o.GetCallTimeoutMs())
 	return &pb.Result{}
 }
 
@@ -185,7 +209,7 @@ func tlsOf(o *pb.Open) *tls.Config {
 
 func (d *driver) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Result {
 	c := d.client(a.GetClient())
-	ctx, end := d.acquireContext(d.jobContext(ctx, c, a), line, a.GetParent())
+	ctx, end := d.acquireContext(d.jobContext(ctx, c, a), line, a)
 	defer end()
 	if a.DeadlineMs != nil {
 		var stop context.CancelFunc
@@ -193,22 +217,17 @@ func (d *driver) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Re
 		defer stop()
 	}
 	h := &namedHandle{name: a.GetHandle()}
-	opts := append(options(a), holdfast.WithOwner(d.owner(c, a)))
+	opts := append(options(a), holdfast.WithOwner(d.owner(c, a)), holdfast.WithParent(d.parent(a)))
 	var err error
-	switch lock := lockOf(c, a.GetClaims()); {
+	switch lock := lockOf(c, a.GetClaims(), a.GetReentrant()); {
 	case a.GetCampaign():
 		h.election = c.Election(a.GetClaims()[0].GetName(), opts...)
 		h.Handle, err = h.election.Campaign(ctx, a.GetMetadata())
-	case a.GetParent() != "":
-		if a.GetTry() {
-			opts = append(opts, holdfast.WithWaitLimit(0))
-		}
-		h.Handle, err = h.enter(ctx, lock, opts)
 	case a.GetTry():
 		var ok bool
 		h.Handle, ok, err = lock.TryAcquire(ctx, opts...)
 		if err == nil && !ok {
-			return &pb.Result{Reason: string(holdfast.ReasonHeld)}
+			return &pb.Result{Reason: string(holdfast.ErrHeld)}
 		}
 	default:
 		h.Handle, err = lock.Acquire(ctx, opts...)
@@ -237,34 +256,29 @@ func (d *driver) owner(c *holdfast.Client, a *pb.Acquire) *holdfast.Owner {
 	return d.owners[key]
 }
 
-// enter starts a Do block in a goroutine, which stays in the block until h.leave is called.
-func (h *namedHandle) enter(ctx context.Context, lock *holdfast.Lock, opts []holdfast.AcquireOption) (*holdfast.Handle, error) {
-	entered, failed, leave := make(chan *holdfast.Handle), make(chan error, 1), make(chan struct{})
-	h.leave = sync.OnceFunc(func() { close(leave) })
-	go func() {
-		failed <- lock.Do(ctx, func(_ context.Context, handle *holdfast.Handle) error {
-			entered <- handle
-			<-leave
-			return nil
-		}, opts...)
-	}()
-	select {
-	case handle := <-entered:
-		return handle, nil
-	case err := <-failed:
-		return nil, err
+// parent returns the explicit parent that an acquire names, or nil.
+func (d *driver) parent(a *pb.Acquire) *holdfast.Handle {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if a.GetParent() == "" {
+		return nil
 	}
+	return d.handles[a.GetParent()].Handle
 }
 
-func lockOf(c *holdfast.Client, claims []*pb.Claim) *holdfast.Lock {
-	var locks []*holdfast.Lock
+func lockOf(c *holdfast.Client, claims []*pb.Claim, reentrant bool) holdfast.Lockable {
+	newLock := c.Lock
+	if reentrant {
+		newLock = c.ReentrantLock
+	}
+	var locks []holdfast.Lockable
 	for _, claim := range claims {
 		if claim.GetTake() > 0 {
 			locks = append(locks, c.Semaphore(claim.GetName(), int(claim.GetPermits())).Take(int(claim.GetTake())))
 			continue
 		}
 		mode, _ := holdfast.ParseMode(claim.GetMode())
-		locks = append(locks, c.Lock(claim.GetName()).Mode(mode))
+		locks = append(locks, newLock(claim.GetName()).Mode(mode))
 	}
 	if len(locks) == 1 {
 		return locks[0]
@@ -299,7 +313,7 @@ func options(a *pb.Acquire) []holdfast.AcquireOption {
 		opts = append(opts, holdfast.WithDeadlockAction(holdfast.ReleaseOwner))
 	}
 	if a.GetBackground() {
-		opts = append(opts, holdfast.WithoutReentry())
+		opts = append(opts, holdfast.InBackground())
 	}
 	if a.GetMetadata() != "" {
 		opts = append(opts, holdfast.WithMetadata(a.GetMetadata()))
@@ -316,9 +330,6 @@ func (d *driver) release(ctx context.Context, h *namedHandle, r *pb.Release) err
 		ctx, stop = context.WithTimeout(ctx, ms(r.GetDeadlineMs()))
 		defer stop()
 	}
-	if h.leave != nil {
-		defer h.leave()
-	}
 	if r.GetResign() {
 		return h.election.Resign(ctx)
 	}
@@ -333,7 +344,11 @@ func convert(ctx context.Context, h *namedHandle, c *pb.Convert) error {
 	if err != nil {
 		return err
 	}
-	return h.Convert(ctx, c.GetName(), mode, options(&pb.Acquire{WaitMs: c.WaitMs, Priority: c.Priority})...)
+	opts := []holdfast.ConvertOption{holdfast.WithPriority(int(c.GetPriority()))}
+	if c.WaitMs != nil {
+		opts = append(opts, holdfast.WithWaitLimit(ms(c.GetWaitMs())))
+	}
+	return h.Convert(ctx, c.GetName(), mode, opts...)
 }
 
 // run acquires the claims in order inside Client.Run. In the first attempt it pauses after the
@@ -344,9 +359,11 @@ func (d *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
 	err := c.Run(ctx, func(ctx context.Context) error {
 		attempts++
 		for i, claim := range a.GetClaims() {
-			if _, err := lockOf(c, []*pb.Claim{claim}).Acquire(ctx); err != nil {
+			h, err := lockOf(c, []*pb.Claim{claim}, false).Acquire(ctx)
+			if err != nil {
 				return err
 			}
+			defer h.Release(ctx)
 			if i > 0 || attempts > 1 {
 				continue
 			}
@@ -404,7 +421,7 @@ func result(err error) *pb.Result {
 	case errors.Is(err, fence.ErrStale):
 		r.Reason = "STALE"
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		r.Reason = string(holdfast.ReasonCancelled)
+		r.Reason = string(holdfast.ErrCancelled)
 	default:
 		r.Reason = fmt.Sprintf("%T", err)
 	}

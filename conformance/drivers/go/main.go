@@ -34,6 +34,8 @@ type driver struct {
 	workers map[string]*worker
 	cancels map[uint64]context.CancelFunc
 	steps   map[uint64]chan struct{}
+
+	callTimeouts map[string]time.Duration // by client; 0 if unset
 }
 
 // namedHandle is a handle and the driver's state for it.
@@ -41,12 +43,11 @@ type namedHandle struct {
 	*holdfast.Handle
 	name     string
 	election *holdfast.Election
-	leave    func() // ends its Do block; nil if it has none
-	released bool   // guarded by driver.mu
+	released bool // guarded by driver.mu
 }
 
 // worker is the goroutine for one value of Command.line. It runs its commands sequentially, and
-// nests each acquire in its newest held handle.
+// makes each acquire in the block of its newest held handle.
 type worker struct {
 	queue   chan func()
 	handles []*namedHandle // guarded by driver.mu
@@ -55,7 +56,7 @@ type worker struct {
 func main() {
 	d := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},
 		workers: map[string]*worker{}, cancels: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{},
-		jobs: map[[2]string]context.Context{}}
+		jobs: map[[2]string]context.Context{}, callTimeouts: map[string]time.Duration{}}
 	err := d.serve(bufio.NewReader(os.Stdin))
 	d.closeAll()
 	if err != nil {
@@ -126,7 +127,7 @@ func (d *driver) closeAll() {
 	d.mu.Unlock()
 	var wg sync.WaitGroup
 	for _, c := range clients {
-		wg.Go(func() { _ = c.Close(ctx) }) // on failure, the session expires with its TTL
+		wg.Go(func() { _ = c.Close(ctx, holdfast.ReleaseLocks()) }) // on failure, the session expires with its TTL
 	}
 	wg.Wait()
 }
@@ -181,29 +182,35 @@ func (d *driver) jobContext(ctx context.Context, c *holdfast.Client, a *pb.Acqui
 	defer d.mu.Unlock()
 	key := [2]string{a.GetClient(), a.GetJob()}
 	if d.jobs[key] == nil {
-		d.jobs[key] = c.Declare(context.Background(), lockOf(c, a.GetDeclared())) //nolint:fatcontext // Derived from Background, so it does not nest.
+		d.jobs[key] = c.Declare(context.Background(), lockOf(c, a.GetDeclared(), false)) //nolint:fatcontext // Derived from Background, so it does not nest.
 	}
 	job, cancel := context.WithCancel(d.jobs[key])
 	context.AfterFunc(ctx, cancel)
 	return job
 }
 
-// acquireContext nests ctx in the parent handle if one is named, and otherwise in the worker's
-// newest held handle, if any.
-func (d *driver) acquireContext(ctx context.Context, name, parent string) (context.Context, context.CancelFunc) {
+// acquireContext returns ctx in the block of the handle that the acquire names, and otherwise in that
+// of the worker's newest held handle, if any.
+func (d *driver) acquireContext(ctx context.Context, line string, a *pb.Acquire) (context.Context, context.CancelFunc) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if parent != "" {
-		return d.handles[parent].Bind(ctx)
-	}
-	w := d.workers[name]
-	if w == nil {
-		return context.WithCancel(ctx)
-	}
-	for i := len(w.handles) - 1; i >= 0; i-- {
-		if h := w.handles[i]; !h.released && h.Err() == nil {
-			return h.Bind(ctx)
+	block := d.handles[a.GetInside()]
+	if w := d.workers[line]; block == nil && w != nil {
+		for _, h := range w.handles {
+			if !h.released && h.Err() == nil {
+				block = h
+			}
 		}
 	}
-	return context.WithCancel(ctx)
+	if block == nil {
+		return context.WithCancel(ctx)
+	}
+	inner, unbind := block.Bind(ctx)
+	if !a.GetBackground() {
+		return inner, unbind
+	}
+	defer unbind()
+	background, cancel := context.WithCancel(context.WithoutCancel(inner)) // it must outlast the block
+	context.AfterFunc(ctx, cancel)
+	return background, cancel
 }

@@ -12,11 +12,9 @@ import (
 // read performs the read that l describes and returns the result as rows.
 func read(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error) {
 	var opts []holdfast.ReadOption
+	listOpts := []holdfast.ListOption{holdfast.PageSize(int(l.GetPageSize()))}
 	if l.GetStale() {
-		opts = append(opts, holdfast.Stale())
-	}
-	if l.PageSize != nil {
-		opts = append(opts, holdfast.PageSize(int(l.GetPageSize())))
+		opts, listOpts = append(opts, holdfast.Stale()), append(listOpts, holdfast.Stale())
 	}
 	switch l.GetKind() {
 	case pb.LookKind_LOOK_KIND_LOCK:
@@ -26,9 +24,9 @@ func read(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error
 		}
 		return lockRows(*info), nil
 	case pb.LookKind_LOOK_KIND_LOCKS:
-		return collectRows(c.ListLocks(ctx, l.GetName(), opts...), lockRows)
+		return collectRows(c.ListLocks(ctx, l.GetName(), listOpts...), lockRows)
 	case pb.LookKind_LOOK_KIND_SESSIONS:
-		return collectRows(c.ListSessions(ctx, opts...), func(s holdfast.SessionInfo) []*pb.Row {
+		return collectRows(c.ListSessions(ctx, listOpts...), func(s holdfast.SessionInfo) []*pb.Row {
 			return []*pb.Row{row("what", "session", "session", s.ID, "namespace", s.Namespace,
 				"metadata", s.Metadata, "ttl_ms", s.TTL.Milliseconds(), "grants", s.Grants, "waiting", s.Waiting,
 				"principal", s.Principal)}
@@ -115,7 +113,7 @@ func (d *driver) watch(ctx context.Context, id uint64, w *pb.Watch) error {
 		}
 		return nil
 	}
-	var opts []holdfast.ReadOption
+	var opts []holdfast.WatchOption
 	if w.GetCursor() != "" {
 		opts = append(opts, holdfast.FromCursor(w.GetCursor()))
 	}

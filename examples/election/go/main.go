@@ -31,7 +31,7 @@ func main() {
 }
 
 func run(ctx context.Context, endpoints []string, out io.Writer) error {
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 
 // campaign waits to be elected, leads until done is closed or leadership is lost, and resigns.
 func campaign(ctx context.Context, endpoints []string, name string, done <-chan struct{}) error {
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}

@@ -41,12 +41,12 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	}
 	defer cleanup()
 
-	workerA, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	workerA, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
 	defer workerA.Close(ctx)
-	workerB, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	workerB, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}

@@ -26,14 +26,14 @@ func main() {
 }
 
 func run(ctx context.Context, endpoints []string, out io.Writer) error {
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
 	defer c.Close(ctx)
 
-	// LockAll acquires both files atomically.
-	files, err := c.LockAll(ctx, c.Lock("projects/7/a.txt"), c.Lock("projects/7/b.txt"))
+	// All acquires both files atomically.
+	files, err := c.All(c.Lock("projects/7/a.txt"), c.Lock("projects/7/b.txt")).Acquire(ctx)
 	if err != nil {
 		return err
 	}

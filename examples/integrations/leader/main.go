@@ -31,11 +31,11 @@ func main() {
 }
 
 func run(ctx context.Context, endpoints []string, out io.Writer) error {
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
-	defer c.Close(context.WithoutCancel(ctx))
+	defer c.Close(ctx)
 
 	id := fmt.Sprint("pid ", os.Getpid())
 	return c.Election("jobs/scheduler").Lead(ctx, id, func(ctx context.Context, h *holdfast.Handle) error {

@@ -15,7 +15,7 @@ import (
 
 func TestLeadsAgainAfterLosingSession(t *testing.T) {
 	url := holdfasttest.Start(t).URL()
-	c, err := holdfast.New(t.Context(), holdfast.Endpoints(url))
+	c, err := holdfast.New(holdfast.Endpoints(url))
 	if err != nil {
 		t.Fatal(err)
 	}

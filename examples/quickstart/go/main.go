@@ -25,20 +25,16 @@ func main() {
 }
 
 func run(ctx context.Context, endpoints []string, out io.Writer) error {
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}
 	defer c.Close(ctx)
 
-	h, err := c.Lock("orders/42").Acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer h.Release(ctx)
-
-	fmt.Fprintf(out, "holding %s\n", h.Name())
-	return work(h.Context(), h.Token(), out)
+	return c.Lock("orders/42").Do(ctx, func(ctx context.Context, h *holdfast.Handle) error {
+		fmt.Fprintf(out, "holding %s\n", h.Name())
+		return work(ctx, h.Token(), out)
+	})
 }
 
 // work stands in for the critical section. ctx is cancelled if the lock is lost. Real code would

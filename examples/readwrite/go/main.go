@@ -25,7 +25,7 @@ func main() {
 }
 
 func run(ctx context.Context, endpoints []string, out io.Writer) error {
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (s *Services) Do(req *http.Request) (*http.Response, error) {
 		req.Header["Authorization"] = []string{"Bearer " + c.token}
 	}
 	s.transport.incarnation.SetHeader(req.Header)
-	return s.client.Do(req)
+	return sendTracked(s.client, req)
 }
 
 // authenticated calls send with the current credential. If the server rejects it, authenticated
@@ -100,9 +100,9 @@ func isUnauthenticated(err error) bool {
 	return err != nil && apierror.From(err).Reason == apierror.Unauthenticated
 }
 
-// permittedURL is parseEndpoint, but also rejects an address that would expose the token (HF-11.14).
+// permittedURL is ParseEndpoint, but also rejects an address that would expose the token (HF-11.14).
 func (t *Transport) permittedURL(address string) (string, error) {
-	baseURL, err := parseEndpoint(address)
+	baseURL, err := ParseEndpoint(address)
 	if err == nil && t.cfg.Token != nil && !t.cfg.InsecureAuth && !credentials.Confidential(baseURL) {
 		return "", &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
 			Message: fmt.Sprintf("endpoints: %q would receive the auth token in plaintext", address),
@@ -114,7 +114,7 @@ func (t *Transport) permittedURL(address string) (string, error) {
 // LocalPlaintext reports whether all addresses are http endpoints on this machine.
 func LocalPlaintext(addresses []string) bool {
 	for _, address := range addresses {
-		if baseURL, err := parseEndpoint(address); err != nil || usesTLS(baseURL) || !credentials.Confidential(baseURL) {
+		if baseURL, err := ParseEndpoint(address); err != nil || usesTLS(baseURL) || !credentials.Confidential(baseURL) {
 			return false
 		}
 	}

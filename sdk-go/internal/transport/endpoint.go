@@ -1,12 +1,16 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"maps"
-	"net/url"
+	"net/netip"
+	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -70,21 +74,25 @@ func (p *connPool) reset() {
 	p.services = p.newServices()
 }
 
-// parseEndpoint normalizes host:port or an HTTP(S) URL to a base URL without a trailing slash.
-func parseEndpoint(address string) (string, error) {
-	raw := strings.TrimSpace(address)
-	if !strings.Contains(raw, "://") {
-		raw = "http://" + raw
+// endpointSyntax is the grammar of HF-11.34. Its groups are the scheme, host, port and prefix.
+var endpointSyntax = regexp.MustCompile(`^(?:((?i)https?)://)?([\w.-]+|\[[[:xdigit:]:.]+\])(?::(\d+))?((?:/[\w.~-]+)*)/*$`)
+
+// ParseEndpoint normalizes an endpoint to a base URL without a trailing slash (HF-11.34).
+func ParseEndpoint(address string) (string, error) {
+	if m := endpointSyntax.FindStringSubmatch(strings.TrimSpace(address)); m != nil {
+		scheme, host, port, prefix := strings.ToLower(cmp.Or(m[1], "http")), strings.ToLower(m[2]), m[3], m[4]
+		ip, _ := netip.ParseAddr(strings.Trim(host, "[]"))
+		number, err := strconv.ParseUint(cmp.Or(port, "1"), 10, 16)
+		if err == nil && number > 0 && (host[0] != '[' || ip.Is6()) && (prefix == "" || path.Clean(prefix) == prefix) {
+			return scheme + "://" + strings.TrimSuffix(host+":"+port, ":") + prefix, nil
+		}
 	}
-	u, err := url.Parse(raw)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" ||
-		u.RawQuery != "" || u.Fragment != "" || u.User != nil {
-		return "", &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
-			Message: fmt.Sprintf("endpoints: %q is not a base URL", address),
-			Hint:    `use the form "http://127.0.0.1:7480"`, Cause: err}
+	if at := strings.LastIndex(address, "@"); at >= 0 {
+		address = "..." + address[at:] // what precedes it may be a password
 	}
-	base := url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimRight(u.Path, "/")}
-	return base.String(), nil
+	return "", &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints", Limit: "[http[s]://]HOST[:PORT][/PREFIX]",
+		Message: fmt.Sprintf("endpoints: %q is not of the form [http[s]://]HOST[:PORT][/PREFIX]", address),
+		Hint:    `use the form "http://127.0.0.1:7480"`}
 }
 
 func usesTLS(baseURL string) bool { return strings.HasPrefix(baseURL, "https://") }

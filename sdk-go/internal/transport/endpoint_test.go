@@ -6,19 +6,6 @@ import (
 	"time"
 )
 
-func TestParseEndpoint(t *testing.T) {
-	for in, want := range map[string]string{
-		"127.0.0.1:7480":          "http://127.0.0.1:7480",
-		"http://n1:7480/":         "http://n1:7480",
-		"https://locks.example/h": "https://locks.example/h",
-		" n1 ":                    "http://n1",
-	} {
-		if got, err := parseEndpoint(in); err != nil || got != want {
-			t.Errorf("parseEndpoint(%q) = %q, %v; want %q", in, got, err, want)
-		}
-	}
-}
-
 // HF-11.7
 func TestPoolResetsBackOff(t *testing.T) {
 	ep := newTestTransport(t, "n1").endpoints[0]

@@ -84,7 +84,7 @@ func (n Node) Do(req *http.Request) (*http.Response, error) {
 	if n.routed {
 		n.transport.incarnation.SetHeader(req.Header)
 	}
-	return n.endpoint.services(DataPool).client.Do(req)
+	return sendTracked(n.endpoint.services(DataPool).client, req)
 }
 
 // ping sends a HEAD request to ep. Any HTTP status counts as a response.

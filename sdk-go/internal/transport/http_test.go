@@ -104,8 +104,8 @@ func (c countingConn) Close() error {
 
 func TestBatchesUseOneWriteEachOnOneConnection(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.Handle("/behind%20a%20proxy"+holdfastv1connect.LockServiceExecuteProcedure, echoHandler)
-	svc := batchServices(t, serve(t, mux).URL+"/behind%20a%20proxy/")
+	mux.Handle("/behind/a/proxy"+holdfastv1connect.LockServiceExecuteProcedure, echoHandler)
+	svc := batchServices(t, serve(t, mux).URL+"/behind/a/proxy/")
 	var stats connStats
 	stats.instrument(svc)
 	for _, size := range []int{1, 1024, 2} { // the large response is chunked

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 
 	"connectrpc.com/connect"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
@@ -28,8 +30,36 @@ type InvokeOptions struct {
 }
 
 // Invoke calls rpc at each endpoint in turn, until it succeeds, fails in a way that rules out a retry,
-// or ctx is done. It returns an error of rpc unchanged. The transports of r must be Generic.
+// or ctx is done. It returns an error of rpc unchanged, unless that would hide an attempt that may have
+// changed state. The transports of r must be Generic.
 func Invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(context.Context, Node) (T, error)) (T, error) {
+	ctx, result, rpc := trackOutcome(ctx, rpc)
+	resp, err := invoke(ctx, r, opts, rpc)
+	unknown := result.unknown.Load()
+	if err == nil || unknown == nil || errors.Is(ctx.Err(), context.Canceled) {
+		return resp, err
+	}
+	if reason := apierror.From(err).Reason; reason == apierror.OutcomeUnknown || !reason.IsUnavailable() && reason != apierror.RateLimited {
+		return resp, err
+	}
+	return resp, unknownOutcomeError(unknown)
+}
+
+// unknownOutcomeError returns an error like the OUTCOME_UNKNOWN of a server, so that callers need
+// only one way to recognize it.
+func unknownOutcomeError(attempt *apierror.Error) error {
+	const summary = "the request may or may not have taken effect"
+	cause := fmt.Errorf("%s: %w", summary, cmp.Or(attempt.Cause, errors.New(attempt.Message)))
+	err := connect.NewError(connect.CodeUnavailable, cause)
+	detail, detailErr := connect.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
+		Message: strings.ToValidUTF8(cause.Error(), "?"), Hint: UnknownOutcomeHint})
+	if detailErr == nil {
+		err.AddDetail(detail)
+	}
+	return err
+}
+
+func invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(context.Context, Node) (T, error)) (T, error) {
 	var zero T
 	var last error // the most informative failure so far
 	for redirects := 0; ; {
@@ -187,13 +217,4 @@ func isTransientRejection(e *apierror.Error) bool {
 		return true
 	}
 	return false
-}
-
-// MayHaveExecuted reports whether an attempt that ended with err may have reached the lock table.
-func MayHaveExecuted(err error) bool {
-	if err == nil {
-		return true
-	}
-	e := apierror.From(err)
-	return !e.NotSent && e.Reason != apierror.Unauthenticated && !isTransientRejection(e)
 }

@@ -39,6 +39,8 @@ type InterruptedError struct {
 	// Last is the failure that best explains why the RPC had not succeeded by then. It is nil if the
 	// caller cancelled the first attempt.
 	Last error
+	// Unknown is the failure of the first attempt that may have changed state, or nil.
+	Unknown *apierror.Error
 }
 
 func (e *InterruptedError) Error() string { return fmt.Sprintf("interrupted; last error: %v", e.Last) }
@@ -48,6 +50,7 @@ func (e *InterruptedError) Error() string { return fmt.Sprintf("interrupted; las
 func Retry[T any](ctx context.Context, target Target, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
 	var zero T
 	var last error
+	ctx, result, rpc := trackOutcome(ctx, rpc)
 	for failures, redirects := 1, 0; ; failures++ {
 		t := target.Current()
 		resp, timing, err := onceLimited(ctx, t, opts, rpc)
@@ -60,7 +63,7 @@ func Retry[T any](ctx context.Context, target Target, opts CallOptions, rpc RPC[
 			if last == nil && deadlineExceeded(ctx) {
 				last = err
 			}
-			return zero, Timing{}, &InterruptedError{Last: last}
+			return zero, Timing{}, &InterruptedError{Last: last, Unknown: result.unknown.Load()}
 		}
 		last = err
 		e := apierror.From(err)
@@ -72,7 +75,7 @@ func Retry[T any](ctx context.Context, target Target, opts CallOptions, rpc RPC[
 			continue
 		}
 		if !clock.Sleep(ctx, RetryDelay(failures, e.RetryAfter)) {
-			return zero, Timing{}, &InterruptedError{Last: last}
+			return zero, Timing{}, &InterruptedError{Last: last, Unknown: result.unknown.Load()}
 		}
 	}
 }

@@ -33,7 +33,6 @@ type Services struct {
 	session lazyClient[holdfastv1connect.SessionServiceClient]
 	cluster lazyClient[holdfastv1connect.ClusterServiceClient]
 	admin   lazyClient[holdfastv1connect.AdminServiceClient]
-	stats   lazyClient[holdfastv1connect.StatsServiceClient]
 }
 
 func (t *Transport) newServices(baseURL string, kind PoolKind) *Services {
@@ -65,11 +64,6 @@ func (s *Services) Cluster() holdfastv1connect.ClusterServiceClient {
 // Admin returns the AdminService client.
 func (s *Services) Admin() holdfastv1connect.AdminServiceClient {
 	return s.admin.get(s, holdfastv1connect.NewAdminServiceClient)
-}
-
-// Stats returns the StatsService client.
-func (s *Services) Stats() holdfastv1connect.StatsServiceClient {
-	return s.stats.get(s, holdfastv1connect.NewStatsServiceClient)
 }
 
 func (s *Services) closeIdle() { s.client.CloseIdleConnections() }

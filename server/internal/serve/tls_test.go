@@ -85,10 +85,10 @@ func TestCARotationKeepsLocks(t *testing.T) {
 	}
 	launch(nodes...)
 	waitForCluster(t, nodes...)
-	client, err := holdfast.New(t.Context(), holdfast.Endpoints(urls...), holdfast.WithTLSFiles(
+	client, err := holdfast.New(holdfast.Endpoints(urls...), holdfast.WithTLSFiles(
 		filepath.Join(clientDir, pki.CAFile), filepath.Join(clientDir, pki.CertFile), filepath.Join(clientDir, pki.KeyFile)))
 	must(err)
-	defer client.Close(t.Context())
+	defer client.Close(t.Context(), holdfast.ReleaseLocks())
 	held, err := client.Lock("job").Acquire(t.Context())
 	must(err)
 

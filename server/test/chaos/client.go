@@ -69,18 +69,18 @@ func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Wr
 	wg.Wait()
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if current := c.sdkClient(ctx); current != nil {
-		_ = current.Close(ctx) // on failure the session expires
+	if current := c.sdkClient(); current != nil {
+		_ = current.Close(ctx, holdfast.ReleaseLocks()) // on failure the session expires
 	}
 	return nil
 }
 
 // sdkClient returns the current SDK client, creating one if needed. It returns nil on failure.
-func (c *client) sdkClient(ctx context.Context) *holdfast.Client {
+func (c *client) sdkClient() *holdfast.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current == nil {
-		created, err := c.newClient(ctx)
+		created, err := c.newClient()
 		if isOneOf(err, forbiddenErrors) {
 			c.reporter.report(message{Violation: c.config.Name + ": " + err.Error()})
 		}
@@ -92,12 +92,12 @@ func (c *client) sdkClient(ctx context.Context) *holdfast.Client {
 	return c.current
 }
 
-func (c *client) newClient(ctx context.Context) (*holdfast.Client, error) {
+func (c *client) newClient() (*holdfast.Client, error) {
 	options := []holdfast.Option{holdfast.Endpoints(c.config.Endpoints...), holdfast.WithTTL(ttl), holdfast.WithTransport(c.newRecorder)}
 	if c.token != "" {
 		options = append(options, holdfast.WithAuthToken(c.token))
 	}
-	return holdfast.New(ctx, options...)
+	return holdfast.New(options...)
 }
 
 // discard drops an SDK client whose session has ended, unless it was already replaced.
@@ -122,7 +122,7 @@ func (c *client) sleep(d time.Duration) bool {
 // repeat runs a workload step in a loop until the client is stopped.
 func (c *client) repeat(ctx context.Context, worker int, work func(context.Context, *holdfast.Client) error) {
 	for c.sleep(rand.N(80 * time.Millisecond)) {
-		current := c.sdkClient(ctx)
+		current := c.sdkClient()
 		if current == nil {
 			continue
 		}
@@ -174,7 +174,7 @@ func (c *client) simpleLockStep(ctx context.Context, sdk *holdfast.Client) error
 // acquire a second lock. Concurrent steps can deadlock.
 func (c *client) hierarchyStep(ctx context.Context, sdk *holdfast.Client) error {
 	names := []string{"t", "t/a", "t/a/b", "t/a/c", "t/b", "t/bc", "u"}
-	pick := func() *holdfast.Lock {
+	pick := func() holdfast.Lockable {
 		if rand.IntN(5) == 0 {
 			return sdk.Semaphore("t/pool", 3).Take(1 + rand.IntN(2))
 		}
@@ -198,8 +198,11 @@ func (c *client) hierarchyStep(ctx context.Context, sdk *holdfast.Client) error 
 		}
 	case 1:
 		var inner *holdfast.Handle
-		owner := []*holdfast.Owner{nil, h.Owner()}[rand.IntN(2)] // a nested scope, or the same owner
-		inner, err = pick().Acquire(h.Context(), holdfast.WithOwner(owner), holdfast.WithWaitLimit(time.Second))
+		entry := []holdfast.AcquireOption{holdfast.WithParent(h), holdfast.WithOwner(h.Owner()), holdfast.WithParent(nil)}[rand.IntN(3)]
+		inner, err = pick().Acquire(h.Context(), entry, holdfast.WithWaitLimit(time.Second))
+		if errors.Is(err, holdfast.ErrSelfDeadlock) {
+			return nil // it did not enter h, and conflicts with it
+		}
 		if err == nil {
 			err = inner.Release(context.WithoutCancel(ctx))
 		}

@@ -18,7 +18,7 @@ import (
 
 // thunderingHerd starts n goroutines that acquire and release the same lock.
 func (c *client) thunderingHerd(ctx context.Context, n int) {
-	sdk := c.sdkClient(ctx)
+	sdk := c.sdkClient()
 	if sdk == nil {
 		return
 	}
@@ -70,7 +70,7 @@ func (c *client) abandonSession(ctx context.Context, name string) error {
 
 // deadlockStorm creates n wait cycles of two to five owners each, all in one session.
 func (c *client) deadlockStorm(ctx context.Context, n int) {
-	sdk := c.sdkClient(ctx)
+	sdk := c.sdkClient()
 	if sdk == nil {
 		return
 	}

@@ -60,7 +60,7 @@ func (l *load) start(ctx context.Context) error {
 		l.workers.Go(func() { l.runRaw(ctx, fmt.Sprintf("raw-%d", i), i, l.contendedStep) })
 	}
 	for i := range sdkClients {
-		client, err := holdfast.New(ctx, holdfast.Endpoints(l.urls...), holdfast.WithTTL(sessionTTL))
+		client, err := holdfast.New(holdfast.Endpoints(l.urls...), holdfast.WithTTL(sessionTTL))
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (l *load) start(ctx context.Context) error {
 		}
 		l.workers.Go(func() {
 			wg.Wait()
-			if err := client.Close(ctx); err != nil {
+			if err := client.Close(ctx, holdfast.ReleaseLocks()); err != nil {
 				l.oracle.violationf("sdk-%d: close: %v", i, err)
 			}
 		})
@@ -216,11 +216,11 @@ func (l *load) runSDK(ctx context.Context, client *holdfast.Client, worker strin
 
 func (l *load) sdkStep(ctx context.Context, client *holdfast.Client, worker string) error {
 	names, shared := pickContended()
-	locks := make([]*holdfast.Lock, len(names))
+	locks := make([]holdfast.Lockable, len(names))
 	for i, n := range names {
 		locks[i] = client.Lock(n)
 		if shared {
-			locks[i] = locks[i].Shared()
+			locks[i] = client.Lock(n).Shared()
 		}
 	}
 	floor := l.oracle.floor()

@@ -43,10 +43,10 @@ func startCluster(t *testing.T, nodes int, args ...string) *cluster {
 	c.check(err)
 	t.Cleanup(c.kill)
 	c.check(c.Start(ctx))
-	c.client, err = holdfast.New(ctx, holdfast.Endpoints(c.Endpoints()...), holdfast.WithTLS(c.Credentials.TLSConfig()),
+	c.client, err = holdfast.New(holdfast.Endpoints(c.Endpoints()...), holdfast.WithTLS(c.Credentials.TLSConfig()),
 		holdfast.WithAuthToken(c.Credentials.AdminToken), holdfast.WithTTL(5*time.Minute))
 	c.check(err)
-	t.Cleanup(func() { _ = c.client.Close(ctx) })
+	t.Cleanup(func() { _ = c.client.Close(ctx, holdfast.ReleaseLocks()) })
 	return c
 }
 

@@ -137,12 +137,12 @@ func (b *testbed) sdk(namespace string, endpoints []string, options ...holdfast.
 	if c := b.clusters[0].Credentials; c != nil {
 		options = append(options, holdfast.WithTLSFiles(c.CAFile, "", ""))
 	}
-	client, err := holdfast.New(b.Context(), options...)
+	client, err := holdfast.New(options...)
 	b.must(err)
 	b.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		client.Close(ctx)
+		client.Close(ctx, holdfast.ReleaseLocks())
 	})
 	return client
 }

@@ -39,7 +39,7 @@ func startCluster(tb testing.TB, nodes int, args ...string) *devcluster.Cluster 
 
 // newClient returns a client that the caller must close.
 func newClient(tb testing.TB, cluster *devcluster.Cluster) *holdfast.Client {
-	client, err := holdfast.New(tb.Context(), holdfast.Endpoints(cluster.Endpoints()...), holdfast.WithTTL(5*time.Minute))
+	client, err := holdfast.New(holdfast.Endpoints(cluster.Endpoints()...), holdfast.WithTTL(5*time.Minute))
 	check(tb, err)
 	return client
 }

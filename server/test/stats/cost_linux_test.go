@@ -101,6 +101,6 @@ func useDistinctNames(b *testing.B, cluster *devcluster.Cluster) {
 		check(b, <-done)
 	}
 	for _, client := range all {
-		check(b, client.Close(b.Context()))
+		check(b, client.Close(b.Context(), holdfast.ReleaseLocks()))
 	}
 }

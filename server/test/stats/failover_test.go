@@ -3,14 +3,17 @@ package stats
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 )
@@ -100,11 +103,12 @@ func TestDisabledStatisticsKeepTheMetrics(t *testing.T) {
 	client := newClient(t, cluster)
 	_, err := client.Lock("a").Acquire(ctx)
 	check(t, err)
-	if _, err := client.Stats(ctx, ""); !errors.Is(err, holdfast.ErrInvalidArgument) || !strings.Contains(err.Error(), "disabled") {
+	_, err = api.NewStatsServiceClient(http.DefaultClient, cluster.Nodes[0].ClientURL).GetStats(ctx, &v1.GetStatsRequest{})
+	if connect.CodeOf(err) != connect.CodeInvalidArgument || !strings.Contains(err.Error(), "disabled") {
 		t.Errorf("Stats returned %v, want an error that says that they are disabled", err)
 	}
 	if got := metric(t, cluster.Nodes[0], "holdfast_lock_requests_total"); got != 1 {
 		t.Errorf("counted %v requests, want 1", got)
 	}
-	check(t, client.Close(ctx))
+	check(t, client.Close(ctx, holdfast.ReleaseLocks()))
 }

@@ -52,7 +52,7 @@ func runGoClient(ctx context.Context, j job) error {
 	exporter := otlptracehttp.NewUnstarted(otlptracehttp.WithEndpointURL(j.collectorURL + "/v1/traces"))
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter))
 	use := func(option holdfast.Option, f func(*holdfast.Lock) error) error {
-		c, err := holdfast.New(ctx, holdfast.Endpoints(j.endpoint), holdfast.WithTracerProvider(provider), option)
+		c, err := holdfast.New(holdfast.Endpoints(j.endpoint), holdfast.WithTracerProvider(provider), option)
 		if err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func start(t *testing.T) *fixture {
 		}
 	})
 	must(t, cluster.Start(t.Context()))
-	f.holder, err = holdfast.New(t.Context(), holdfast.Endpoints(f.nodes[1].ClientURL), holdfast.WithLeaderFollowing(false))
+	f.holder, err = holdfast.New(holdfast.Endpoints(f.nodes[1].ClientURL), holdfast.WithLeaderFollowing(false))
 	must(t, err)
 	return f
 }

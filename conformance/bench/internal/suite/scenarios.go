@@ -91,11 +91,11 @@ func (s *Suite) measureScenario(ctx context.Context, h *system.Holdfast, clients
 	cluster := scenarioCluster{leaderURL: h.URL(leader)}
 	defer func() {
 		for _, client := range cluster.clients {
-			client.Close(ctx)
+			client.Close(ctx, holdfast.ReleaseLocks())
 		}
 	}()
 	for range clients {
-		client, err := h.NewClient(ctx)
+		client, err := h.NewClient()
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -187,17 +188,18 @@ func (h *Holdfast) Leader(ctx context.Context) (int, error) {
 func (h *Holdfast) URL(node int) string { return h.addresses[node] }
 
 // NewClient creates an SDK client.
-func (h *Holdfast) NewClient(ctx context.Context) (*holdfast.Client, error) {
-	opts := []holdfast.Option{holdfast.Endpoints(h.addresses...), holdfast.WithNamespace(h.namespace), holdfast.WithAuthToken(h.token)}
+func (h *Holdfast) NewClient() (*holdfast.Client, error) {
+	opts := []holdfast.Option{holdfast.Endpoints(h.addresses...), holdfast.WithNamespace(h.namespace), holdfast.WithAuthToken(h.token),
+		holdfast.WithLogger(slog.New(slog.DiscardHandler))} // callers of one client wait for each other on purpose
 	if h.Secured {
 		opts = append(opts, holdfast.WithTLS(h.credentials.tlsConfig()))
 	}
-	return holdfast.New(ctx, opts...)
+	return holdfast.New(opts...)
 }
 
 // Connect implements System.
 func (h *Holdfast) Connect(ctx context.Context, _, callers int) (Client, error) {
-	client, err := h.NewClient(ctx)
+	client, err := h.NewClient()
 	if err != nil {
 		return Client{}, err
 	}
@@ -209,7 +211,7 @@ func (h *Holdfast) Connect(ctx context.Context, _, callers int) (Client, error) 
 		// Release alone would not report a lost lock.
 		return func(ctx context.Context) error { return errors.Join(handle.Check(), handle.Release(ctx)) }, nil
 	}
-	return Client{slices.Repeat([]load.Acquire{acquire}, callers), func() { client.Close(ctx) }}, nil
+	return Client{slices.Repeat([]load.Acquire{acquire}, callers), func() { client.Close(ctx, holdfast.ReleaseLocks()) }}, nil
 }
 
 // Crash kills all nodes and starts them again.
@@ -220,11 +222,11 @@ func (h *Holdfast) Crash(ctx context.Context) error {
 
 // CountHeld returns the number of held locks.
 func (h *Holdfast) CountHeld(ctx context.Context) (held int, err error) {
-	client, err := h.NewClient(ctx)
+	client, err := h.NewClient()
 	if err != nil {
 		return 0, err
 	}
-	defer client.Close(ctx)
+	defer client.Close(ctx, holdfast.ReleaseLocks())
 	for lock, err := range client.ListLocks(ctx, "") {
 		if err != nil {
 			return 0, err

@@ -41,7 +41,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	endpoints := strings.Split(cmp.Or(os.Getenv("HOLDFAST_ENDPOINTS"), "http://127.0.0.1:7480"), ",")
-	c, err := holdfast.New(ctx, holdfast.Endpoints(endpoints...), holdfast.WithTTL(5*time.Second))
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...), holdfast.WithTTL(5*time.Second))
 	if err != nil {
 		return err
 	}

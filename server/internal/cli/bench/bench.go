@@ -197,7 +197,7 @@ func runBench(ctx context.Context, env *cmdutil.Env, c loadgen.Config) error {
 	c.Proxy, c.HasToken = httpsProxy, conn.Token != nil
 	metadata := cmdutil.ProcessMetadata("bench")
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return env.ConnectSDK(ctx, conn, append(opts, holdfast.WithClientMetadata(metadata))...)
+		return env.ConnectSDK(conn, append(opts, holdfast.WithClientMetadata(metadata))...)
 	}
 	c.Ready = func(r loadgen.Ready) { printBenchReady(env, c, r) }
 	tty := output.IsTerminal(env.Stderr)

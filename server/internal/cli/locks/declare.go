@@ -89,7 +89,7 @@ func (f *acquireFlags) withDeclaration(ctx context.Context, client *holdfast.Cli
 	if f.declaration == nil {
 		return ctx, nil
 	}
-	var locks []*holdfast.Lock
+	var locks []holdfast.Lockable
 	for _, c := range f.declaration.GetClaims() {
 		if c.GetTake() > 0 {
 			locks = append(locks, client.Semaphore(c.GetName(), int(c.GetPermits())).Take(int(c.GetTake())))

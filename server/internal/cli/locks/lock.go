@@ -30,7 +30,7 @@ type lockHandle interface {
 	Remaining() time.Duration
 	LostReason() holdfast.LostReason
 	Err() error
-	Renew(context.Context, ...holdfast.AcquireOption) error
+	Renew(context.Context, ...holdfast.RenewOption) error
 	Release(context.Context) error
 }
 
@@ -131,7 +131,7 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 	if err != nil {
 		return err
 	}
-	client, err := env.ConnectSDK(ctx, conn, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(cmdutil.MetadataForPID("lock", os.Getppid())))
+	client, err := env.ConnectSDK(conn, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(cmdutil.MetadataForPID("lock", os.Getppid())))
 	if err != nil {
 		return err
 	}

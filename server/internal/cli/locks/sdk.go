@@ -22,21 +22,22 @@ const (
 func closeAfterLoss(client *holdfast.Client) error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeoutAfterLoss)
 	defer cancel()
-	if e := exit.FromSDK(client.Close(ctx)); e != nil && e.Reason == "UNAUTHENTICATED" {
+	if e := exit.FromSDK(client.Close(ctx, holdfast.ReleaseLocks())); e != nil && e.Reason == "UNAUTHENTICATED" {
 		e.Code = exit.Lost
 		return e
 	}
 	return exit.With(exit.Lost)
 }
 
+// closeSDK releases the lock, if any. The command must not be running.
 func closeSDK(client *holdfast.Client, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	_ = client.Close(ctx)
+	_ = client.Close(ctx, holdfast.ReleaseLocks())
 }
 
 // sdkLock returns the lock or semaphore that the flags select.
-func (f *acquireFlags) sdkLock(client *holdfast.Client, name string) (*holdfast.Lock, error) {
+func (f *acquireFlags) sdkLock(client *holdfast.Client, name string) (holdfast.Lockable, error) {
 	if f.take > 0 {
 		return client.Semaphore(name, f.permits).Take(f.take), nil
 	}
@@ -54,7 +55,7 @@ func (f *acquireFlags) sdkMode() (holdfast.Mode, error) {
 
 func (f *acquireFlags) sdkOptions() []holdfast.AcquireOption {
 	opts := []holdfast.AcquireOption{holdfast.WithPriority(int(f.priority)),
-		holdfast.WithMetadata(f.metadata), holdfast.WithParents(f.parents...)}
+		holdfast.WithMetadata(f.metadata), holdfast.WithParentGrants(f.parents...)}
 	if f.wait >= 0 {
 		opts = append(opts, holdfast.WithWaitLimit(f.wait))
 	}

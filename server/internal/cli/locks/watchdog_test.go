@@ -36,10 +36,10 @@ func newFakeLock(remaining time.Duration) *fakeLock {
 	return &fakeLock{expiry: time.Now().Add(remaining), lost: make(chan struct{})}
 }
 
-func (l *fakeLock) Token() int64                                           { return 17 }
-func (l *fakeLock) Lost() <-chan struct{}                                  { return l.lost }
-func (l *fakeLock) Renew(context.Context, ...holdfast.AcquireOption) error { return nil }
-func (l *fakeLock) Release(context.Context) error                          { return nil }
+func (l *fakeLock) Token() int64                                         { return 17 }
+func (l *fakeLock) Lost() <-chan struct{}                                { return l.lost }
+func (l *fakeLock) Renew(context.Context, ...holdfast.RenewOption) error { return nil }
+func (l *fakeLock) Release(context.Context) error                        { return nil }
 
 func (l *fakeLock) ReleaseRequested() <-chan struct{}                    { return nil }
 func (l *fakeLock) ReleaseRequest() (r holdfast.ReleaseRequest, ok bool) { return r, false }

@@ -40,7 +40,7 @@ func run(ctx context.Context, services []service, options []holdfast.Option) err
 	defer cancel()
 	for _, s := range services {
 		for replica := range s.replicas {
-			client, err := holdfast.New(ctx, append(slices.Clone(options),
+			client, err := holdfast.New(append(slices.Clone(options),
 				holdfast.WithNamespace(s.namespace), holdfast.WithTTL(sessionTTL), holdfast.WithLogger(slog.New(slog.DiscardHandler)),
 				holdfast.WithClientMetadata(fmt.Sprintf("%s, app-%d, pid %d", s.name, replica+1, 1000+rand.IntN(9000))))...)
 			if err != nil {
@@ -82,6 +82,6 @@ func pick(values ...string) string {
 	return values[min(rand.IntN(len(values)), rand.IntN(len(values)))]
 }
 
-func note(format string, args ...any) holdfast.AcquireOption {
+func note(format string, args ...any) holdfast.GrantOption {
 	return holdfast.WithMetadata(fmt.Sprintf(format, args...))
 }

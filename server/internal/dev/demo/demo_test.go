@@ -11,7 +11,7 @@ import (
 )
 
 func newClient(t *testing.T, urls ...string) *holdfast.Client {
-	client, err := holdfast.New(t.Context(), holdfast.Endpoints(urls...))
+	client, err := holdfast.New(holdfast.Endpoints(urls...))
 	if err != nil {
 		t.Fatal(err)
 	}

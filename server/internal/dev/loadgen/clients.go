@@ -103,16 +103,14 @@ func (clients *clientSet) lostSessions(ctx context.Context) (n int64) {
 // discover the leader themselves, but each would then keep an idle connection to a follower.
 func leaderURL(ctx context.Context, observer *holdfast.Client, c Config) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout,
-		&holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "no response within " + c.Timeout.String()})
+		&holdfast.Error{Reason: holdfast.ErrUnavailable, Message: "no response within " + c.Timeout.String()})
 	defer cancel()
 	status, err := observer.Admin().Status(ctx)
 	if err != nil {
 		return "", err
 	}
-	for _, m := range status.Members {
-		if m.NodeID == status.LeaderID && c.mayFollow(m.ClientURL) {
-			return m.ClientURL, nil
-		}
+	if status.LeaderURL != "" && c.mayFollow(status.LeaderURL) {
+		return status.LeaderURL, nil
 	}
 	return "", nil
 }
@@ -157,7 +155,7 @@ func openFilesLimit() uint64 {
 func (clients *clientSet) abort() {
 	var wg sync.WaitGroup
 	for _, client := range clients.all {
-		wg.Go(func() { _ = client.Close(context.Background()) }) // on failure, the session expires
+		wg.Go(func() { _ = client.Close(context.Background(), holdfast.ReleaseLocks()) }) // on failure, the session expires
 	}
 	wg.Wait()
 }
@@ -168,7 +166,7 @@ func (clients *clientSet) close() {
 	defer cancel()
 	all := append(clients.all, clients.observer)
 	_ = forEach(ctx, len(all), sessionConcurrency, func(ctx context.Context, i int) error {
-		_ = all[i].Close(ctx)
+		_ = all[i].Close(ctx, holdfast.ReleaseLocks())
 		return nil
 	})
 	for _, p := range clients.pools {

@@ -80,7 +80,7 @@ func TestWindowKeepsFirstTruncation(t *testing.T) {
 
 func TestErrorsAreCountedByReason(t *testing.T) {
 	r := newRecorder(testWindow(), 1)
-	first := &holdfast.Error{Reason: holdfast.ReasonQueueFull}
+	first := &holdfast.Error{Reason: holdfast.ErrQueueFull}
 	for _, err := range []error{first, first, &holdfast.LostError{Reason: holdfast.LostExpired},
 		errors.New("?"), errors.New("?")} {
 		r.shardFor(0).recordError(err)

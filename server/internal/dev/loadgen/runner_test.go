@@ -175,7 +175,7 @@ func TestDrainAbortsStuckOperations(t *testing.T) {
 func TestWorkerBacksOffAfterErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		violations := &violationLog{}
-		down := &holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "down"}
+		down := &holdfast.Error{Reason: holdfast.ErrUnavailable, Message: "down"}
 		c := Config{Clients: 1, Outstanding: 1, Duration: time.Second}
 		r := newRunner(t.Context(), c, violations, func(int, int) *worker {
 			return &worker{checker: &lockChecker{violations: violations}, acquire: func(context.Context) (handle, error) { return nil, down }}

@@ -19,7 +19,7 @@ func testConfig(s loadgen.Scenario, urls ...string) loadgen.Config {
 	c.Clients, c.Outstanding, c.Duration, c.WarmUp = 4, 4, 500*time.Millisecond, 50*time.Millisecond
 	c.Endpoints = urls
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return holdfast.New(context.Background(), append(opts, holdfast.Endpoints(urls...))...)
+		return holdfast.New(append(opts, holdfast.Endpoints(urls...))...)
 	}
 	return c
 }

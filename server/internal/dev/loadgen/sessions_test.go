@@ -1,7 +1,6 @@
 package loadgen
 
 import (
-	"context"
 	"testing"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -14,7 +13,7 @@ func TestLostSessionsAreCounted(t *testing.T) {
 	c := Default(Sessions)
 	c.Clients = 5
 	c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
-		return holdfast.New(context.Background(), append(opts, holdfast.Endpoints(srv.URL()))...)
+		return holdfast.New(append(opts, holdfast.Endpoints(srv.URL()))...)
 	}
 	clients, err := openClients(t.Context(), c)
 	if err != nil {

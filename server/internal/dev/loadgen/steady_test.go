@@ -13,7 +13,7 @@ import (
 func TestCheckLeaks(t *testing.T) {
 	t.Parallel()
 	srv := holdfasttest.Start(t)
-	client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()), holdfast.WithCallTimeout(time.Second))
+	client, err := holdfast.New(holdfast.Endpoints(srv.URL()), holdfast.WithCallTimeout(time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestWatcherDetectsMissingEvents(t *testing.T) {
 func TestAbortEndsBlockedAcquire(t *testing.T) {
 	t.Parallel()
 	srv := holdfasttest.Start(t)
-	client, err := holdfast.New(t.Context(), holdfast.Endpoints(srv.URL()))
+	client, err := holdfast.New(holdfast.Endpoints(srv.URL()))
 	if err != nil {
 		t.Fatal(err)
 	}

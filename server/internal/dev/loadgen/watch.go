@@ -42,7 +42,7 @@ func startWatcher(ctx context.Context, client *holdfast.Client, checkers map[str
 			return nil, ctx.Err()
 		case <-timeout.C:
 			w.stop()
-			return nil, &holdfast.Error{Reason: holdfast.ReasonUnavailable, Message: "timed out starting the lock watch"}
+			return nil, &holdfast.Error{Reason: holdfast.ErrUnavailable, Message: "timed out starting the lock watch"}
 		}
 	}
 	return w, nil

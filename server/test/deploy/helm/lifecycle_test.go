@@ -15,12 +15,14 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
 type lifecycle struct {
 	*release
-	admin    *holdfast.Client
+	admin    client
 	appToken string
 }
 
@@ -31,7 +33,7 @@ func TestLocksSurviveOperations(t *testing.T) {
 	l.upgrade()
 	l.admin = l.client("holdfast", l.token(l.namespace, "holdfast-admin", "holdfast"))
 	l.appToken = l.token("default", "default", "holdfast")
-	clusterID := l.awaitMembers(l.admin, 3, 0).ClusterID
+	clusterID := l.awaitMembers(l.admin, 3, 0).GetCluster().GetClusterId()
 	holder := l.client("holdfast", l.appToken, holdfast.WithTTL(timeout))
 	rival := l.client("holdfast", l.appToken, holdfast.WithTTL(timeout))
 	held, err := holder.Lock("held").Acquire(t.Context())
@@ -63,14 +65,14 @@ func TestLocksSurviveOperations(t *testing.T) {
 		check(t, err)
 		t.Logf("%s: %s, token %d", step.name, time.Since(start).Round(time.Second), token)
 	}
-	if got := l.awaitMembers(l.admin, 5, 1).ClusterID; got != clusterID {
+	if got := l.awaitMembers(l.admin, 5, 1).GetCluster().GetClusterId(); got != clusterID {
 		t.Errorf("cluster ID = %s, want %s", got, clusterID)
 	}
 	check(t, held.Release(t.Context()))
 }
 
 // startLoad acquires a lock ten times per second. No call may fail, and tokens must rise.
-func startLoad(t *testing.T, client *holdfast.Client) (stop func()) {
+func startLoad(t *testing.T, client client) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -126,9 +128,10 @@ func (l *lifecycle) scale() {
 	l.upgrade("replicas=5")
 	l.awaitMembers(l.admin, 5, 0)
 	l.upgrade("replicas=3")
-	for _, member := range l.awaitMembers(l.admin, 3, 2).Members {
-		if member.Role == holdfast.RoleLearner {
-			check(l.t, l.admin.Admin().RemoveMember(l.t.Context(), member.NodeID))
+	for _, member := range l.awaitMembers(l.admin, 3, 2).GetMembers() {
+		if isLearner(member) {
+			_, err := callCluster(l.release, l.admin, api.ClusterServiceClient.RemoveMember, &v1.RemoveMemberRequest{NodeId: member.GetNodeId()})
+			check(l.t, err)
 		}
 	}
 	if after := l.podFields(servers, containerID)[:3]; !slices.Equal(after, before) {
@@ -143,14 +146,14 @@ func (l *lifecycle) wipeFirstVolume() {
 			"kubectl", "create", "--filename=-", "--raw", "/api/v1/namespaces/"+l.namespace+"/pods/"+pod+"/eviction")
 		return err
 	}
-	members := l.awaitMembers(l.admin, 3, 0).Members
-	old := members[slices.IndexFunc(members, func(m holdfast.Member) bool { return strings.HasPrefix(m.NodeID, "holdfast-0-") })]
+	members := l.awaitMembers(l.admin, 3, 0).GetMembers()
+	old := members[slices.IndexFunc(members, func(m *v1.Member) bool { return strings.HasPrefix(m.GetNodeId(), "holdfast-0-") })]
 	l.kubectl("delete", "pvc", "data-holdfast-0", "--wait=false")
 	eventually(l.t, func() error { return evict("holdfast-0") })
 	wantError(l.t, evict("holdfast-1"), "disruption budget")
 	eventually(l.t, func() error {
-		if slices.ContainsFunc(l.awaitMembers(l.admin, 3, 0).Members, func(m holdfast.Member) bool { return m.NodeID == old.NodeID }) {
-			return fmt.Errorf("%s is still a member", old.NodeID)
+		if slices.ContainsFunc(l.awaitMembers(l.admin, 3, 0).GetMembers(), func(m *v1.Member) bool { return m.GetNodeId() == old.GetNodeId() }) {
+			return fmt.Errorf("%s is still a member", old.GetNodeId())
 		}
 		return nil
 	})

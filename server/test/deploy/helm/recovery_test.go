@@ -22,7 +22,7 @@ func TestTokensRiseAcrossDisasters(t *testing.T) {
 	checkCluster := func(step string) {
 		t.Helper()
 		client := r.client("holdfast", strings.TrimSpace(string(adminToken)), holdfast.WithTTL(time.Minute))
-		defer client.Close(t.Context())
+		defer client.Close(t.Context(), holdfast.ReleaseLocks())
 		r.awaitMembers(client, 3, 0)
 		token, err = nextToken(t.Context(), client, step, token)
 		check(t, err)

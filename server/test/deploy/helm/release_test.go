@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
@@ -168,30 +170,49 @@ func (r *release) token(namespace, account, audience string) string {
 	return r.kubectl("create", "token", account, "--namespace", namespace, "--audience", audience)
 }
 
-// client connects to the given name in the release's namespace, on the client port.
-func (r *release) client(name, token string, options ...holdfast.Option) *holdfast.Client {
-	client, err := holdfast.New(r.t.Context(), append(options, holdfast.Endpoints("https://"+r.host(name)+":7480"),
-		holdfast.WithAuthToken(token), holdfast.WithTLSFiles(r.path("tls/ca.crt"), "", ""),
-		holdfast.WithCallTimeout(timeout))...)
-	check(r.t, err)
-	r.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		client.Close(ctx)
-	})
-	return client
+// client has a session for locks, and a connection for the rest of the API.
+type client struct {
+	*holdfast.Client
+	rpc *holdfast.RPCClient
 }
 
+// client connects to the given name in the release's namespace, on the client port.
+func (r *release) client(name, token string, options ...holdfast.Option) client {
+	options = append(options, holdfast.Endpoints("https://"+r.host(name)+":7480"), holdfast.WithAuthToken(token),
+		holdfast.WithTLSFiles(r.path("tls/ca.crt"), "", ""), holdfast.WithCallTimeout(timeout))
+	locks, err := holdfast.New(options...)
+	check(r.t, err)
+	rpc, err := holdfast.NewRPCClient(options...)
+	check(r.t, err)
+	r.t.Cleanup(func() {
+		rpc.Close()
+		locks.Close(r.t.Context(), holdfast.ReleaseLocks())
+	})
+	return client{locks, rpc}
+}
+
+// callCluster calls a method of the ClusterService, and retries it until the timeout.
+func callCluster[Req, Resp any](r *release, c client, method func(api.ClusterServiceClient, context.Context, Req) (Resp, error), req Req) (Resp, error) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), timeout)
+	defer cancel()
+	return holdfast.Call(ctx, c.rpc, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (Resp, error) {
+		return method(api.NewClusterServiceClient(n, n.URL()), ctx, req)
+	})
+}
+
+func isLearner(m *v1.Member) bool { return m.GetRole() == v1.MemberRole_MEMBER_ROLE_LEARNER }
+
 // awaitMembers waits until all voters are reachable, and the cluster has the given size.
-func (r *release) awaitMembers(admin *holdfast.Client, voters, learners int) (status *holdfast.Status) {
+func (r *release) awaitMembers(admin client, voters, learners int) (status *v1.GetStatusResponse) {
 	r.t.Helper()
 	eventually(r.t, func() (err error) {
-		if status, err = admin.Admin().Status(r.t.Context()); err != nil {
+		if status, err = callCluster(r, admin, api.ClusterServiceClient.GetStatus, &v1.GetStatusRequest{}); err != nil {
 			return err
 		}
-		voting := slices.DeleteFunc(slices.Clone(status.Members), func(m holdfast.Member) bool { return m.Role == holdfast.RoleLearner })
-		if len(voting) != voters || len(status.Members) != voters+learners || slices.ContainsFunc(voting, func(m holdfast.Member) bool { return !m.Reachable }) {
-			return fmt.Errorf("members are %+v, want %d reachable voters and %d learners", status.Members, voters, learners)
+		members := status.GetMembers()
+		voting := slices.DeleteFunc(slices.Clone(members), isLearner)
+		if len(voting) != voters || len(members) != voters+learners || slices.ContainsFunc(voting, func(m *v1.Member) bool { return !m.GetReachable() }) {
+			return fmt.Errorf("members are %v, want %d reachable voters and %d learners", members, voters, learners)
 		}
 		return nil
 	})
@@ -204,7 +225,7 @@ func (r *release) awaitReadyServers(count int) {
 }
 
 // nextToken acquires and releases a lock, and checks that its fencing token is above previous.
-func nextToken(ctx context.Context, client *holdfast.Client, name string, previous int64) (int64, error) {
+func nextToken(ctx context.Context, client client, name string, previous int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	handle, err := client.Lock(name).Acquire(ctx)

@@ -12,11 +12,11 @@ import (
 )
 
 func (c *cluster) newClient(endpoints ...string) *holdfast.Client {
-	client, err := holdfast.New(c.t.Context(), holdfast.Endpoints(endpoints...), holdfast.WithTLS(c.TLSConfig()),
+	client, err := holdfast.New(holdfast.Endpoints(endpoints...), holdfast.WithTLS(c.TLSConfig()),
 		holdfast.WithAuthToken(c.AdminToken), holdfast.WithTTL(2*time.Minute), holdfast.WithCallTimeout(time.Minute),
 		holdfast.WithLogger(slog.New(slog.DiscardHandler)))
 	check(c.t, err)
-	c.t.Cleanup(func() { client.Close(c.t.Context()) })
+	c.t.Cleanup(func() { client.Close(c.t.Context(), holdfast.ReleaseLocks()) })
 	return client
 }
 

@@ -104,11 +104,11 @@ func (b *testbed) fails(want string, args ...string) {
 
 // client returns an SDK client that lists both regions.
 func (b *testbed) client() *holdfast.Client {
-	c, err := holdfast.New(b.ctx, holdfast.Endpoints(b.Endpoints()...), holdfast.WithTTL(10*time.Minute),
+	c, err := holdfast.New(holdfast.Endpoints(b.Endpoints()...), holdfast.WithTTL(10*time.Minute),
 		holdfast.WithTLS(b.Primary.Credentials.TLSConfig()), holdfast.WithAuthToken(b.Primary.Credentials.AdminToken),
 		holdfast.WithLogger(slog.New(slog.DiscardHandler)))
 	b.check(err)
-	b.t.Cleanup(func() { _ = c.Close(b.ctx) }) // the context has ended, so this does not wait
+	b.t.Cleanup(func() { _ = c.Close(b.ctx, holdfast.ReleaseLocks()) }) // the context has ended, so this does not wait
 	return c
 }
 

@@ -57,10 +57,10 @@ func startCluster(t *testing.T, nodes int, args ...string) *cluster {
 	}})
 	check(t, err)
 	c.token = strings.TrimSpace(c.run(0, "auth", "token", "create", "billing"))
-	c.billing, err = holdfast.New(ctx, holdfast.Endpoints(c.Endpoints()...), holdfast.WithTLS(c.Credentials.TLSConfig()),
+	c.billing, err = holdfast.New(holdfast.Endpoints(c.Endpoints()...), holdfast.WithTLS(c.Credentials.TLSConfig()),
 		holdfast.WithAuthToken(c.token), holdfast.WithTTL(5*time.Minute))
 	check(t, err)
-	t.Cleanup(func() { c.billing.Close(ctx) })
+	t.Cleanup(func() { c.billing.Close(ctx, holdfast.ReleaseLocks()) })
 	return c
 }
 

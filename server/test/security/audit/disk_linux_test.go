@@ -49,7 +49,7 @@ func TestFullDisk(t *testing.T) {
 	node := c.Nodes[0]
 	held, err := c.billing.Lock("payments/held").Acquire(c.ctx)
 	check(t, err)
-	var names []*holdfast.Lock // each grant of these adds about 30 KiB of records
+	var names []holdfast.Lockable // each grant of these adds about 30 KiB of records
 	for i := range 64 {
 		names = append(names, c.billing.Lock(fmt.Sprintf("payments/%d%s", i, strings.Repeat("x", 200))))
 	}

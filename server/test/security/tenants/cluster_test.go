@@ -139,12 +139,12 @@ func (c *cluster) sdkClient(tenant string, endpoints ...string) *holdfast.Client
 	if c.tls != nil {
 		options = append(options, holdfast.WithTLS(c.tls.Clone()), holdfast.WithAuthToken(c.tokens[tenant]))
 	}
-	client, err := holdfast.New(c.tb.Context(), options...)
+	client, err := holdfast.New(options...)
 	check(c.tb, err)
 	c.tb.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = client.Close(ctx)
+		_ = client.Close(ctx, holdfast.ReleaseLocks())
 	})
 	return client
 }

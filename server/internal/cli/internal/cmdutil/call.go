@@ -73,15 +73,14 @@ func RedirectOf(err error) *holdfastv1.NamespaceHome {
 func TolerateAlreadyEnded[Res any](
 	do func(context.Context, *Node) (*Res, error),
 ) func(context.Context, *Node) (*Res, error) {
-	maybeApplied := false
 	return func(ctx context.Context, n *Node) (*Res, error) {
+		repeated := holdfast.MayHaveExecuted(ctx)
 		res, err := do(ctx, n)
 		reason := apierror.Detail(err).GetReason()
-		if maybeApplied && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER ||
+		if repeated && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER ||
 			reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {
 			return new(Res), nil
 		}
-		maybeApplied = maybeApplied || holdfast.MayHaveExecuted(err)
 		return res, err
 	}
 }

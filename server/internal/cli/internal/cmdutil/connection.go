@@ -1,9 +1,8 @@
 package cmdutil
 
 import (
-	"context"
-	"net/url"
-	"strings"
+	"errors"
+	"log/slog"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
@@ -32,21 +31,17 @@ func (env *Env) Connection() (conn Connection, err error) {
 	return conn, err
 }
 
-// baseURLs validates endpoints. As in the SDKs, host:port is short for http://host:port.
+// baseURLs validates endpoints. It accepts the same ones as the SDKs (HF-11.34).
 func baseURLs(endpoints []string) ([]string, error) {
 	if len(endpoints) == 0 {
 		return nil, exit.Usagef("for example --endpoints "+defaultEndpoint, "no endpoints specified")
 	}
 	urls := make([]string, len(endpoints))
 	for i, e := range endpoints {
-		urls[i] = e
-		if !strings.Contains(e, "://") {
-			urls[i] = "http://" + e
-		}
-		u, err := url.Parse(urls[i])
-		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-			return nil, exit.Usagef("endpoints are base URLs, for example "+defaultEndpoint,
-				"invalid endpoint %q", e)
+		var err error
+		urls[i], err = holdfast.ParseEndpoint(e)
+		if invalid, ok := errors.AsType[*holdfast.Error](err); ok {
+			return nil, exit.Usagef("endpoints are base URLs, for example "+defaultEndpoint, "invalid %s", invalid.Message)
 		}
 	}
 	return urls, nil
@@ -57,7 +52,7 @@ func (env *Env) connectionOptions(conn Connection) []holdfast.Option {
 	opts := []holdfast.Option{
 		holdfast.Endpoints(conn.Endpoints...), holdfast.WithTLSFiles(env.tls.caFile, env.tls.certFile, env.tls.keyFile),
 		holdfast.WithAuthTokenSource(conn.Token), holdfast.WithTrustedHosts(env.auth.trustedHosts...),
-		holdfast.WithCallTimeout(env.Timeout),
+		holdfast.WithCallTimeout(env.Timeout), holdfast.WithLogger(slog.New(slog.DiscardHandler)),
 	}
 	if env.auth.insecure {
 		opts = append(opts, holdfast.WithInsecureAuth())
@@ -70,8 +65,8 @@ func (env *Env) connectionOptions(conn Connection) []holdfast.Option {
 
 // ConnectSDK creates an SDK client for the commands that need a session: `lock` and `bench`. opts
 // come last, so that a caller with its own transport can clear the TLS files.
-func (env *Env) ConnectSDK(ctx context.Context, conn Connection, opts ...holdfast.Option) (*holdfast.Client, error) {
-	return holdfast.New(ctx, append(env.connectionOptions(conn), opts...)...)
+func (env *Env) ConnectSDK(conn Connection, opts ...holdfast.Option) (*holdfast.Client, error) {
+	return holdfast.New(append(env.connectionOptions(conn), opts...)...)
 }
 
 // client returns the client for individual RPCs, creating it on first use. Reusing it preserves what
