@@ -335,7 +335,8 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 
 func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	r := &Request{Session: s, Owner: Owner{s.ID, c.Owner}, ID: c.Request, Arrival: t.at, Command: c,
-		Claims: withImplied(c.Claims), PassedBy: map[Index]bool{}, Parents: t.validParents(s, c)}
+		Claims: withImplied(c.Claims), PassedBy: map[Index]bool{},
+		Parents: t.validGrants(s, c.Owner, c.Parents), Enclosing: t.validGrants(s, c.Owner, c.Enclosing)}
 	if name := t.deniedName(c, "lock", s.Namespace, slices.Concat(c.Claims, c.Declaration.Claims)); name != "" {
 		return denied(name), nil
 	}
@@ -370,7 +371,8 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 
 func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 	r := &Request{Session: g.Session, Owner: g.Owner, ID: c.Request, Arrival: t.at, Command: c,
-		PureConversion: true, Converts: g, PassedBy: map[Index]bool{}, Parents: t.conversionParents(g, c)}
+		PureConversion: true, Converts: g, PassedBy: map[Index]bool{}}
+	t.nestConversion(r)
 	old := modeOf(g.Explicit, g.convertedName(c))
 	explicit, claims := g.claimsAfter(c)
 	switch {
@@ -413,6 +415,9 @@ func (t *Table) grantOnArrival(r *Request, kind string) Result {
 
 // admit grants, rejects or queues a new request (HF-4.3, HF-4.6).
 func (t *Table) admit(r *Request) (Result, *Request) {
+	if r.Command.Wait > 0 && t.waitsForEnclosing(r) != "" {
+		return rejected("SELF_DEADLOCK"), nil
+	}
 	if reason := t.prevent(r); reason != "" {
 		return rejected(reason), nil
 	}

@@ -119,6 +119,9 @@ func byVictimOrder(a, b *Request) int {
 // because B is ahead in the queue, so moving A ahead of B breaks the cycle. If B held b, both edges
 // would be hard and A's request, being the later one, would be aborted.
 func (t *Table) resolveDeadlock(namespace string) bool {
+	if t.abortSelfDeadlock(namespace) {
+		return true
+	}
 	all := t.edges(namespace)
 	owners := findCycle(all)
 	if owners == nil {

@@ -9,7 +9,9 @@ func (t *Table) leaveTombstone(g *Grant) {
 	if g.Ending == "REVOKED" {
 		left.Until = 0
 	}
-	if g.Ending != "RELEASED" && g.Ending != "CLOSED" && t.T+g.LockDelay > left.Until {
+	delayed := g.Ending != "RELEASED" && g.Ending != "CLOSED" && g.LockDelay > 0
+	left.Passable = !delayed
+	if delayed && t.T+g.LockDelay > left.Until {
 		left.Until, left.Quota = t.T+g.LockDelay, nil
 	}
 	if left.Until > t.T {

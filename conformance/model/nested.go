@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// validParents returns the grants in c.Parents that are live, belong to another owner, and have the
-// same principal and namespace as s. The others are ignored (HF-5.4).
-func (t *Table) validParents(s *Session, c Command) (ids []int64) {
+// validGrants returns the listed grants that are live, belong to another owner, and have the same principal
+// and namespace as s. The others are ignored (HF-5.4).
+func (t *Table) validGrants(s *Session, owner string, refs []GrantRef) (ids []int64) {
 	for _, g := range t.Grants {
-		listed := slices.ContainsFunc(c.Parents, func(p GrantRef) bool {
+		listed := slices.ContainsFunc(refs, func(p GrantRef) bool {
 			return p.Grant == g.ID && cmp.Or(p.Session, s.ID) == g.Session.ID
 		})
-		if listed && g.Ending == "" && g.Owner != (Owner{s.ID, c.Owner}) &&
+		if listed && g.Ending == "" && g.Owner != (Owner{s.ID, owner}) &&
 			g.Session.Principal == s.Principal && g.Session.Namespace == s.Namespace {
 			ids = append(ids, g.ID)
 		}
@@ -20,24 +20,71 @@ func (t *Table) validParents(s *Session, c Command) (ids []int64) {
 	return ids
 }
 
-// conversionParents returns the parents of a grant and the listed grants that are nested in it.
-func (t *Table) conversionParents(g *Grant, c Command) []int64 {
-	c.Owner = g.Owner.Key
-	return slices.Concat(g.Parents, without(t.validParents(g.Session, c), func(id int64) bool {
+// nestConversion gives a conversion the lists of its grant. A listed grant is a parent if it has entered
+// that grant, and is enclosing otherwise (HF-5.4, HF-5.5).
+func (t *Table) nestConversion(r *Request) {
+	g := r.Converts
+	listed := t.validGrants(g.Session, g.Owner.Key, r.Command.Parents)
+	r.Enclosing = slices.Concat(g.Enclosing, listed)
+	r.Parents = slices.Concat(g.Parents, without(listed, func(id int64) bool {
 		return !slices.Contains(find(t.Grants, func(o *Grant) bool { return o.ID == id }).Parents, g.ID)
 	}))
 }
 
-func (r *Request) nestedIn(g *Grant) bool { return g.Ending == "" && slices.Contains(r.Parents, g.ID) }
+// enters reports whether g is a live parent of r (HF-5.4).
+func (r *Request) enters(g *Grant) bool { return g.Ending == "" && slices.Contains(r.Parents, g.ID) }
+
+// lists reports whether a grant is a parent or an enclosing grant of r, even if it has ended.
+func (r *Request) lists(id int64) bool {
+	return slices.Contains(r.Parents, id) || slices.Contains(r.Enclosing, id)
+}
+
+// nestedIn reports whether g is a live parent or enclosing grant of r (HF-5.5).
+func (r *Request) nestedIn(g *Grant) bool { return g.Ending == "" && r.lists(g.ID) }
+
+// coversAll reports whether g covers the claims name by name (HF-5.1).
+func (g *Grant) coversAll(claims []Claim) bool {
+	return !slices.ContainsFunc(claims, func(c Claim) bool { return c.Take > 0 || !covers(modeOf(g.Claims, c.Name), c.Mode) })
+}
+
+// waitsForEnclosing returns the first name on which r conflicts with an enclosing grant, or "" (HF-5.5).
+func (t *Table) waitsForEnclosing(r *Request) string {
+	for _, c := range r.Claims {
+		for _, g := range t.Grants {
+			if r.nestedIn(g) && !r.enters(g) && !compatible(modeOf(g.Claims, c.Name), c.Mode) {
+				return c.Name
+			}
+		}
+	}
+	return ""
+}
+
+// abortSelfDeadlock aborts the first waiter to have arrived among those that conflict with an enclosing
+// grant, and reports whether there is one (HF-5.5).
+func (t *Table) abortSelfDeadlock(namespace string) bool {
+	r := find(sorted(t.Queue, byArrival), func(r *Request) bool {
+		return r.Session.Namespace == namespace && r.Suspended == "" && r.Enclosing != nil && t.waitsForEnclosing(r) != ""
+	})
+	if r != nil {
+		name := t.waitsForEnclosing(r)
+		t.abort(r, []Step{{r.Owner, r.ID, r.Arrival, name, modeOf(r.Claims, name)}})
+	}
+	return r != nil
+}
 
 // inheritedToken returns the highest token of the parents that cover a request, or 0.
 func (t *Table) inheritedToken(r *Request) (token int64) {
 	for _, g := range t.Grants {
-		if r.nestedIn(g) && !slices.ContainsFunc(r.Claims, func(c Claim) bool { return c.Take > 0 || !covers(modeOf(g.Claims, c.Name), c.Mode) }) {
+		if r.enters(g) && g.coversAll(r.Claims) {
 			token = max(token, g.Token)
 		}
 	}
 	return token
+}
+
+// passes reports whether a claim of r does not wait for a tombstone (HF-28.1).
+func (t *Table) passes(r *Request, c Claim, left *Tombstone) bool {
+	return left.Passable && slices.ContainsFunc(t.Grants, func(g *Grant) bool { return r.nestedIn(g) && covers(modeOf(g.Claims, c.Name), c.Mode) })
 }
 
 // parentBlocks reports whether w conflicts with child and has to wait for one of child's parents.
@@ -48,7 +95,7 @@ func (t *Table) parentBlocks(child, w *Request) bool {
 // waitsForParent reports whether the mode of one of child's parents blocks w.
 func (t *Table) waitsForParent(child, w *Request) bool {
 	return slices.ContainsFunc(t.Grants, func(g *Grant) bool {
-		return child.nestedIn(g) && !w.nestedIn(g) && g.Owner != w.Owner &&
+		return child.nestedIn(g) && !w.enters(g) && g.Owner != w.Owner &&
 			slices.ContainsFunc(w.Claims, func(c Claim) bool { return !compatible(modeOf(g.Claims, c.Name), c.Mode) })
 	})
 }
@@ -62,7 +109,7 @@ func (t *Table) insertionIndex(queue []*Request, r *Request) int {
 		}
 	}
 	for i, w := range queue[:at] {
-		if r.Parents != nil && t.parentBlocks(r, w) {
+		if len(r.Parents)+len(r.Enclosing) > 0 && t.parentBlocks(r, w) {
 			return i
 		}
 	}
@@ -76,7 +123,7 @@ func (t *Table) withChildren(e edge) []edge {
 		return all
 	}
 	for _, child := range t.Queue {
-		if slices.Contains(child.Parents, e.to.Grant) && child.Owner != e.from {
+		if child.lists(e.to.Grant) && child.Owner != e.from {
 			e.to.Owner = child.Owner
 			all = append(all, e)
 		}

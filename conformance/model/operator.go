@@ -94,13 +94,10 @@ func (t *Table) frozen(r *Request) bool {
 		if !slices.ContainsFunc(r.named(), func(c Claim) bool { return f.stops(r, c) }) {
 			return false
 		}
-		older := without(r.Parents, func(id int64) bool {
-			return slices.ContainsFunc(t.Grants, func(g *Grant) bool {
-				hasDeadline := g.Notice.Deadline != 0 && (g.Notice.Principal == "" || g.Notice.Principal != g.Session.Principal)
-				return g.ID == id && g.Since > f.Since && !hasDeadline
-			})
+		return r.Converts != nil || !slices.ContainsFunc(t.Grants, func(g *Grant) bool {
+			hasDeadline := g.Notice.Deadline != 0 && (g.Notice.Principal == "" || g.Notice.Principal != g.Session.Principal)
+			return r.nestedIn(g) && (g.Since <= f.Since || hasDeadline) && g.coversAll(r.named())
 		})
-		return r.Converts != nil || t.inheritedToken(&Request{Parents: older, Claims: r.named()}) == 0
 	})
 }
 
@@ -131,7 +128,7 @@ func (t *Table) notifyContention() {
 			}
 			return r.Session.Namespace == g.Session.Namespace && slices.ContainsFunc(r.activeClaims(), func(c Claim) bool {
 				held := claimOn(g.Claims, c.Name)
-				return c.Take > 0 && held.Take > 0 || !compatible(c.Mode, held.Mode) && r.Owner != g.Owner && !r.nestedIn(g)
+				return c.Take > 0 && held.Take > 0 || !compatible(c.Mode, held.Mode) && r.Owner != g.Owner && !r.enters(g)
 			})
 		}
 		if g.NotifyContention && g.Ending == "" && g.Notice.Cause == "" && slices.ContainsFunc(t.Queue, wants) {

@@ -56,7 +56,7 @@ func (t *Table) inheritFromPassing(r *Request) {
 		return
 	}
 	passed := *w
-	passed.Session, passed.Owner, passed.Parents, passed.inherited = r.Session, r.Owner, r.Parents, r.inherited
+	passed.Session, passed.Owner, passed.Parents, passed.Enclosing, passed.inherited = r.Session, r.Owner, r.Parents, r.Enclosing, r.inherited
 	t.inherit(&passed)
 	r.inherited = passed.inherited
 }

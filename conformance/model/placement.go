@@ -142,6 +142,6 @@ func (t *Table) forget(namespace string, exported bool) (revision uint64) {
 func (t *Table) drained(r *Request) bool {
 	state := t.placement(r.Session.Namespace).State
 	return state == "revoking" || state == "draining" && !slices.ContainsFunc(t.Grants, func(g *Grant) bool {
-		return g.Owner == r.Owner || r.nestedIn(g) || r.Declaration.ID != "" && r.Declaration.in(r.Session) == g.Declaration.in(g.Session)
+		return g.Session == r.Session || r.nestedIn(g) || r.Declaration.ID != "" && r.Declaration.in(r.Session) == g.Declaration.in(g.Session)
 	})
 }

@@ -164,8 +164,7 @@ func fitsShare(own, total, limit int) bool { return own <= 2*limit-total }
 func (t *Table) declare(r *Request) bool {
 	d := Declaration{r.Command.Declaration.ID, sorted(r.Command.Declaration.Claims, byName)}
 	if d.ID == "" || slices.ContainsFunc(t.Grants, func(g *Grant) bool {
-		return r.nestedIn(g) && g.Declaration.ID == "" &&
-			!slices.ContainsFunc(r.Claims, func(c Claim) bool { return c.Take > 0 || !covers(modeOf(g.Claims, c.Name), c.Mode) })
+		return r.nestedIn(g) && g.Declaration.ID == "" && g.coversAll(r.Claims)
 	}) {
 		return true
 	}
@@ -251,7 +250,7 @@ func (t *Table) stalled(namespace string) map[jobID]bool {
 	}
 	for id, j := range jobs {
 		if slices.ContainsFunc(t.Queue, func(w *Request) bool {
-			return !w.deferred() && (j.hasOwner(w.Owner) || slices.ContainsFunc(j.grants, func(g *Grant) bool { return slices.Contains(w.Parents, g.ID) }))
+			return !w.deferred() && (j.hasOwner(w.Owner) || slices.ContainsFunc(j.grants, func(g *Grant) bool { return w.lists(g.ID) }))
 		}) {
 			mark(id)
 		}

@@ -40,7 +40,7 @@ func (t *Table) blockers(r *Request, index int) (holders []blockerInfo) {
 			return None
 		}
 		for _, g := range t.Grants {
-			if m := conflictingMode(g.Session.Namespace, g.Claims); m != None && g.Owner != r.Owner && !r.nestedIn(g) {
+			if m := conflictingMode(g.Session.Namespace, g.Claims); m != None && g.Owner != r.Owner && !r.enters(g) {
 				b := Blocker{Kind: "holder", Name: c.Name, Mode: m, Take: claimOn(g.Claims, c.Name).Take, Owner: g.Owner, Grant: g.ID}
 				holders = append(holders, blockerInfo{Blocker: b, ending: g.Ending != ""})
 			}
@@ -49,7 +49,7 @@ func (t *Table) blockers(r *Request, index int) (holders []blockerInfo) {
 			continue
 		}
 		for _, g := range t.Tombstones {
-			if m := conflictingMode(g.Namespace, g.Claims); m != None {
+			if m := conflictingMode(g.Namespace, g.Claims); m != None && !t.passes(r, c, g) {
 				b := Blocker{Kind: "tombstone", Name: c.Name, Mode: m, Take: claimOn(g.Claims, c.Name).Take, Grant: g.ID}
 				tombstones = append(tombstones, blockerInfo{Blocker: b})
 			}
@@ -142,9 +142,7 @@ func (t *Table) enforcePassLimit() {
 // coveringGrant returns the grant that an acquire would re-enter, or nil (HF-5.1).
 func (t *Table) coveringGrant(o Owner, claims []Claim) *Grant {
 	return find(t.Grants, func(g *Grant) bool {
-		return g.Owner == o && g.Ending == "" && !slices.ContainsFunc(claims, func(c Claim) bool {
-			return c.Take > 0 || !covers(modeOf(g.Claims, c.Name), c.Mode)
-		})
+		return g.Owner == o && g.Ending == "" && g.coversAll(claims)
 	})
 }
 
@@ -167,7 +165,7 @@ func (t *Table) grant(r *Request) Result {
 		return Result{Outcome: "HELD"}.withBlockers(self)
 	case g == nil:
 		id := t.nextToken()
-		g = &Grant{ID: id, Token: cmp.Or(t.inheritedToken(r), id), Parents: r.Parents, Declaration: r.Declaration,
+		g = &Grant{ID: id, Token: cmp.Or(t.inheritedToken(r), id), Parents: r.Parents, Enclosing: r.Enclosing, Declaration: r.Declaration,
 			Session: s, Owner: r.Owner, Explicit: r.Explicit(), Since: t.T,
 			Claims: r.Claims, Lease: c.Lease, LockDelay: c.LockDelay, Metadata: c.Metadata, NotifyContention: c.NotifyContention}
 		g.renew(t.T)

@@ -37,6 +37,7 @@ type (
 		LockDelay, TakenUntil                        Millis
 		Metadata, Ending, Detail                     string
 		Parents                                      []int64 // HF-5.4
+		Enclosing                                    []int64 // HF-5.5
 		NotifyContention                             bool
 		Notice                                       Notice
 		Declaration                                  Declaration
@@ -49,6 +50,7 @@ type (
 		Claims    []Claim
 		Until     Millis
 		Quota     *Session // for a minimum hold, the session whose quotas it counts toward (HF-28.1)
+		Passable  bool     // it has a minimum hold and no lock delay (HF-28.1)
 	}
 	// Request is a waiting acquire or conversion.
 	Request struct {
@@ -63,6 +65,7 @@ type (
 		WaitDeadline                Millis
 		Converts                    *Grant
 		Parents                     []int64      // HF-5.4
+		Enclosing                   []int64      // HF-5.5
 		decided, Final              Result       // the outcome before and after it is emitted
 		Suspended                   string       // the reason why it is held back, or empty (HF-4.13)
 		defaults                    LockSettings // from the policy on arrival (HF-28.6)

@@ -56,7 +56,7 @@ type (
 		Session, Request, Acked, SessionKey                              uint64
 		TokenOffset                                                      uint32
 		Claims                                                           []Claim
-		Parents                                                          []GrantRef
+		Parents, Enclosing                                               []GrantRef
 		Wait, Lease, MaxHold, LockDelay, TTL                             Millis
 		Priority                                                         int32
 		ReleaseOwner, NoReentry, Abandon, Full                           bool

@@ -1182,8 +1182,8 @@ components:
           title: parents
           description: |-
             Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
-             are nested in the converted grant count as parents of the conversion, in addition to the
-             grant's own.
+             have the converted grant as a parent count as parents of the conversion, in addition to the
+             grant's own. The others are enclosing grants (HF-5.5).
         namespace:
           type: string
           title: namespace

@@ -71,9 +71,9 @@ func (r *request) findBlockers(b *blockage) {
 		if qe.satisfied {
 			continue
 		}
-		tombstones := qe.lock.tombstoneBlockers(qe.mode)
+		tombstones := qe.tombstoneBlockers()
 		b.blockers = append(b.blockers, tombstones[:min(len(tombstones), maxBlockers-len(b.blockers))]...)
-		b.total += int(qe.lock.delayed.conflicting(qe.mode))
+		b.total += int(qe.blockingTombstones())
 	}
 	for i := range r.entries {
 		qe := &r.entries[i]
@@ -169,19 +169,19 @@ func (qe *queueEntry) blocker() Blocker {
 	}
 }
 
-// tombstoneBlockers returns up to maxBlockers tombstones that conflict with mode, in grant ID
-// order.
-func (l *lock) tombstoneBlockers(mode Mode) []Blocker {
-	if l.delayed.conflicting(mode) == 0 {
+// tombstoneBlockers returns up to maxBlockers tombstones that block the entry, in grant ID order.
+func (qe *queueEntry) tombstoneBlockers() []Blocker {
+	if qe.blockingTombstones() == 0 {
 		return nil
 	}
+	l, passes := qe.lock, qe.passesMinHolds()
 	var all []Blocker
 	for ts := range l.eachTombstone() {
 		l.ns.t.meter.visit(lookupSteps)
 		if len(all) == maxBlockers {
 			break
 		}
-		if b := ts.blocker(l); !compatible[mode][b.Mode] {
+		if b := ts.blocker(l); !compatible[qe.mode][b.Mode] && (!passes || !ts.minHoldOnly) {
 			all = append(all, b)
 		}
 	}

@@ -159,6 +159,7 @@ func (g *grant) pathAfterConvert(to Claim) []Claim {
 func (t *Table) upgrade(g *grant, to Claim) {
 	t.setClaim(g, to)
 	g.mutableExtras().newToken = t.nextToken()
+	t.wakeForMinHolds(g)
 }
 
 // setClaim changes one named claim and updates the holds on its ancestors. The next event must be

@@ -71,7 +71,7 @@ func (qe *queueEntry) isBlocked(scan *grantScan) bool {
 	if qe.satisfied {
 		return l.overlapped && qe.blockingHolds() > 0
 	}
-	if l.delayed.conflicting(qe.mode) > 0 || qe.blockingHolds() > 0 {
+	if qe.blockingTombstones() > 0 || qe.blockingHolds() > 0 {
 		return true
 	}
 	for m := range modeCount {
@@ -348,7 +348,7 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 		}
 		// Skip a mode if all its waiters are certainly blocked. One conflicting owner does not prove
 		// that, because it may be the waiter's own. Two do, unless a waiter has parents.
-		l.woken[m] = l.woken[m] && (l.owners.conflicting(m) <= 1 || l.nested > 0) && l.delayed.conflicting(m) == 0
+		l.woken[m] = l.woken[m] && (l.owners.conflicting(m) <= 1 || l.nested > 0) && !l.delaysAll(m)
 		if l.woken[m] {
 			remaining[m] = l.waiting[m]
 		}
@@ -384,6 +384,12 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 		}
 	}
 	return nil
+}
+
+// delaysAll reports whether a tombstone blocks every unsatisfied entry in mode m (see passesMinHolds).
+func (l *contention) delaysAll(m Mode) bool {
+	n := l.delayed.conflicting(m)
+	return n > 0 && (l.nested == 0 || n > l.minHolds.conflicting(m))
 }
 
 // exclusiveOwner returns the only holder of a lock that is held in X and has no conflicting nested

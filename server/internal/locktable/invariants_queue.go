@@ -42,6 +42,8 @@ func (t *Table) checkOrder() error {
 				return fmt.Errorf("waiter %s was overtaken %d times, but starved is %v", r.arrival, len(r.overtakers), r.starved)
 			case r.isGrantable() && t.backlog.byNamespace[ns.name] == nil:
 				return fmt.Errorf("waiter %s is grantable but still queued", r.arrival)
+			case r.entryBlockedByParent() != nil:
+				return fmt.Errorf("waiter %s is blocked by an enclosing grant", r.arrival)
 			case slices.ContainsFunc(ns.rankHints, r.violates):
 				return fmt.Errorf("waiter %s violates a rank hint", r.arrival)
 			case r.owner.isBranching != (r.owner.grants.Len != 0 || len(r.owner.requests) > 1):

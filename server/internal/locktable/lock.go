@@ -32,6 +32,7 @@ type contention struct {
 	held       modeCounts          // holds by mode
 	tombstones *tombstonesByGrant  // nil if empty
 	delayed    modeCounts          // tombstones by mode
+	minHolds   modeCounts          // those of delayed that have minHoldOnly
 	semaphore  *semaphore          // nil unless permits are claimed on this name
 
 	first, last *queueEntry

@@ -33,7 +33,7 @@ func TestRanksOrderRequests(t *testing.T) {
 		{"mid/4", X, day, Rejected, true},
 		{"mid/5", X, day, Rejected, true},
 	} {
-		for _, owner := range []string{"outer", "nested"} {
+		for _, owner := range []string{"outer", "nested", "enclosed"} {
 			t.Run(fmt.Sprint(c, owner), func(t *testing.T) {
 				f := newFixture(1)
 				f.mustApply(t, ranks, Done)
@@ -41,9 +41,13 @@ func TestRanksOrderRequests(t *testing.T) {
 				f.mustApply(t, f.acquireX(1, "outer", "other"), Granted)
 				a := f.acquireIn(c.mode, 1, owner, c.name)
 				a.WaitLimit, a.Parents = c.wait, []GrantRef{{Grant: held}}
+				violates := c.violates
+				if owner == "enclosed" { // HF-5.5: a self-deadlock is reported instead of a violation
+					a.Parents, a.Enclosing, violates = nil, a.Parents, violates && c.name != "mid/5"
+				}
 				f.mustApply(t, a, c.want)
-				if got := len(f.orders) > 0 && f.orders[0].HeldRank == 2; got != c.violates {
-					t.Errorf("got orders %+v, want a violation: %v", f.orders, c.violates)
+				if got := len(f.orders) > 0 && f.orders[0].HeldRank == 2; got != violates {
+					t.Errorf("got orders %+v, want a violation: %v", f.orders, violates)
 				}
 			})
 		}

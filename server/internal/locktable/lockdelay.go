@@ -17,6 +17,7 @@ func (t *Table) addTombstone(g *grant, delay Millis) {
 	s := g.session()
 	ts := &tombstone{grant: g.id, namespace: s.namespace, principal: s.principal, deadline: t.globals.time + delay}
 	ts.minHold = g.ended != RevokedByOperator && delay == g.minHoldLeft()
+	ts.minHoldOnly = ts.minHold && (g.LockDelay == 0 || !g.ended.unclean())
 	for held := range g.eachHold() {
 		ts.claims = append(ts.claims, t.lockOf(held).claimOf(g, held.mode))
 	}
@@ -36,7 +37,7 @@ func (t *Table) attachTombstone(ts *tombstone) {
 			l.tombstones = new(tombstonesByGrant)
 		}
 		mapOf(l.tombstones).Set(ts.grant, ts)
-		l.delayed[c.Mode]++
+		l.countTombstone(ts, c.Mode, +1)
 		if c.takesPermits() {
 			l.ensureSemaphore(c.Permits).addTombstone(ts.grant, c.Take)
 		}
@@ -60,12 +61,28 @@ func (t *Table) dropTombstone(ts *tombstone) {
 		if c.takesPermits() {
 			l.semaphore.removeTombstone(ts.grant)
 		}
-		l.delayed[c.Mode]--
+		l.countTombstone(ts, c.Mode, -1)
 		l.wake(c.Mode)
 		l.compact()
 	}
 	ts.ns.removeIfEmpty()
 	t.store.drop(ts)
+}
+
+func (l *lock) countTombstone(ts *tombstone, mode Mode, n int32) {
+	l.delayed[mode] += n
+	if ts.minHoldOnly {
+		l.minHolds[mode] += n
+	}
+}
+
+// blockingTombstones counts the tombstones that an unsatisfied entry has to wait for.
+func (qe *queueEntry) blockingTombstones() int32 {
+	n := qe.lock.delayed.conflicting(qe.mode)
+	if qe.passesMinHolds() {
+		n -= qe.lock.minHolds.conflicting(qe.mode)
+	}
+	return n
 }
 
 // clearTombstone removes a tombstone on behalf of an operator (HF-28.4).

@@ -1,5 +1,7 @@
 package locktable
 
+import "slices"
+
 // Minimum hold (HF-28.1).
 //
 // A grant that ends before its minimum hold leaves the same tombstone as a lock delay. For example,
@@ -9,6 +11,31 @@ package locktable
 //	expired after 55 s    blocked until 65 s
 //	released after 70 s   no tombstone
 //	revoked after 1 s     blocked until 11 s
+
+// passesMinHolds reports whether the entry conflicts with minimum holds, but need not wait for them because a
+// parent already holds the name in a covering mode. A lock delay is never passed: it stands in for a
+// holder that may still be running, and which the entry would have to wait for.
+func (qe *queueEntry) passesMinHolds() bool {
+	l := qe.lock
+	if l.minHolds.conflicting(qe.mode) == 0 {
+		return false
+	}
+	for g := range l.ns.t.liveGrants(qe.request.parents) {
+		if g.modeOn(l.name).Covers(qe.mode) {
+			return true
+		}
+	}
+	return false
+}
+
+// wakeForMinHolds wakes the children of a grant that was upgraded, which may now pass a minimum hold.
+func (t *Table) wakeForMinHolds(g *grant) {
+	if len(t.tombstones) == 0 {
+		return
+	}
+	ns := g.session().ns
+	ns.wokenRequests = slices.AppendSeq(ns.wokenRequests, ns.childrenOf(g.id))
+}
 
 // minHoldLeft returns the rest of the grant's minimum hold, or 0. It ends at an operator's deadline.
 func (g *grant) minHoldLeft() Millis {

@@ -139,7 +139,7 @@ func (t *Table) nest(g *grant, n nesting, claims []Claim) {
 	for parent := range t.liveGrants(n.entered) {
 		if parent.covers(claims) {
 			g.newToken = max(g.newToken, parent.token())
-			g.MinHold = 0 // this is a re-entry, so a tombstone would block the enclosing scope (HF-28.1)
+			g.MinHold = 0 // a re-entry ignores it (HF-28.1)
 		}
 	}
 }
@@ -271,11 +271,17 @@ func (r *request) lastChildOfBlockers() *request {
 }
 
 // firstBlockedByParents returns the first conflicting waiter ahead of r that r's parents block, or else r.
+// It scans the queues of r or those of its parents, whichever are shorter.
 func (r *request) firstBlockedByParents() *request {
-	first := r
-	if !r.parentHasWaiters() {
-		return first
+	own := 0
+	for i := range r.entries {
+		own += r.entries[i].lock.queued
 	}
+	r.ns.t.meter.visit(len(r.entries))
+	if r.parentQueuesAreShorter(own) {
+		return r.firstInParentQueues()
+	}
+	first := r
 	tested := testedRequests{}
 	for i := range r.entries {
 		for other := range r.entries[i].conflictsAhead() {
@@ -288,6 +294,45 @@ func (r *request) firstBlockedByParents() *request {
 		}
 	}
 	return first
+}
+
+// parentQueuesAreShorter reports whether fewer than n unsatisfied entries conflict with r's parents.
+func (r *request) parentQueuesAreShorter(n int) bool {
+	t := r.ns.t
+	for g := range t.liveGrants(r.parents) {
+		for h := range g.eachHold() {
+			n -= int(t.lockOf(h).waiting.conflicting(h.mode))
+		}
+	}
+	return n > 0
+}
+
+// firstInParentQueues is firstBlockedByParents by a scan of the parents' queues.
+func (r *request) firstInParentQueues() *request {
+	t, first := r.ns.t, r
+	for g := range t.liveGrants(r.parents) {
+		for h := range g.eachHold() {
+			for m, qe := range t.lockOf(h).firstOf {
+				for ; qe != nil && !compatible[h.mode][m] && qe.request.label < first.label; qe = qe.nextInMode {
+					t.meter.visit(lookupSteps)
+					if w := qe.request; !w.ignores(g) && r.conflictsWith(w) {
+						first = w
+					}
+				}
+			}
+		}
+	}
+	return first
+}
+
+// conflictsWith reports whether two requests conflict in any queue.
+func (r *request) conflictsWith(w *request) bool {
+	for i := range r.entries {
+		if w.conflictsAt(&r.entries[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // releaseParents ends a deadlock victim's parents in its own session (HF-8.4). Their waiting conversions

@@ -227,10 +227,9 @@ func (t *Table) addPlacement(p *storedPlacement) {
 	}
 }
 
-// isDrained reports whether a move stops a request. A holder is exempt until the revocation, because it may
-// need further locks before it can release those that it has (HF-30.4).
-func (t *Table) isDrained(o *owner, parents []GrantID, declaration *Declaration) bool {
-	s := o.session
+// isDrained reports whether a move stops a request. A session with a grant is exempt until the revocation, because
+// it may need further locks, under any owner, before it can release those that it has (HF-30.4).
+func (t *Table) isDrained(s *session, parents []GrantID, declaration *Declaration) bool {
 	if state := t.draining[s.namespace]; state != Draining {
 		return state == Revoking
 	}
@@ -242,7 +241,7 @@ func (t *Table) isDrained(o *owner, parents []GrantID, declaration *Declaration)
 			return false
 		}
 	}
-	return o.grants.Len == 0
+	return s.grants.Len == 0
 }
 
 // requestReleases asks the holders of the oldest grants to release them, unless an operator already has.

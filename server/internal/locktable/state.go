@@ -247,13 +247,14 @@ func (r *request) isQueued() bool { return r.abortOutcome == OutcomeNone }
 // (HF-4.11, HF-28.1).
 type tombstone struct {
 	entityHeader
-	grant     GrantID
-	namespace string
-	principal string  // of the grant
-	claims    []Claim // including implied claims; sorted by name
-	deadline  Millis
-	expired   bool // its removal is in the backlog
-	minHold   bool // the deadline is that of a minimum hold
+	grant       GrantID
+	namespace   string
+	principal   string  // of the grant
+	claims      []Claim // including implied claims; sorted by name
+	deadline    Millis
+	expired     bool // its removal is in the backlog
+	minHold     bool // the deadline is that of a minimum hold
+	minHoldOnly bool // and no lock delay applies, so a re-entry passes it (HF-28.1)
 
 	// Derived.
 	ns    *namespace

@@ -49,7 +49,8 @@ func (d *decoder) claims() []Claim {
 }
 
 func (d *decoder) nesting() nesting {
-	return nesting{parents: d.grantIDs(extParents), entered: d.grantIDs(extEntered)}
+	entered := d.grantIDs(extParents)
+	return nesting{parents: union(entered, d.grantIDs(extEnclosing)), entered: entered}
 }
 
 func (d *decoder) grantIDs(tag extensionTag) (ids []GrantID) {
@@ -221,6 +222,7 @@ func (ts *tombstone) decode(d *decoder) {
 		ts.principal = d.Text()
 	}
 	ts.minHold = d.extension(extMinHold)
+	ts.minHoldOnly = d.extension(extMinHoldOnly)
 }
 
 func (n *nonce) decode(d *decoder) {

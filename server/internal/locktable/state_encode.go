@@ -1,6 +1,10 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+)
 
 // The canonical encoding of entities, used for both the state hash and snapshots. A record starts
 // with its kind. The fixed fields written here must never change; add new fields as described in
@@ -69,8 +73,10 @@ func (e *encoder) claim(c Claim) {
 }
 
 func (e *encoder) nesting(n nesting) {
-	e.grantIDs(extParents, n.parents)
-	e.grantIDs(extEntered, n.entered)
+	e.grantIDs(extParents, n.entered)
+	if !slices.Equal(n.parents, n.entered) {
+		e.grantIDs(extEnclosing, n.parents)
+	}
 }
 
 func (e *encoder) grantIDs(tag extensionTag, ids []GrantID) {
@@ -264,6 +270,7 @@ func (ts *tombstone) encode(to []byte) []byte {
 		e.Text(ts.principal)
 	}
 	e.extension(extMinHold, ts.minHold)
+	e.extension(extMinHoldOnly, ts.minHoldOnly)
 	return e.Encoder
 }
 

@@ -52,7 +52,7 @@ const (
 	extHoldLimit
 	extReviewNext // has no value
 	extEnclosing
-	extEntered
+	extMinHoldOnly // has no value
 
 	firstUnknownTag
 )

@@ -173,6 +173,14 @@ func replayGoldenOperatorLog(t *testing.T) *Table {
 		child.Parents = []GrantRef{{parent, 1}}
 		f.mustApply(t, child, want)
 	}
+	enclosed := acquire(1, exclusive("limited/a"))
+	enclosed.Enclosing = []GrantRef{{parent, 1}}
+	f.mustApply(t, enclosed, Rejected)
+	for _, want := range []Outcome{Granted, Queued} {
+		enclosed = acquire(1, exclusive("enclosed"))
+		enclosed.Enclosing = []GrantRef{{parent, 1}}
+		f.mustApply(t, enclosed, want)
+	}
 
 	// Two violations, a contention notice, and minimum holds that are kept and waived.
 	tooLong := acquire(2, exclusive("limited/b"))

@@ -34,6 +34,7 @@ type burst struct {
 	Wait      Millis
 	Parents   int  // listed from the target's grants
 	Spread    bool // each command lists other parents
+	Enclosing bool // they are listed as enclosing grants instead
 	Action    DeadlockAction
 	Declared  string // if set, each owner has a declaration of its claims and of this root
 	Options   GrantOptions
@@ -151,7 +152,7 @@ func (r *runner) commands(b burst) (commands []Command) {
 	switch b.Op {
 	case opAcquire:
 		for i := range b.Count {
-			if c := r.acquire(b, i, target); RequestSize(c.Claims, len(c.Parents)) <= MaxRequestSize {
+			if c := r.acquire(b, i, target); RequestSize(c.Claims, c.Listed()) <= MaxRequestSize {
 				commands, sent = append(commands, c), append(sent, c)
 			}
 		}
@@ -229,6 +230,9 @@ func (r *runner) acquire(b burst, i int, target []*Acquire) *Acquire {
 		}
 		c.Parents = append(c.Parents, GrantRef{Grant: r.granted[target[k].Request], Session: target[k].Session})
 	}
+	if b.Enclosing {
+		c.Parents, c.Enclosing = nil, c.Parents
+	}
 	if b.Declared != "" {
 		d := &Declaration{ID: c.Owner, Claims: c.Claims}
 		if b.Declared != b.Root {
@@ -271,7 +275,7 @@ var burstMutations = []func(b *burst, rng *rand.Rand, maxCount int){
 	func(b *burst, rng *rand.Rand, _ int) { b.Priority = oneOf[int32](rng, 0, 0, 1, -1) },
 	func(b *burst, rng *rand.Rand, _ int) { b.Wait = oneOf[Millis](rng, day, day, day, 5000, 0) },
 	func(b *burst, rng *rand.Rand, _ int) {
-		b.Parents, b.Spread = oneOf(rng, 0, 0, 0, 1, 1, 4, 32, 256), rng.IntN(2) == 0
+		b.Parents, b.Spread, b.Enclosing = oneOf(rng, 0, 0, 0, 1, 1, 4, 32, 256), rng.IntN(2) == 0, rng.IntN(2) == 0
 	},
 	func(b *burst, rng *rand.Rand, _ int) { b.Action = oneOf(rng, AbortWait, ReleaseOwner) },
 	func(b *burst, rng *rand.Rand, _ int) { b.Declared = oneOf(rng, "", "", "", "", "", "x", "y") },
@@ -322,6 +326,10 @@ func expensiveWorkloads(n int) map[string]workload {
 			deep, flat, {Count: 1, Owner: "v", Root: "y", Claims: 1, Depth: 30, Mode: X, Wait: day},
 			with(flat, func(b *burst) { b.Count, b.Owner, b.PerOwner, b.Wait = n/32, "w", 1, day }),
 			with(flat, func(b *burst) { b.Count, b.Owner, b.Parents = 64, "t", 32 }),
+		},
+		"enclosed waiters at a thaw": {
+			with(rows, func(b *burst) { b.Count = 256 }), holder, {Op: opFreeze, Count: 1, Root: "x"},
+			with(waiters, func(b *burst) { b.Count, b.Parents, b.Enclosing = n/64, 256, true }), {Op: opThaw, Count: 1, Root: "x"},
 		},
 		"priorities in a long queue": {
 			holder, with(waiters, func(b *burst) { b.Count = n * 9 / 10 }),

@@ -50,7 +50,7 @@ func (t *Table) suspensionOf(c *requestInfo) suspension {
 	switch {
 	case t.freezeCount > 0 && t.isFrozen(c):
 		return byFreeze
-	case len(t.draining) > 0 && t.isDrained(c.owner, c.parents, c.declaration):
+	case len(t.draining) > 0 && t.isDrained(s, c.parents, c.declaration):
 		return byMove
 	case t.inGrace():
 		return byGracePeriod

@@ -20,7 +20,7 @@ const (
 type subtable struct {
 	t        *Table
 	entities []entity
-	seen     map[any]bool // entities, owners and conflictSets
+	seen     map[any]bool // entities, owners, conflictSets and drainedSessions
 	work     int
 }
 
@@ -30,6 +30,9 @@ type conflictSet struct {
 	mode    Mode
 	waiters bool
 }
+
+// drainedSession identifies the grants of a session, each of which exempts its requests from a drain.
+type drainedSession struct{ *session }
 
 func newSubtable(t *Table) *subtable { return &subtable{t: t, seen: map[any]bool{}} }
 
@@ -118,6 +121,9 @@ func (x *subtable) followRequest(r *request) {
 		x.add(parent)
 	}
 	x.addSuspensions(r.ns)
+	if x.t.draining[r.ns.name] == Draining && x.visit(drainedSession{r.session}) {
+		x.addWholeSession(r.session)
+	}
 	for i := range r.entries { // a deferred request has the wanted modes once it is admitted
 		x.addWaiters(r.entries[i].lock, r.entries[i].wanted)
 		x.addHolders(r.entries[i].lock, r.entries[i].wanted)

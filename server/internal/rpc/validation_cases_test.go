@@ -146,6 +146,8 @@ var validationCases = map[string]methodCases{
 				invalidArgument, "declaration.claims", "1 to 64 names, counting ancestors"},
 			{`{"name":"a","parents":[{}]}`, invalidArgument, "parents[0].grant_id", "at least 1"},
 			{`{"name":"a","parents":[` + strings.Repeat(`{"grantId":1},`, 256) + `{"grantId":1}]}`, invalidArgument, "parents", "at most 256"},
+			{`{"name":"a","enclosing":[{}]}`, invalidArgument, "enclosing[0].grant_id", "at least 1"},
+			{`{"name":"a","parents":[{"grantId":1}],"enclosing":[` + strings.Repeat(`{"grantId":1},`, 255) + `{"grantId":1}]}`, invalidArgument, "enclosing", "at most 256"},
 			{`{"name":"a","ttl":"0.5s"}`, invalidTTL, "ttl", "at least 1s"},
 			{`{"name":"a","ttl":"0s"}`, invalidTTL, "ttl", "at least 1s"},
 			{`{"name":"a","ttl":"86401s"}`, invalidTTL, "ttl", "at most 24h"},

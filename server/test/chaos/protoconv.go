@@ -113,7 +113,7 @@ func acquireCommand(r *v1.AcquireRequest) model.Command {
 		MinHold: millis(r.GetMinHold()), NotifyContention: r.GetNotifyContention(),
 		Priority: r.GetPriority(), Metadata: r.GetMetadata(), NoReentry: r.Reentrant != nil && !r.GetReentrant(),
 		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER,
-		Parents:      parentsOf(r.GetParents())}
+		Parents:      parentsOf(r.GetParents()), Enclosing: parentsOf(r.GetEnclosing())}
 	if r.GetName() != "" {
 		c.Claims = []model.Claim{claimOf(r)}
 	}

@@ -34,7 +34,7 @@ func arguments(command locktable.Command) model.Command {
 		m.Lease, m.MaxHold, m.LockDelay = c.Lease, c.MaxHold, c.LockDelay
 		m.ReleaseOwner, m.NoReentry = c.OnDeadlock == locktable.ReleaseOwner, c.NoReentry
 		m.Metadata, m.Namespace, m.TTL, m.Nonce = c.Metadata, c.Namespace, c.TTL, c.Nonce
-		m.Parents = grantRefs(c.Parents)
+		m.Parents, m.Enclosing = grantRefs(c.Parents), grantRefs(c.Enclosing)
 		if d := c.Declaration; d != nil {
 			m.Declaration = model.Declaration{ID: d.ID, Claims: claims(d.Claims)}
 		}
@@ -150,8 +150,8 @@ var (
 		locktable.TokenNotFound: "TOKEN_NOT_FOUND", locktable.TooManyTokens: "TOO_MANY_TOKENS",
 		locktable.PolicyViolated: "POLICY_VIOLATED", locktable.NotFrozen: "NOT_FROZEN", locktable.NoSuchTombstone: "NO_SUCH_TOMBSTONE",
 		locktable.LockOrderViolated: "LOCK_ORDER_VIOLATED", locktable.DeclarationViolated: "DECLARATION_VIOLATED",
-		locktable.DeclarationLimit: "DECLARATION_LIMIT",
-		locktable.NotServed:        "NOT_SERVED", locktable.WrongIncarnation: "FENCED", locktable.PlacementRefused: "PLACEMENT_REFUSED",
+		locktable.DeclarationLimit: "DECLARATION_LIMIT", locktable.SelfDeadlock: "SELF_DEADLOCK",
+		locktable.NotServed: "NOT_SERVED", locktable.WrongIncarnation: "FENCED", locktable.PlacementRefused: "PLACEMENT_REFUSED",
 	}
 	reasons = [...]string{
 		locktable.NotEnded: "", locktable.Released: "RELEASED", locktable.Closed: "CLOSED",

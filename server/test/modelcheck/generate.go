@@ -353,16 +353,25 @@ func (g *generator) acquire(c *client) *locktable.Acquire {
 	return a
 }
 
-// nest gives an acquire parents, not all of them valid, or makes it a sibling of the previous nested acquire (HF-5.4).
+// nest gives an acquire parents or enclosing grants, not all of them valid, or makes it a sibling of the previous
+// nested acquire (HF-5.4, HF-5.5).
 func (g *generator) nest(a *locktable.Acquire) {
 	if g.chance(60) {
 		a.Owner = fmt.Sprint("t", g.IntN(50))
 	}
 	if g.lastNested != nil && g.chance(30) {
-		a.Claims, a.Parents = g.lastNested.Claims, g.lastNested.Parents
+		a.Claims, a.Parents, a.Enclosing = g.lastNested.Claims, g.lastNested.Parents, g.lastNested.Enclosing
 		return
 	}
-	a.Parents, g.lastNested = g.parents(), a
+	g.lastNested = a
+	switch g.IntN(4) {
+	case 0:
+		a.Enclosing = g.parents()
+	case 1:
+		a.Parents, a.Enclosing = g.parents(), g.parents()
+	default:
+		a.Parents = g.parents()
+	}
 }
 
 func (g *generator) parents() (refs []locktable.GrantRef) {

@@ -32,7 +32,7 @@ func (g *generator) meetCondition() {
 		}
 		impose, lift := g.condition(root, grants)
 		g.script = append(g.script, impose)
-		g.enqueue(g.shuffled(g.requestsAround(root, single, owners, grants[0]))[:6]...)
+		g.enqueue(g.shuffled(g.requestsAround(root, single, owners, grants[0]))[:7]...)
 		g.enqueue(lift...)
 	}
 }
@@ -74,11 +74,13 @@ func (g *generator) requestsAround(root string, single locktable.Claim, owners [
 	child, other := locktable.Claim{Name: root + "/child", Mode: pick(g, modes)}, locktable.Claim{Name: root + "/other", Mode: pick(g, modes)}
 	nested, declared := acquire(locktable.Claim{Name: root, Mode: pick(g, modes)}), acquire(other)
 	nested.Parents = []locktable.GrantRef{{Grant: held.id, Session: held.client.id}}
+	enclosed := acquire(locktable.Claim{Name: root, Mode: pick(g, modes)})
+	enclosed.Enclosing = nested.Parents
 	declared.Declaration = &locktable.Declaration{ID: root, Claims: []locktable.Claim{child, other}}
 	return []locktable.Command{
 		convert(root, pick(g, []locktable.Mode{locktable.IX, locktable.SIX})), convert(root, locktable.IX), convert(root, pick(g, modes)),
 		convert(child.Name, locktable.IS), convert(pick(g, held.names), locktable.None),
-		g.scriptAcquire(owners[1], 1_000, single), nested, declared,
+		g.scriptAcquire(owners[1], 1_000, single), nested, enclosed, declared,
 		acquire(locktable.Claim{Name: root, Mode: pick(g, modes)}, child), acquire(g.permitClaim(root+"/permits", 3)),
 	}
 }

@@ -59,6 +59,7 @@ var (
 		func(a *locktable.Acquire) { a.Groups = nil },
 		func(a *locktable.Acquire) { a.Owner += "2" },
 		func(a *locktable.Acquire) { a.WaitLimit++ },
+		func(a *locktable.Acquire) { a.Enclosing = []locktable.GrantRef{{Grant: 1}} },
 		func(a *locktable.Acquire) { a.Parents = []locktable.GrantRef{{Grant: 1}} },
 		func(a *locktable.Acquire) { a.Priority /= 2 },
 		func(a *locktable.Acquire) { a.Lease += 100 },

@@ -2,6 +2,7 @@ package modelcheck
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
@@ -13,7 +14,7 @@ func (g *generator) addScript() {
 		g.permitCycles()
 		return
 	}
-	switch g.IntN(18) {
+	switch g.IntN(20) {
 	case 0, 1, 2, 3:
 		g.holderCycle(2 + g.IntN(7))
 	case 4, 5:
@@ -30,8 +31,43 @@ func (g *generator) addScript() {
 		g.manyBlockers()
 	case 11:
 		g.overlappingConversions()
+	case 12, 13:
+		g.nestedHolds()
 	default:
 		g.meetCondition()
+	}
+}
+
+// nestedHolds takes a grant, and then sends requests that are nested in it: a child that ends before its minimum
+// hold, re-entries (HF-28.1), and a waiter whose enclosing grant is upgraded (HF-5.5).
+func (g *generator) nestedHolds() {
+	owners := g.owners(2)
+	if len(owners) == 0 {
+		return
+	}
+	root, busy := locktable.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)}, locktable.Claim{Name: g.scriptLockName(1), Mode: locktable.X}
+	g.enqueue(g.scriptAcquire(owners[0], 0, root), g.scriptAcquire(owners[1], 0, busy))
+	g.sequel = func() {
+		i := slices.IndexFunc(g.grants, func(h knownGrant) bool { return h.names[0] == root.Name })
+		if i < 0 {
+			return
+		}
+		held := g.grants[i]
+		acquire := func(key string, claims ...locktable.Claim) *locktable.Acquire {
+			a := g.scriptAcquire(lockOwner{held.client, key}, 60_000, claims...).(*locktable.Acquire)
+			a.Parents = []locktable.GrantRef{{Grant: held.id}}
+			return a
+		}
+		child := acquire("child", locktable.Claim{Name: root.Name + "/child", Mode: locktable.X})
+		child.MinHold, child.MaxHold, child.LockDelay = 5_000, 1, pick(g, delays)
+		enclosed := acquire("enclosed", locktable.Claim{Name: root.Name, Mode: pick(g, []locktable.Mode{locktable.IS, root.Mode})}, busy)
+		enclosed.Parents, enclosed.Enclosing = nil, enclosed.Parents
+		upgrade := g.convert(held.client, held)
+		upgrade.Name, upgrade.Mode, upgrade.WaitLimit = root.Name, locktable.X, 60_000
+		g.enqueue(g.shuffled([]locktable.Command{
+			child, enclosed, g.saveForRetry(held.client, upgrade),
+			acquire("again", root), acquire("other", locktable.Claim{Name: root.Name, Mode: pick(g, modes)}),
+		})...)
 	}
 }
 

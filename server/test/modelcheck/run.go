@@ -129,7 +129,7 @@ func (cov *coverage) missing(minCount int) (all []string) {
 		all = append(all, "no policy change ended a wait")
 	}
 	for _, name := range slices.Concat(rejections[1:], quotaRejections) {
-		if cov.rejections[name] == 0 {
+		if name != "" && cov.rejections[name] == 0 { // those of the step limits have no name, because the model has no steps
 			all = append(all, "no rejection "+name)
 		}
 	}

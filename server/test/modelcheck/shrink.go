@@ -84,6 +84,7 @@ func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
 		}
 	}
 	for _, change := range []func(*locktable.Acquire){
+		func(a *locktable.Acquire) { a.Enclosing = nil },
 		func(a *locktable.Acquire) { a.Parents = nil },
 		func(a *locktable.Acquire) { a.Lease = 0 },
 		func(a *locktable.Acquire) { a.MaxHold = 0 },

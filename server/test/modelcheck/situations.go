@@ -19,6 +19,7 @@ const (
 	shapeSessionless    = "sessionless acquire"
 	shapeReentry        = "re-entry"
 	shapeNested         = "nested acquire"
+	shapeEnclosed       = "acquire of an enclosing lock"
 	shapeUpgrade        = "upgrade"
 	shapeImpliedUpgrade = "implied upgrade" // the grant's other claims already imply the new mode
 	shapeDowngrade      = "downgrade"
@@ -34,7 +35,7 @@ const (
 // allSituations returns every possible situation. A recovery leaves no grant that a request could build on.
 func allSituations() (all []situation) {
 	fresh := []string{shapePlain, shapeLineage, shapePermits, shapeDeclared, shapeSessionless}
-	held := []string{shapeReentry, shapeNested, shapeUpgrade, shapeImpliedUpgrade, shapeDowngrade, shapeDrop}
+	held := []string{shapeReentry, shapeNested, shapeEnclosed, shapeUpgrade, shapeImpliedUpgrade, shapeDowngrade, shapeDrop}
 	for _, shape := range slices.Concat(fresh, held) {
 		last := conditionGrace
 		if slices.Contains(held, shape) {
@@ -82,6 +83,9 @@ func acquireShape(c *locktable.Acquire, holders []locktable.HolderView) (shape s
 	for _, h := range holders {
 		if slices.ContainsFunc(c.Parents, func(p locktable.GrantRef) bool { return p.Grant == h.Grant.ID }) {
 			return shapeNested, h.Grant.ID
+		}
+		if slices.ContainsFunc(c.Enclosing, func(p locktable.GrantRef) bool { return p.Grant == h.Grant.ID }) {
+			return shapeEnclosed, h.Grant.ID
 		}
 		if h.Session == c.Session && h.Owner == c.Owner && len(c.Claims) == 1 && slices.Equal(h.Grant.Claims, c.Claims) {
 			return shapeReentry, h.Grant.ID

@@ -1,6 +1,7 @@
 package tablefuzz
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -36,6 +37,8 @@ type waiter struct {
 	session *session
 	owner   string
 	request uint64
+
+	enclosing []locktable.GrantID // of an acquire; views list only its parents
 }
 
 // session returns a known session, or else one with the ID 0.
@@ -71,8 +74,26 @@ func (l *ledger) record(table *locktable.Table, commands []locktable.Command, ef
 			l.recordEvent(l.noteSession(e.Session, e.Principal, e.Namespace), e)
 		}
 	}
+	for i, r := range effects.Results {
+		at := slices.IndexFunc(l.waiters, func(w *waiter) bool { return w.arrival == r.Arrival })
+		if c, ok := commands[i].(*locktable.Acquire); ok && r.Outcome == locktable.Queued && at >= 0 {
+			l.noteEnclosing(l.waiters[at], c.Enclosing)
+		}
+	}
 	if status := table.Status(); !effects.Backlog && (status.Grants != len(l.grants) || status.Waiting != len(l.waiters)) {
 		failf("the table has %d grants and %d waiters, but the events leave %d and %d", status.Grants, status.Waiting, len(l.grants), len(l.waiters))
+	}
+}
+
+// noteEnclosing records the listed grants that the table does not ignore (HF-5.5).
+func (l *ledger) noteEnclosing(w *waiter, refs []locktable.GrantRef) {
+	for _, g := range l.grants {
+		isListed := slices.ContainsFunc(refs, func(ref locktable.GrantRef) bool {
+			return ref.Grant == g.id && cmp.Or(ref.Session, w.session.id) == g.session.id
+		})
+		if isListed && g.session.principal == w.session.principal && g.session.namespace == w.session.namespace {
+			w.enclosing = append(w.enclosing, g.id)
+		}
 	}
 }
 
@@ -85,7 +106,7 @@ func (l *ledger) recordEvent(s *session, e *locktable.Event) {
 		}
 		s.ended = true
 	case locktable.EventQueued:
-		l.waiters = append(l.waiters, &waiter{e.Arrival, s, e.Owner, e.Request})
+		l.waiters = append(l.waiters, &waiter{arrival: e.Arrival, session: s, owner: e.Owner, request: e.Request})
 	case locktable.EventOutcome:
 		i := slices.IndexFunc(l.waiters, func(w *waiter) bool { return w.arrival == e.Arrival })
 		if i < 0 {

@@ -53,6 +53,15 @@ func (w *world) releaseIdleGrants() bool {
 			}
 		}
 	}
+	for _, r := range w.waiters {
+		for _, id := range r.enclosing {
+			if !slices.ContainsFunc(w.waiters, func(other *waiter) bool {
+				return other.session == r.session && other.owner == r.owner && !slices.Contains(other.enclosing, id)
+			}) {
+				enclosing = append(enclosing, id)
+			}
+		}
+	}
 	for _, g := range w.grants {
 		isWaiting := slices.ContainsFunc(w.waiters, func(r *waiter) bool { return r.session == g.session && r.owner == g.owner })
 		if !isWaiting && !slices.Contains(enclosing, g.id) {

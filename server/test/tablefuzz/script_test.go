@@ -27,7 +27,7 @@ const (
 	optLockDelay   = 'd'
 	optDeclaration = 'e' // job, then name and mode of each further declared claim
 	optFlag        = 'f' // the boolean of the command
-	optParent      = 'g' // grant; repeatable
+	optParent      = 'g' // grant, session, and if odd: an acquire does not enter it; repeatable
 	optNotify      = 'h'
 	optReentrant   = 'i'
 	optJoin        = 'j' // the next step is in the same entry; with a value of 1, also in the same Execute

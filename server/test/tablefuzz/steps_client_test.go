@@ -158,10 +158,12 @@ func appendClaim(claims []*v1.Claim, c *v1.Claim) []*v1.Claim {
 	return append(claims, c)
 }
 
-func (w *world) parents(s step) (refs []*v1.GrantRef) {
+// listedGrants returns the parents of a step, or else its enclosing grants.
+func (w *world) listedGrants(s step, enclosing bool) (refs []*v1.GrantRef) {
 	for _, v := range s.all(optParent) {
-		g := w.pickGrant(v.at(0))
-		refs = append(refs, &v1.GrantRef{GrantId: int64(g.id), SessionId: pick(v.at(1), 1, 1, 1, uint64(0)) * uint64(g.session.id)})
+		if g := w.pickGrant(v.at(0)); enclosing == (v.at(2)%2 == 1) {
+			refs = append(refs, &v1.GrantRef{GrantId: int64(g.id), SessionId: pick(v.at(1), 1, 1, 1, uint64(0)) * uint64(g.session.id)})
+		}
 	}
 	return refs
 }
@@ -205,7 +207,8 @@ func (w *world) acquireRequest(s step) *v1.AcquireRequest {
 		claims = appendClaim(claims, claim(s.at(1)+1+v.at(0), v.at(1), permits))
 	}
 	r := &v1.AcquireRequest{
-		Wait: wait(s), Priority: priority(s), OnDeadlock: onDeadlock(s), Parents: w.parents(s), Metadata: text(s),
+		Wait: wait(s), Priority: priority(s), OnDeadlock: onDeadlock(s), Metadata: text(s),
+		Parents: w.listedGrants(s, false), Enclosing: w.listedGrants(s, true),
 		Lease: duration(s, optLease), MinHold: duration(s, optMinHold), MaxHold: duration(s, optMaxHold), LockDelay: duration(s, optLockDelay),
 		Owner:     choose(s, optOwner, "", "k", "l", "an owner key that is too long to be stored inline"),
 		Reentrant: choose(s, optReentrant, nil, new(false), new(true)), NotifyContention: s.has(optNotify),
@@ -290,7 +293,7 @@ func (w *world) convert(s step) {
 	from, held := w.sessionOr(s, g.session), g.claim(s.at(1))
 	r := &v1.ConvertRequest{
 		GrantId: int64(g.id), Name: held.Name, Mode: modeAbove(held.Mode, 1+s.at(2)), RequestId: requestID(s, from),
-		Wait: wait(s), Priority: priority(s), OnDeadlock: onDeadlock(s), Parents: w.parents(s), Namespace: expected(s),
+		Wait: wait(s), Priority: priority(s), OnDeadlock: onDeadlock(s), Parents: w.listedGrants(s, false), Namespace: expected(s),
 	}
 	r.Drop = r.GetMode() == v1.Mode_MODE_UNSPECIFIED
 	w.operation(s, from, &r.SessionId, &r.Acked, &v1.Operation{Operation: &v1.Operation_Convert{Convert: r}})

@@ -176,7 +176,11 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockta
 		return nil, err
 	}
 	if size := locktable.RequestSize(c.Claims, c.Listed()); size > locktable.MaxRequestSize {
-		return nil, path.invalid("parents", fmt.Sprintf("the segments of all names, times one more than the parents, are %d", size),
+		field := "parents"
+		if len(c.Enclosing) > len(c.Parents) {
+			field = "enclosing"
+		}
+		return nil, path.invalid(field, fmt.Sprintf("the segments of all names, times one more than the parents and enclosing grants, are %d", size),
 			fmt.Sprintf("at most %d", locktable.MaxRequestSize))
 	}
 	if c.LockDelay, err = path.parseDuration("lock_delay", req.GetLockDelay(), 0); err != nil {

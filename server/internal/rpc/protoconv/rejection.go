@@ -166,7 +166,7 @@ func queueTooLargeError(namespace string) *v1.Error {
 	detail.Message = "the caller has used its share of the wait queue of namespace " + namespace
 	detail.Limit = fmt.Sprintf("a total size of at most %d, or less while other principals are waiting", locktable.DefaultTuning.QueueSize)
 	detail.Hint = "wait for fewer locks at a time, or spread them over several namespaces; " +
-		"the size of a waiter is 4, plus the segments of its names times one more than its parents"
+		"the size of a waiter is 4, plus the segments of its names times one more than its parents and enclosing grants"
 	return detail
 }
 

@@ -1301,8 +1301,8 @@ type ConvertRequest struct {
 	// Action to take if this request is chosen as a deadlock victim (HF-8.4). Default: ABORT_WAIT.
 	OnDeadlock DeadlockAction `protobuf:"varint,10,opt,name=on_deadlock,json=onDeadlock,proto3,enum=holdfast.v1.DeadlockAction" json:"on_deadlock,omitempty"`
 	// Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
-	// are nested in the converted grant count as parents of the conversion, in addition to the
-	// grant's own.
+	// have the converted grant as a parent count as parents of the conversion, in addition to the
+	// grant's own. The others are enclosing grants (HF-5.5).
 	Parents []*GrantRef `protobuf:"bytes,11,rep,name=parents,proto3" json:"parents,omitempty"`
 	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
 	Namespace     string `protobuf:"bytes,12,opt,name=namespace,proto3" json:"namespace,omitempty"`

@@ -799,8 +799,8 @@ export type ConvertRequest = Message<"holdfast.v1.ConvertRequest"> & {
 
   /**
    * Grants of the scopes from which the conversion is requested, at most 256 (HF-5.4). Those that
-   * are nested in the converted grant count as parents of the conversion, in addition to the
-   * grant's own.
+   * have the converted grant as a parent count as parents of the conversion, in addition to the
+   * grant's own. The others are enclosing grants (HF-5.5).
    *
    * @generated from field: repeated holdfast.v1.GrantRef parents = 11;
    */
