@@ -73,6 +73,9 @@ public final class CallErrors {
     if (message.startsWith("http:") && message.contains("frame was not SETTINGS")) {
       message += "; if the port requires TLS, use https://";
     }
+    if (endpoint.secure() && message.contains("non-LDH")) {
+      message += "; Java cannot verify a certificate for a host name with an underscore, so use an alias without one";
+    }
     Details details = new Details().message(message).cause(cause);
     return switch (status.getCode()) {
       case INVALID_ARGUMENT, OUT_OF_RANGE -> plain(Reason.INVALID_ARGUMENT, details);

@@ -35,6 +35,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SNIHostName;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -92,6 +93,15 @@ class EndpointTest {
         TlsChannelCredentials.create()).build();
     assertEquals("holdfast.1.9xk2m4q7", channel.authority());
     channel.shutdownNow();
+  }
+
+  /** The JDK's host name verification begins by constructing an SNIHostName. */
+  @Test
+  void tlsErrorExplainsUnderscore() {
+    Exception cause = assertThrows(IllegalArgumentException.class, () -> new SNIHostName("shop_holdfast_1"));
+    Failure failure =
+        CallErrors.of(Status.UNAVAILABLE.withCause(cause), new Metadata(), Endpoint.parse("https://shop_holdfast_1"));
+    assertTrue(failure.error().getMessage().contains("underscore"), failure.error().getMessage());
   }
 
   @Test
