@@ -1,8 +1,10 @@
 package consumer;
 
+import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
+import dev.holdfast.HoldfastLock;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.testing.Server;
 import java.time.Duration;
@@ -16,7 +18,8 @@ public final class Main {
     try (Server server = Server.start(); HoldfastClient client = Holdfast.connect(server.url())) {
       try (Handle handle = client.lock("consumer").acquire()) {
         handle.check();
-        client.lock("consumer").acquireAsync(Duration.ofMillis(10)).handle((h, e) -> {
+        HoldfastLock background = client.lock("consumer").with(AcquireOptions.defaults().transferable());
+        background.acquireAsync(Duration.ofMillis(10)).handle((h, e) -> {
           if (!(e instanceof WaitLimitException)) {
             throw new IllegalStateException("expected the lock to be held", e);
           }
