@@ -49,7 +49,7 @@ test("a request stays behind an earlier one that is slow to reach the server", a
 test("a loss rejects the request while its callback is still running", async () => {
   const other = createClient({ endpoints: server.url });
   const { done } = await hold(new LockManager(other), "lost");
-  await other.close();
+  await other.close({ release: true });
   await assert.rejects(done, (e: Error) => e.name === "AbortError" && HoldfastError.is(e.cause, "LOST"));
 });
 

@@ -55,8 +55,8 @@ export class BlockedWaits {
       if (waiter === undefined) continue;
       this.#handles.delete(handle);
       this.warn(
-        `${formatClaims(waiter.claims)} has waited for ${WARN_AFTER_MS / 1000} s for ${formatClaims(handle.claims)} ` +
-          `(grant ${handle.ref}), which this client holds. If the holder is waiting too, this is a deadlock: ` +
+        `an acquire of ${formatClaims(waiter.claims)} has waited for ${WARN_AFTER_MS / 1000} s while this client holds ` +
+          `${formatClaims(handle.claims)} (grant ${handle.ref}). If the holder is waiting too, this is a deadlock: ` +
           "nest the locks with using, or take them with lockAll. If the wait is intended, pass { background: true }",
       );
     }

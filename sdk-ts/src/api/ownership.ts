@@ -92,7 +92,8 @@ export function selfDeadlock(claims: readonly Claim[], enclosing: readonly (Hand
     "to enter it, use client.reentrantLock(name) or { parent: handle }; " +
     "to wait for it in a task that the block does not await, use { background: true }";
   const lock = blocker === undefined ? "an enclosing lock" : `the enclosing lock on ${formatClaims(blocker.claims)}`;
-  return new HoldfastError("SELF_DEADLOCK", `${formatClaims(claims)} would wait for ${lock}: ${hint}`, { hint });
+  const message = `the request for ${formatClaims(claims)} would wait for ${lock}: ${hint}`;
+  return new HoldfastError("SELF_DEADLOCK", message, { hint });
 }
 
 /** Returns the grants that other owners hold through `handles`, within the server's limit if possible. */

@@ -27,7 +27,7 @@ test("one warning after 3 s names both locks", async (t) => {
   assert.equal(f.warnings.length, 0);
   await wait(10);
   assert.equal(f.warnings.length, 1);
-  assert.match(f.warnings[0]!, /orders\/1 has waited for 3 s for orders \(grant 1-1\)/);
+  assert.match(f.warnings[0]!, /orders\/1 has waited for 3 s while this client holds orders \(grant 1-1\)/);
 });
 
 test("there is no warning for a background acquire, or about a lock that is entered, shared or released", async (t) => {
@@ -45,5 +45,5 @@ test("without a logger, the warning goes to the console", async (t) => {
   const warn = t.mock.method(console, "warn", () => undefined);
   void f.acquire("orders/1");
   await wait(4);
-  assert.match(warn.mock.calls.map((call) => String(call.arguments[0])).join(), /holdfast: orders\/1 has waited/);
+  assert.match(warn.mock.calls.map((call) => String(call.arguments[0])).join(), /holdfast: an acquire of orders\/1 has waited/);
 });

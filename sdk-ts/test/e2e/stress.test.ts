@@ -40,7 +40,7 @@ test("HF-11.6: 500 pending waits do not delay renewals", async () => {
 });
 
 test("nesting beyond the limit is rejected", async () => {
-  const lock = client.lock(uniqueName(), { waitMs: 0 });
+  const lock = client.reentrantLock(uniqueName(), { waitMs: 0 });
   const recurse = (): Promise<void> => lock.using(recurse);
   await assert.rejects(recurse(), (e) => HoldfastError.is(e, "INVALID_ARGUMENT"));
 });

@@ -261,11 +261,14 @@ for (const [title, { expected }] of Object.entries(CASES)) {
   });
 }
 
-test("closing the client releases the page's locks", async () => {
+test("closing the client waits for the page's work", async () => {
   await using node = createClient({ endpoints: server.url });
   await browser.eval(`(async () => {
-    await client.lock("web/d").acquire();
-    await client.close();
+    const handle = await client.lock("web/d").acquire();
+    const closed = client.close();
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    handle.check();
+    await Promise.all([handle.release(), closed]);
   })()`);
   assert.equal((await node.getLock("web/d")).holdersTotal, 0);
   assert.equal(await browser.eval(`client.lock("web/d").acquire().catch((e) => e.reason)`), "CLOSED");
