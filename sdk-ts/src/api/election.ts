@@ -30,11 +30,9 @@ export class Election {
    */
   async campaign(value = "", options: CampaignOptions = {}): Promise<Handle> {
     checkValue("value", value, STRING);
-    this.#handle = await this.#core.acquire({ claims: [{ name: this.name, mode: "exclusive" }] }, {
-      ...mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN)),
-      metadata: value,
-      background: true,
-    });
+    const merged = mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN));
+    const claims = [{ name: this.name, mode: "exclusive" }] as const;
+    this.#handle = await this.#core.acquire({ claims }, { ...merged, metadata: value, background: true });
     return this.#handle;
   }
 

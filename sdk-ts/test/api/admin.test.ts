@@ -99,12 +99,16 @@ describe("HF-11.7: a removal whose retry finds the grant gone", () => {
   test("a refused connection had no effect", async () => {
     await using failingOver = createClient({ endpoints: ["127.0.0.1:9", server.url] });
     await using handle = await client.lock(uniqueName()).acquire();
-    await assert.rejects(failingOver.admin.revokeGrant(`${handle.grantId + 99n}-${handle.sessionId}`), { reason: "NOT_HOLDER" });
+    const missing = `${handle.grantId + 99n}-${handle.sessionId}`;
+    await assert.rejects(failingOver.admin.revokeGrant(missing), { reason: "NOT_HOLDER" });
   });
 });
 
 test("HF-11.7: a call that times out reports an unknown outcome only if an attempt had one", async (t) => {
-  for (const [first, reason] of [[ErrorReason.OUTCOME_UNKNOWN, "OUTCOME_UNKNOWN"], [ErrorReason.NO_QUORUM, "UNAVAILABLE"]] as const) {
+  for (const [first, reason] of [
+    [ErrorReason.OUTCOME_UNKNOWN, "OUTCOME_UNKNOWN"],
+    [ErrorReason.NO_QUORUM, "UNAVAILABLE"],
+  ] as const) {
     let attempts = 0;
     const renew = (): never => {
       throw attempts++ === 0 ? rejection(first) : rejection(ErrorReason.NO_QUORUM, 60n);

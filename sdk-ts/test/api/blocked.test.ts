@@ -32,7 +32,9 @@ test("one warning after 3 s names both locks", async (t) => {
 
 test("there is no warning for a background acquire, or about a lock that is entered, shared or released", async (t) => {
   const { f, wait, handle } = await blockedClient(t);
-  for (const options of [{ background: true }, { parent: handle }, { owner: handle.owner }]) void f.acquire("orders/1", options);
+  for (const options of [{ background: true }, { parent: handle }, { owner: handle.owner }]) {
+    void f.acquire("orders/1", options);
+  }
   await wait(10);
   await handle.release();
   void f.acquire("orders/1");
@@ -45,5 +47,6 @@ test("without a logger, the warning goes to the console", async (t) => {
   const warn = t.mock.method(console, "warn", () => undefined);
   void f.acquire("orders/1");
   await wait(4);
-  assert.match(warn.mock.calls.map((call) => String(call.arguments[0])).join(), /holdfast: an acquire of orders\/1 has waited/);
+  const logged = warn.mock.calls.map((call) => String(call.arguments[0]));
+  assert.match(logged.join(), /holdfast: an acquire of orders\/1 has waited/);
 });

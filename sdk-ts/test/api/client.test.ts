@@ -414,7 +414,10 @@ test("an idle client has one connection, and batches and reads open their own", 
 
 test("HF-11.34: both clients send every call through a path prefix", async (t) => {
   const paths: string[] = [];
-  const forward = (req: http.IncomingMessage | http2.Http2ServerRequest, res: http.ServerResponse | http2.Http2ServerResponse): void => {
+  const forward = (
+    req: http.IncomingMessage | http2.Http2ServerRequest,
+    res: http.ServerResponse | http2.Http2ServerResponse,
+  ): void => {
     paths.push(req.url!);
     const headers = { "content-type": req.headers["content-type"]!, "connect-protocol-version": "1" };
     const upstream = http.request(server.url + req.url!.replace(/^\/a\/b/, ""), { method: "POST", headers }, (reply) => {

@@ -113,7 +113,14 @@ describe("the async context never grants entry", () => {
 
   test("to an upgrade of an outer lock", async () => {
     const reader = lock(uniqueName()).shared();
-    await reader.using((outer) => reader.using((inner) => Promise.all([outer, inner].map((h) => assert.rejects(h.upgrade({ waitMs: 20_000 }), { reason: "SELF_DEADLOCK" })))));
+    await using outer = await reader.acquire();
+    await outer.within(() =>
+      reader.using(async (inner) => {
+        for (const handle of [outer, inner]) {
+          await assert.rejects(handle.upgrade({ waitMs: 20_000 }), { reason: "SELF_DEADLOCK" });
+        }
+      }),
+    );
   });
 });
 

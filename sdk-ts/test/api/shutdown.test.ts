@@ -25,7 +25,11 @@ describe("close", () => {
     await assert.rejects(f.acquire("new", { owner: f.client.owner() }), CLOSED);
     await assert.rejects(a.within(() => f.acquire("new", { background: true })), CLOSED);
     await assert.rejects(f.client.acquireDetached("new"), CLOSED);
-    const nested = await Promise.all([a.within(() => f.acquire("b")), f.acquire("c", { parent: a }), f.acquire("d", { owner })]);
+    const nested = await Promise.all([
+      a.within(() => f.acquire("b")),
+      f.acquire("c", { parent: a }),
+      f.acquire("d", { owner }),
+    ]);
     for (const handle of [a, ...nested]) {
       await settle();
       assert.deepEqual([handle.held, f.closed], [true, []]);
