@@ -27,11 +27,9 @@ python-lint: python-setup python-docs
 	cd sdk-python && .venv/bin/ruff check --config pyproject.toml --extend-exclude gen ../conformance/drivers/python ../conformance/openapi ../tools/docs
 	cd sdk-python && .venv/bin/mypy && .venv/bin/mypy tests/types_public.py
 
-PYTHON_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,admin cluster errors lock session types)
-
 .PHONY: python-generate
 python-generate: python-setup $(BUF)
-	$(BUF) generate proto $(PYTHON_PROTOS) --template sdk-python/buf.gen.yaml
+	$(BUF) generate proto $(SDK_PROTOS) --template sdk-python/buf.gen.yaml
 	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/python/buf.gen.yaml
 
 # Build the API reference in sdk-python/.docs. Warnings are errors.

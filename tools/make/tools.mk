@@ -60,4 +60,4 @@ mutants-check:
 	@$(PROJECT_TOOL) ./mutants -check $(ROOT)
 
 # The schema files that the SDKs use. Services that only the CLI calls are left out.
-SDK_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,admin cluster errors lock session stats types)
+SDK_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,admin cluster errors lock session types)
