@@ -53,6 +53,12 @@ CASES = {
     "daemon that may use the handle": ("daemon(lambda: None)", ["main"]),
     "waiting daemon": ("daemon_waiting_for_main()", ["main"]),
     "daemon in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon", "main"]),
+    "foreign thread in a block": (
+        "import _thread; done = threading.Event(); block = client.lock(name + '/daemon')\n"
+        "_thread.start_new_thread(lambda: (block.__enter__(), done.set(), time.sleep(60)), ())\n"
+        "done.wait()",
+        ["daemon", "main"],
+    ),
     "forked child": (
         "import warnings; warnings.simplefilter('ignore')\n"
         "if os.fork(): os._exit(os.waitstatus_to_exitcode(os.wait()[1]))\n"

@@ -125,10 +125,14 @@ def test_gunicorn(
 
 @pytest.mark.parametrize("lazy", ["", "--lazy-apps"])
 def test_uwsgi(url: str, client: Client, name: str, tmp_path: Path, lazy: str) -> None:
-    """The first requests, recycled workers, a reload and a graceful stop."""
+    """The first requests, a recycled worker, a reload and a graceful stop.
+
+    There is one worker, because uWSGI does not reload a worker that is still loading its application.
+    """
     command = (
-        f"pyuwsgi --master --processes 2 --threads 4 {lazy} --http-socket fd://{{fd}} --pidfile pid "
-        "--max-requests 8 --min-worker-lifetime 0 --die-on-term --need-app --module"
+        f"pyuwsgi --master --threads 4 {lazy} --http-socket fd://{{fd}} --pidfile pid "
+        f"--binary-path {sys.executable} "  # which a reload executes
+        "--max-requests 16 --min-worker-lifetime 0 --die-on-term --need-app --module"
     )
 
     def log() -> str:
@@ -141,6 +145,7 @@ def test_uwsgi(url: str, client: Client, name: str, tmp_path: Path, lazy: str) -
         eventually(lambda: "gracefully (RE)spawned uWSGI master" in log())
         assert_requests_exclude_each_other(port, first=REQUESTS + 1)
     assert "NO MERCY" not in log()
+    assert "Segmentation Fault" not in log()
     assert not client.get_lock(f"{name}/counter").holders
 
 

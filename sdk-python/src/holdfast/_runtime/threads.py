@@ -15,6 +15,7 @@ import importlib
 import selectors
 import sys
 import threading
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -43,6 +44,13 @@ _local = native_local()
 class _ThreadIdentity:
     """Identifies a thread. Unlike a thread ID, it is never reused."""
 
+    def __init__(self) -> None:
+        self.ident = native_ident()
+        _identities.add(weakref.ref(self, _identities.discard))
+
+
+_identities: set[weakref.ref[_ThreadIdentity]] = set()  # of the live threads that used the SDK
+
 
 def _current_greenlet() -> Any:
     """Return the current greenlet, or None if it is the main greenlet of its thread."""
@@ -62,8 +70,13 @@ def current_thread() -> object:
 
 
 def others_may_run() -> bool:
-    """Report whether the application may have a thread or greenlet besides the current one."""
-    others = set(sys._current_frames()) - _sdk_threads - {native_ident()}
+    """Report whether the application may have a thread or greenlet besides the current one.
+
+    `threading` does not know the threads of a host such as uWSGI, so those that have used the SDK are
+    added. `sys._current_frames` knows all threads, but crashes after a fork without Python's hooks.
+    """
+    threads: list[Any] = [*threading.enumerate(), *(ref() for ref in _identities.copy())]
+    others = {t.ident for t in threads if t is not None} - _sdk_threads - {native_ident()}
     return bool(others) or "gevent" in sys.modules
 
 
