@@ -46,6 +46,18 @@ def app(environ, start_response):
     return [str(count).encode()]
 """
 )
+# A uWSGI worker hangs if it is forked while a thread holds the GIL, so stop the master's engine.
+UWSGI = (
+    WSGI
+    + """
+import threading, uwsgi
+if uwsgi.worker_id() == 0:
+    stopped = threading.Event()
+    client._core._engine.call_soon(lambda: (stopped.set(), threading.Event().wait()))
+    stopped.wait()
+    time.sleep(0.05)
+"""
+)
 FASTAPI = (
     COMMON
     + """
@@ -138,12 +150,13 @@ def test_uwsgi(url: str, client: Client, name: str, tmp_path: Path, lazy: str) -
     def log() -> str:
         return (tmp_path / "log").read_text()
 
-    with serve(tmp_path, WSGI, command, url, name) as port:
+    with serve(tmp_path, UWSGI, command, url, name) as port:
         assert_requests_exclude_each_other(port)
         eventually(lambda: "Respawned uWSGI worker" in log())
         os.kill(int((tmp_path / "pid").read_text()), signal.SIGHUP)
-        eventually(lambda: "gracefully (RE)spawned uWSGI master" in log())
+        eventually(lambda: "binary reloading uWSGI" in log())
         assert_requests_exclude_each_other(port, first=REQUESTS + 1)
+    assert ("a new worker may hang" in log()) == (not lazy)
     assert "NO MERCY" not in log()
     assert "Segmentation Fault" not in log()
     assert not client.get_lock(f"{name}/counter").holders

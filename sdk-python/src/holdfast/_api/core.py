@@ -24,7 +24,7 @@ from .._runtime.engine import (
     in_engine,
     with_timeout,
 )
-from .._runtime.threads import native_rlock
+from .._runtime.threads import host_forks_without_the_gil, native_rlock
 from .._session.session import CLOSE_POLL_INTERVAL, Session
 from .._session.state import HandleState, Op, OwnerState
 from .._transport.cluster_check import ClusterCheck
@@ -139,6 +139,12 @@ class Core:
                 )
                 router = Router(seed, config.namespace, self._redirect_policy)
                 self._engine, self._router = Engine("holdfast"), router
+                if host_forks_without_the_gil():
+                    self._engine.call_soon(
+                        config.logger.warning,
+                        "a client is running in the uWSGI master, so a new worker may hang; "
+                        "set py-call-uwsgi-fork-hooks or lazy-apps",
+                    )
             return self._engine, self._router
 
     # Calls.

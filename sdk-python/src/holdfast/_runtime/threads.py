@@ -12,6 +12,7 @@ import _thread
 import contextlib
 import contextvars
 import importlib
+import os
 import selectors
 import sys
 import threading
@@ -98,6 +99,15 @@ def start_thread(name: str, target: Callable[[], None]) -> threading.Thread | No
     thread = threading.Thread(target=run, name=name, daemon=True)
     thread.start()
     return thread
+
+
+def host_forks_without_the_gil() -> bool:
+    """Report whether this is a uWSGI master, whose worker hangs if another thread holds the GIL."""
+    uwsgi = sys.modules.get("uwsgi")
+    if uwsgi is None or not hasattr(uwsgi, "worker_id"):
+        return False
+    is_master = uwsgi.masterpid() == os.getpid()
+    return is_master and not uwsgi.opt.get("py-call-uwsgi-fork-hooks")
 
 
 def forget_threads() -> None:
