@@ -55,7 +55,7 @@ class DetachedOptions(_GrantOptions, total=False):
     metadata: str
 
 
-class AcquireOptions(CampaignOptions, DetachedOptions, total=False):
+class AcquireOptions(TypedDict, total=False):
     """The keyword options of an acquire. Durations are seconds or `timedelta`.
 
     - `wait`: max time in the queue, up to 24 hours. 0 fails immediately if the lock is busy.
@@ -80,9 +80,19 @@ class AcquireOptions(CampaignOptions, DetachedOptions, total=False):
     - `cancel`: a `Cancel` token that aborts the wait.
     """
 
+    wait: Seconds | None
+    priority: int
+    lease: Seconds | None
+    max_hold: Seconds | None
+    min_hold: Seconds | None
+    notify_contention: bool
+    lock_delay: Seconds
+    on_deadlock: DeadlockAction
     background: bool
-    owner: Owner | None
     parent: HandleBase | None
+    owner: Owner | None
+    metadata: str
+    cancel: Cancel | None
 
 
 class ClientOptions(TypedDict, total=False):
