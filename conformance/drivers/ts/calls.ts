@@ -259,11 +259,12 @@ function forwardEvents(name: string, handle: node.Handle, { push }: Job): void {
   });
 }
 
-function lockOf(client: web.Client, claims: readonly Claim[], reentrant = false): node.Lock {
+function lockOf(client: node.Client | web.Client, claims: readonly Claim[], reentrant = false): node.Lock {
   return client.lockAll(
     claims.map(({ name, mode, permits, take }) => {
       if (take > 0) return client.semaphore(name, { permits: permits || undefined, take });
-      return (reentrant ? (client as node.Client).reentrantLock(name) : client.lock(name)).mode(parseMode(mode));
+      const lock = reentrant && "reentrantLock" in client ? client.reentrantLock(name) : client.lock(name);
+      return lock.mode(parseMode(mode));
     }),
   );
 }

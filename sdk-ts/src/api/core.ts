@@ -13,10 +13,9 @@ import { ProcessRef } from "../platform/timers.js";
 import { durationToProto } from "../protoconv.js";
 import { isDowngrade, isUpgrade } from "../session/downgrade.js";
 import { SessionOpener } from "../session/opener.js";
-import { attachBlockers } from "../session/outcome.js";
 import { acquireOp, convertOp, renewOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
-import type { Hold, Op, SessionView } from "../session/state.js";
+import type { Hold, Op } from "../session/state.js";
 import type { TraceContext } from "../telemetry.js";
 import { ClusterCheck } from "../transport/cluster_check.js";
 import { Credentials } from "../transport/credentials.js";
@@ -43,7 +42,7 @@ import {
 import { continuesWork, conversionParents, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
 import type { AcquireSpec } from "./scope.js";
 import { HeldHandles } from "./shutdown.js";
-import { acrossMoves, throwIfCancelled, waitForCompletion } from "./waiting.js";
+import { acrossMoves, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
 const MIN_RELEASE_TIMEOUT_MS = 5000;
@@ -351,7 +350,7 @@ export class Core {
       const op = acquireOp(ownerState, claims, wait, parents, enclosing);
       op.trace = trace;
       session.batcher.submit(op);
-      await this.#awaitOutcome(session, op, wait, signals);
+      await awaitOutcome(this, session, op, wait, signals);
       if (op.retryAfter !== undefined) {
         const deadline = new Deadline(requestTimeout(wait, this.config), signals);
         await raceAbort(deadline.signal, op.retryAfter).catch(() => undefined);
@@ -368,30 +367,6 @@ export class Core {
       if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`);
       hold.inheritFrom(parents.filter((parent, i) => hold.token === parent.token || hold.token === tokens[i]));
       return hold;
-    }
-  }
-
-  /**
-   * Waits for the outcome of an operation. If the wait fails for any reason, it abandons the operation,
-   * which cancels the wait and releases a grant that raced with the cancel (HF-7.5).
-   */
-  async #awaitOutcome(
-    session: SessionView,
-    op: Op,
-    wait: Pick<WaitParams, "hasWaitLimit" | "waitMs">,
-    signals: readonly (AbortSignal | undefined)[],
-  ): Promise<void> {
-    try {
-      const deadline = new Deadline(requestTimeout(wait, this.config), signals);
-      await this.processRef.until(waitForCompletion(op, deadline));
-      deadline.dispose();
-      if (op.done || op.error !== undefined) return;
-      const e = deadline.toError(undefined, op.label, op.lastFailure) as HoldfastError;
-      if (op.waiting && e.reason === "CANCELLED") attachBlockers(op, e);
-      throw e;
-    } catch (e) {
-      if (!op.done) session.batcher.abandon(op);
-      throw e;
     }
   }
 
@@ -442,7 +417,7 @@ export class Core {
       const op = renewOp(hold, hold === handle.hold ? resolveWait(options) : {});
       if (hold === handle.hold) op.trace = handle.span?.trace;
       session.batcher.submit(op);
-      await this.#awaitOutcome(session, op, { hasWaitLimit: true, waitMs: 0 }, [options.signal]);
+      await awaitOutcome(this, session, op, { hasWaitLimit: true, waitMs: 0 }, [options.signal]);
       if (op.error !== undefined && handle.lost === undefined && !hold.released) throw op.error;
     });
     await Promise.all(renewals);
@@ -459,7 +434,7 @@ export class Core {
     const { hold } = handle;
     const { session } = hold;
     for (;;) {
-      await this.processRef.until(this.#lockConversion(hold, name, wait));
+      await this.processRef.until(lockConversion(this, hold, name, wait));
       let op: Op;
       try {
         handle.check();
@@ -481,7 +456,7 @@ export class Core {
         hold.unlockConversion();
         throw e;
       }
-      await this.#awaitOutcome(session, op, wait, [wait.signal]);
+      await awaitOutcome(this, session, op, wait, [wait.signal]);
       if (op.downgrade !== undefined) {
         // SIX covers the requested mode, so the call has succeeded even if the downgrade finishes
         // in the background.
@@ -496,24 +471,6 @@ export class Core {
       if (op.error.reason === "SELF_DEADLOCK") throw selfDeadlock(handle.claims, []);
       if (op.error.reason !== "WAIT_LIMIT_REACHED" || wait.hasWaitLimit) throw op.error;
     }
-  }
-
-  /** Takes the hold's conversion lock, or throws on cancellation or timeout. */
-  async #lockConversion(hold: Hold, name: string, wait: WaitParams): Promise<void> {
-    const deadline = new Deadline(requestTimeout(wait, this.config), [wait.signal]);
-    let locked = false;
-    let dequeue: () => void = () => undefined;
-    await new Promise<void>((resolve) => {
-      dequeue = hold.lockConversion(() => {
-        locked = true;
-        resolve();
-      });
-      deadline.whenAborted(resolve);
-    });
-    deadline.dispose();
-    if (locked) return;
-    dequeue();
-    throw deadline.toError(undefined, `convert ${name} (queued behind another conversion)`, undefined);
   }
 
   /**

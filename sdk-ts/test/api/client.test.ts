@@ -459,7 +459,7 @@ test("errors, handles and clients can be logged and serialized, and never show t
   const lost = new LostError("a", 2n ** 60n, "revoked", "");
   const locks = [secret.lock("a", { parent: handle }), handle.owner.lock("a"), secret.election("a"), secret.declare(["a"])];
   for (const value of [secret, secret.admin, handle, handle.owner, held, lost, ...locks]) {
-    const texts = [JSON.stringify(value), inspect(value, { depth: null }), format("%o", value), inspect({ ...value })];
+    const texts = [JSON.stringify(value), inspect(value, { depth: null }), format("%o", value), inspect(Object.entries(value))];
     for (const text of texts) assert.doesNotMatch(text, /s3cret|credentials/);
   }
   const json = (value: unknown) => JSON.parse(JSON.stringify(value)) as Record<string, unknown>;

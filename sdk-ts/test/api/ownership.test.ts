@@ -133,7 +133,8 @@ test("transfers in opposite directions with nested blocks have one victim", asyn
       await eventually(() => holding === 2);
       return await lock(to).using(() => "done");
     });
-  const results = await Promise.all([transfer(a, b), transfer(b, a)].map((t) => t.catch((e: HoldfastError) => e.reason)));
+  const reason = (e: unknown): string => (e as HoldfastError).reason;
+  const results = await Promise.all([transfer(a, b).catch(reason), transfer(b, a).catch(reason)]);
   assert.deepEqual(results.sort(), ["DEADLOCK_VICTIM", "done"]);
 });
 
