@@ -101,6 +101,20 @@ func TestPreviewMatchesRevocation(t *testing.T) {
 	}
 }
 
+// HF-9.9, HF-30.4: a waiter's exemption from a drain can rest on a grant that is otherwise unrelated to it.
+func TestPreviewDuringDrain(t *testing.T) {
+	f := newFixture(2)
+	grant := f.mustApply(t, f.acquireX(1, "", "a"), Granted).Grant.ID
+	f.mustApply(t, f.acquireX(2, "holder", "b"), Granted)
+	f.mustApply(t, f.acquireX(2, "waiter", "a"), Queued)
+	f.mustApply(t, &EnableSharding{Name: "east", IsDirectory: true}, Done)
+	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{DefaultNamespace, 1, Draining, "west"}}, Done)
+	got := predict(t, f.PreviewRevoke(1, grant, 100))
+	if want, _ := f.observe(&RevokeGrant{Session: 1, Grant: grant}); len(want) != 1 || !slices.Equal(got, want) {
+		t.Errorf("predicted %q, want %q, which should be one grant", got, want)
+	}
+}
+
 // HF-9.9: wait limits run during a lock delay, but sessions are assumed to be renewed.
 func TestPreviewDuringLockDelay(t *testing.T) {
 	f := newFixture(2)

@@ -16,6 +16,7 @@ func TestEveryCauseHasMessage(t *testing.T) {
 		locktable.MinHoldNotAllowed:      "min_hold: 2ms is not allowed by the lock policy of a",
 		locktable.UpgradeNotAllowed:      "names below a that have a max_hold of 3ms",
 		locktable.RankNotAscending:       "a (rank 2) requested while holding b (rank 3)",
+		locktable.WaitsForEnclosing:      "the enclosing lock on a (grant 2)",
 		locktable.MixedDeclarations:      "is part of another declaration",
 		locktable.DeclarationIDInUse:     "its ID is in use with other claims",
 		locktable.DeclaresTooMany:        "it declares 2 permits of a, but the policy sets 3",
