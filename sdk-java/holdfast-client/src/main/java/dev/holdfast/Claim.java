@@ -10,6 +10,7 @@ import java.util.Objects;
  * @param mode the mode, which is {@link Mode#INTENTION_EXCLUSIVE} for a semaphore
  * @param permits for a semaphore, the total number of permits; otherwise 0
  * @param take for a semaphore, the number of permits that is requested or held; otherwise 0
+ * @serial exclude
  */
 public record Claim(String name, Mode mode, int permits, int take) implements Serializable {
   /** Replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8). */

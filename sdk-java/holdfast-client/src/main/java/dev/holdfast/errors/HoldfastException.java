@@ -96,21 +96,33 @@ public class HoldfastException extends RuntimeException {
   }
 
   /** A mutable builder for the details of a failure. Not thread-safe. */
-  @SuppressWarnings({"serial", "doclint:missing"}) // the lists are immutable copies, which are serializable
+  @SuppressWarnings("serial") // the lists are immutable copies, which are serializable
   public static final class Details implements Serializable {
     private static final long serialVersionUID = 1L;
 
+    /** The machine-readable reason. */
     private Reason reason = Reason.INTERNAL;
+    /** The message without the hint. */
     private String message = "";
+    /** A suggested remedy. */
     private String hint = "";
+    /** The path of the invalid field. */
     private String field = "";
+    /** The limit that was exceeded. */
     private String limit = "";
+    /** The suggested retry delay. */
     private Duration retryAfter = Duration.ZERO;
+    /** Why the session or grant ended, or null. */
     private EndReason ended;
+    /** The position in the wait queue. */
     private int position;
+    /** The first blockers. */
     private List<Blocker> blockers = List.of();
+    /** The total number of blockers. */
     private int blockersTotal;
+    /** The deadlock cycle. */
     private List<CycleStep> cycle = List.of();
+    /** The underlying exception, or null. */
     private Throwable cause;
 
     /** Creates empty details with the reason {@link Reason#INTERNAL}. */

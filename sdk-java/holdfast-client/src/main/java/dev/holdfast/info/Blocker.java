@@ -16,6 +16,7 @@ import java.time.Duration;
  * @param requestId request ID of a waiter; 0 for others
  * @param reason the operator's explanation of a freeze; empty for others
  * @param expiresIn the time until a tombstone or the grace period ends; zero for others
+ * @serial exclude
  */
 public record Blocker(
     Kind kind,

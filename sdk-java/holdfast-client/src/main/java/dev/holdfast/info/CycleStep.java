@@ -10,5 +10,6 @@ import java.io.Serializable;
  * @param owner owner key
  * @param requestId the waiting request
  * @param claim the claim that is blocked
+ * @serial exclude
  */
 public record CycleStep(long sessionId, String owner, long requestId, Claim claim) implements Serializable {}
