@@ -36,7 +36,7 @@ python-generate: python-setup $(BUF)
 .PHONY: python-docs
 python-docs: python-setup
 	cd sdk-python && rm -rf .docs && \
-	.venv/bin/python -W error -m pdoc -o .docs holdfast holdfast.fence holdfast.testing
+	.venv/bin/python -W error -m pdoc -t pdoc-templates -o .docs holdfast holdfast.fence holdfast.testing
 
 PYTHONS ?= 3.10 3.11 3.12 3.13 3.14
 
