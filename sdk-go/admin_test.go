@@ -82,7 +82,8 @@ func TestOutcomeOfRetriedCalls(t *testing.T) {
 					return test.rest
 				})
 				err := call(t.Context(), c)
-				if reasonOf(err) != test.want || test.want == ErrOutcomeUnknown && errors.Is(err, ErrNoQuorum) {
+				// NO_QUORUM may be the cause of CIRCUIT_OPEN, but must never accompany an unknown outcome.
+				if !errors.Is(err, test.want) || errors.Is(err, ErrOutcomeUnknown) && errors.Is(err, ErrNoQuorum) {
 					t.Errorf("%s, %s: got %s (%v), want %s", method, name, reasonOf(err), err, test.want)
 				}
 			})

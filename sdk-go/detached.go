@@ -26,7 +26,8 @@ func (d *Detached) Ref() GrantRef { return GrantRef{SessionID: d.SessionID, Gran
 
 // AcquireDetached acquires l outside the client's session (HF-4.12). It blocks until the lock is
 // granted, the wait limit expires or ctx is done. A grant that races with the end of ctx is not
-// released, but expires with its TTL; see [WithDetachedTTL]. The acquire is not nested in the
+// released, but expires with its TTL; see [WithDetachedTTL]. The deadline of ctx therefore causes
+// [ErrOutcomeUnknown]; use [WithWaitLimit] for a definite result. The acquire is not nested in the
 // handles that enclose ctx; see [WithParentGrants]. Without metadata or a nonce, the grant carries the
 // client's metadata (HF-11.19).
 //

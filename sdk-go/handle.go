@@ -286,7 +286,8 @@ func (h *Handle) discardOnPanic(fn func()) {
 		s.lock()
 		defer s.unlock()
 		h.markReleasedLocked()
-		if o := h.hold.unrefLocked(); o != nil && s.ended == nil {
+		o := h.hold.unrefLocked()
+		if o != nil && s.ended == nil {
 			o.unused = h.isNew
 			s.enqueueLocked(o)
 			s.flushLocked()

@@ -125,7 +125,7 @@ func TestWaitLimitWithoutAServer(t *testing.T) {
 	})
 }
 
-func TestLockAll(t *testing.T) {
+func TestAll(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b").Shared()).Acquire(t.Context()))
 		if got := h.Claims(); len(got) != 2 || got[1] != (Claim{Name: "b", Mode: Shared}) {

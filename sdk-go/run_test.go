@@ -12,6 +12,7 @@ import (
 // A nested Run continues the outer one, and leaves retries to it.
 func TestRunWithinRun(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
 		outer, inner := 0, 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			outer++
@@ -36,6 +37,7 @@ func TestRunWithinRun(t *testing.T) {
 // HF-11.5
 func TestRunListsItsEarlierHandles(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
 		acquire := must[*Handle](t)
 		var later context.Context
 		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {

@@ -169,7 +169,8 @@ func TestContextNeverGrantsEntry(t *testing.T) {
 	}
 }
 
-// wantListed checks the parents and the enclosing grants of the last acquire.
+// wantListed checks the parents and the enclosing grants of the last operation. The event stream must
+// be open, or the verification of a grant could follow the acquire.
 func wantListed(t *testing.T, f *fakeCluster, parents, enclosing []*Handle) {
 	t.Helper()
 	req := f.lastOperation().GetAcquire()
@@ -183,6 +184,7 @@ func wantListed(t *testing.T, f *fakeCluster, parents, enclosing []*Handle) {
 // HF-11.5
 func TestParentsAndEnclosingGrants(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		awaitEventStream(t, c)
 		acquire := must[*Handle](t)
 		outer := acquire(c.Lock("outer").Acquire(t.Context()))
 		job := acquire(c.Lock("job").Acquire(outer.Context()))

@@ -188,7 +188,7 @@ func (o *op) outcomeError(out outcome) *Error {
 	case v1.Outcome_OUTCOME_DEADLOCK_VICTIM:
 		e.Cycle = cycleFromProto(out.cycle)
 		e.Message = o.label + ": wait aborted to break a deadlock: " + cmp.Or(out.detail, formatCycle(e.Cycle, o.claims))
-		e.Hint = "release your locks and retry, or use Client.Run"
+		e.Hint = "release your locks and retry, for example with Client.Run"
 	case v1.Outcome_OUTCOME_REVOKED:
 		e.Message = o.label + ": wait aborted by an operator"
 		if out.detail != "" {
