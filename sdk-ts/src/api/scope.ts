@@ -50,7 +50,12 @@ export function handlesOf(blocks: readonly Scope[]): Handle[] {
 
 /** Returns the unreleased ones among `handles` and their parents. */
 export function withParents(handles: readonly Handle[]): Handle[] {
-  const all = new Set(handles.flatMap((handle) => [handle, ...handle.owner.parents]));
+  const all = new Set<Handle>();
+  for (const handle of handles) {
+    if (all.has(handle)) continue; // it is a parent of an earlier one, which also has its parents
+    all.add(handle);
+    for (const parent of handle.owner.parents) all.add(parent);
+  }
   return [...all].filter((handle) => !handle.released);
 }
 
