@@ -297,6 +297,7 @@ if pid := ctypes.PyDLL(None).fork():
     sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
 def slow_reset(core, reset=Core._reset):
+    resets.append(core)
     time.sleep(0.05)
     reset(core)
 
@@ -304,12 +305,12 @@ def request(n):
     with client.lock(f"{name}-{n}") as own:
         sessions.append(own.session_id)
 
-Core._reset, sessions = slow_reset, []
+Core._reset, resets, sessions = slow_reset, [], []
 threads = [threading.Thread(target=request, args=(n,)) for n in range(4)]
 [thread.start() for thread in threads]
 [thread.join() for thread in threads]
 assert sessions == [client.session_id()] * 4 and client.session_id() != handle.session_id
-assert handle.lost_reason is holdfast.LostReason.FORKED
+assert handle.lost_reason is holdfast.LostReason.FORKED and len(resets) == 1
 client.close()
 os._exit(0)
 """
