@@ -95,7 +95,7 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 		s.ttl = c.cfg.ttl
 	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
-	s.rtt = timing.RTT
+	s.rtt = min(timing.RTT, s.ttl/10) // the first call also had to connect (HF-11.2)
 	s.anchorLocked(timing, resp.GetStamp(), resp.GetDeadlines())
 	s.lock()
 	s.checkTimer = time.AfterFunc(0, s.checkDeadlines)

@@ -102,6 +102,17 @@ cases:
       - expect $b.session != $a.session
       - A: check $a -> lost reason=expired
 
+  # Twice the duration of the first call exceeds what remains of the TTL.
+  - name: slow first call does not lose the session
+    clauses: [HF-11.2]
+    nodes: 1
+    steps:
+      - A: open ttl=6s
+      - fault A open delay-response=2s
+      - A: acquire orders/42 -> granted $a
+      - A: check $a -> held
+      - wire A close -> calls n=0
+
   - name: loss cancels the handle context
     clauses: [HF-11.3]
     extra: [context]

@@ -88,7 +88,7 @@ export class Session implements SessionControl {
     this.id = response.sessionId;
     this.#epoch = response.cluster?.epoch ?? 0;
     this.ttlMs = durationFromProto(response.ttl) || context.ttlMs;
-    this.rttMs = timing.rttMs;
+    this.rttMs = Math.min(timing.rttMs, this.ttlMs / 10); // the first call also had to connect (HF-11.2)
     this.batcher = new Batcher(this);
     this.downgrades = new DowngradeTracker(this.batcher);
     this.outcomes = new OutcomeHandler(this);

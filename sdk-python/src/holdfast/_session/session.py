@@ -88,7 +88,8 @@ class Session:
         self._anchor: int | None = None  # max over all responses of send time - 0.99 * stamp
         self.expires_ms = 0  # deadline in cluster time, ms
         self.renewed_at = 0  # send time of the latest request known to have renewed the session
-        self.rtt = timing.elapsed  # smoothed round-trip time
+        # Smoothed round-trip time. The first call also had to connect (HF-11.2).
+        self.rtt = min(timing.elapsed, self.ttl // 10)
         self.at_risk = Latch()  # set while a renewal is overdue
         self.next_check = 0  # when check_deadlines runs next
         self._timer: asyncio.TimerHandle | None = None

@@ -106,7 +106,7 @@ public final class Session {
     ttl = grantedTtl > 0 ? grantedTtl : setup.ttl;
     epoch = response.getCluster().getEpoch();
     clusterId = response.getCluster().getClusterId();
-    rtt = opened.elapsed();
+    rtt = Math.min(opened.elapsed(), ttl / 10); // the first call also had to connect (HF-11.2)
     batcher = new Batcher(this);
     downgrades = new Downgrades(this);
     outcomes = new Outcomes(this);
