@@ -19,7 +19,7 @@ func runIdle(ctx context.Context, c Config) (*Report, error) {
 		return nil, err
 	}
 	defer clients.close()
-	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(clients.openTime.Seconds())})
+	clients.notifyOpen(c)
 
 	w := &window{from: time.Now().Add(c.WarmUp)}
 	w.until = w.from.Add(c.Duration)

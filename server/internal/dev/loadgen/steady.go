@@ -72,12 +72,12 @@ func runSteady(ctx context.Context, c Config) (*Report, error) {
 		return nil, err
 	}
 	defer clients.close()
-	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(clients.openTime.Seconds())})
 	violations := &violationLog{}
 	keys := newKeyspace(c, violations)
 	if c.Scenario == Hot || c.Scenario == ManyHot {
 		return runHot(ctx, c, clients, keys)
 	}
+	clients.notifyOpen(c)
 	r := runUncontended(ctx, c, clients, keys)
 	if c.Scenario == Sessions {
 		r.Sessions = clients.report(ctx, false)
@@ -117,6 +117,7 @@ func runHot(ctx context.Context, c Config, clients *clientSet, keys *keyspace) (
 		return nil, err
 	}
 	defer w.stop()
+	clients.notifyOpen(c)
 	rn := clients.newRunner(ctx, c, keys.violations, func(client, number int) *worker {
 		checker := shared[(client*c.Outstanding+number)%c.Locks]
 		return &worker{client: client, checker: checker, acquire: sdkAcquire(clients.all[client].Lock(checker.name))}
@@ -166,6 +167,11 @@ func (k *keyspace) countHeld(observer *holdfast.Client) (held int64, err error) 
 		held += min(1, int64(lock.HoldersTotal+lock.WaitersTotal))
 	}
 	return held, nil
+}
+
+// notifyOpen announces that the setup is complete, so an interrupt from now on yields a partial report.
+func (clients *clientSet) notifyOpen(c Config) {
+	c.notifyReady(Ready{Event: "open", Sessions: c.Clients, OpenSeconds: round3(clients.openTime.Seconds())})
 }
 
 func (c Config) notifyReady(r Ready) {
