@@ -14,10 +14,12 @@ type Handle struct {
 	outer       *Handle         // the handle of the acquire's context, or else its parent; may be nil
 	nesting     nesting
 	run         *runScope
-	acquiredAt  time.Time    // zero if telemetry is disabled
-	endSpan     func()       // nil unless the hold span is recorded
-	isNew       bool         // it did not re-enter a grant of its owner
-	declaration *declaration // nil if the acquire had none
+	group       *acquireGroup // may be nil
+	standIn     *owner        // what Owner returns if the group has other members; otherwise nil
+	acquiredAt  time.Time     // zero if telemetry is disabled
+	endSpan     func()        // nil unless the hold span is recorded
+	isNew       bool          // it did not re-enter a grant of its owner
+	declaration *declaration  // nil if the acquire had none
 
 	// The remaining fields are guarded by session.mu.
 	ctx               context.Context // created on demand

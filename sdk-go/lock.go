@@ -236,7 +236,10 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 	alloc := &acquireAlloc{}
 	h := &alloc.handle
 	h.acquireCtx, h.declaration = ctx, cfg.declaration
-	p, err := r.plan(ctx, sc, cfg, alloc)
+	p, err := r.plan(ctx, sc, cfg, block, alloc)
+	if h.group != nil {
+		defer h.run.settle(h)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,10 @@ func (c *Client) NewOwner() *Owner { return &Owner{c: c} }
 func (h *Handle) Owner() *Owner {
 	o := &Owner{c: h.hold.s.c, nesting: h.nesting}
 	o.current.Store(h.hold.owner)
+	if h.standIn != nil { // it enters h, but not the other locks of its group
+		o.nesting.parents = append([]*Handle{h}, h.nesting.parents...)
+		o.current.Store(h.standIn)
+	}
 	return o
 }
 

@@ -3,11 +3,19 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
+)
+
+const (
+	// runReleaseWait is how long a retry waits for the goroutines of the failed attempt to release their handles.
+	runReleaseWait = time.Second
+	runReleasePoll = 20 * time.Millisecond
 )
 
 // Run calls fn, and calls it again after a backoff if it fails as the victim of a deadlock, until ctx
@@ -15,11 +23,12 @@ import (
 // [LostVictim]. The context of fn is cancelled when one of its locks is lost, and when fn returns.
 //
 // fn must release its locks, with [Lock.Do] or a deferred [Handle.Release]. Run never does, because it
-// cannot tell whether another goroutine is still working under them.
+// cannot tell whether another goroutine is still working under them. If a victim's handle is still held
+// after 1s, Run returns the error with the name of that lock instead of retrying.
 //
 // The server detects deadlocks among the acquires that use the context of fn, even if they are not
-// nested in each other's blocks (HF-11.5). Each is a separate owner, so one that conflicts with an
-// earlier handle waits for it; use [WithParent] to enter that handle.
+// nested in each other's blocks (HF-11.5). They never enter each other's locks, so one that conflicts
+// with an earlier handle waits for it; use [WithParent] to enter that handle.
 //
 // Under a held lock or inside another Run, Run returns a deadlock error instead of retrying, because
 // the enclosing locks would still be held.
@@ -39,6 +48,9 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 		if !clock.Sleep(ctx, transport.Backoff(failures)) {
 			return err
 		}
+		if kept := run.awaitReleases(ctx); kept != nil {
+			return fmt.Errorf("%w; Run cannot retry, because its function did not release %s", err, kept.Name())
+		}
 	}
 }
 
@@ -50,6 +62,81 @@ type runScope struct {
 	handles []*Handle  // unreleased handles that do not belong to a Do, oldest first
 	victim  bool       // a handle was lost to resolve a deadlock
 	done    bool
+	group   *acquireGroup // the newest; may be nil
+}
+
+// acquireGroup is a set of acquires of a Run that are pending at the same time. They cannot list each other's grants,
+// so they share an owner, which lets the server detect their deadlocks (HF-11.5). Their names never overlap, so none
+// enters another's lock. The Run's mutex guards the fields.
+type acquireGroup struct {
+	owner   *owner
+	claims  map[*Handle][]Claim // of pending acquires and unreleased handles
+	pending int
+	shared  bool // more than one acquire has joined
+}
+
+// join adds the acquire of h to a group if it can, and returns the owner to use instead of own. It also returns
+// the Run's handles, newest first. implicit is false if the acquire names an owner.
+// A Do needs a group only if the Run also has plain acquires.
+func (r *runScope) join(h *Handle, own *owner, claims []Claim, block, implicit bool) (*owner, []*Handle) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.done {
+		return own, nil
+	}
+	earlier := slices.Clone(r.handles)
+	slices.Reverse(earlier)
+	g := r.group
+	switch {
+	case !implicit:
+		return own, earlier
+	case g != nil && g.pending > 0 && g.owner.s == own.s:
+		for _, other := range g.claims {
+			if claimsOverlap(other, claims) {
+				return own, earlier
+			}
+		}
+		g.shared = true
+	case block && len(earlier) == 0:
+		return own, nil
+	default:
+		g = &acquireGroup{owner: own, claims: map[*Handle][]Claim{}}
+	}
+	g.claims[h] = claims
+	g.pending++
+	r.group, h.group = g, g
+	return g.owner, earlier
+}
+
+// settle ends the pending acquire of h in its group. After a grant, add must be called first, so that a
+// concurrent acquire either joins the group or lists the handle.
+func (r *runScope) settle(h *Handle) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h.group.pending--
+	switch {
+	case h.hold == nil:
+		delete(h.group.claims, h)
+	case h.group.shared:
+		h.standIn = &owner{}
+		h.hold.s.initOwner(h.standIn)
+	}
+}
+
+// awaitReleases returns nil once the attempt holds no handle, or else one for which a retry might wait forever.
+func (r *runScope) awaitReleases(ctx context.Context) *Handle {
+	r.mu.Lock()
+	handles := slices.Clone(r.handles)
+	r.mu.Unlock()
+	for waited := time.Duration(0); ; waited += runReleasePoll {
+		handles = slices.DeleteFunc(handles, func(h *Handle) bool { return h.Check() != nil })
+		if len(handles) == 0 {
+			return nil
+		}
+		if waited >= runReleaseWait || !clock.Sleep(ctx, runReleasePoll) {
+			return handles[0]
+		}
+	}
 }
 
 func (r *runScope) attempt(ctx context.Context, fn func(context.Context) error) error {
@@ -58,7 +145,7 @@ func (r *runScope) attempt(ctx context.Context, fn func(context.Context) error) 
 		r.cancel(context.Canceled)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.handles, r.done = nil, true
+		r.done = true
 	}()
 	return fn(ctx)
 }
@@ -70,18 +157,6 @@ func (r *runScope) active() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return !r.done
-}
-
-// snapshot returns the handles of the Run, newest first.
-func (r *runScope) snapshot() []*Handle {
-	if r == nil {
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	handles := slices.Clone(r.handles)
-	slices.Reverse(handles)
-	return handles
 }
 
 // wasVictim reports whether the attempt failed because of a deadlock. With ReleaseOwner, the loss
@@ -121,6 +196,9 @@ func (r *runScope) removeLocked(h *Handle) {
 	r.recordLoss(h.hold.lost)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if h.group != nil {
+		delete(h.group.claims, h)
+	}
 	if i := slices.Index(r.handles, h); i >= 0 {
 		r.handles = slices.Delete(r.handles, i, i+1)
 	}

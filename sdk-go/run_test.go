@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,6 +65,59 @@ func TestRunListsItsEarlierHandles(t *testing.T) {
 		}), nil)
 		acquire(c.Lock("after").Acquire(later))
 		wantListed(t, f, nil, nil)
+	})
+}
+
+// HF-11.5: the server sees a deadlock of concurrent acquires only if they have one owner.
+func TestConcurrentAcquiresOfARunShareAnOwner(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		acquire := must[*Handle](t)
+		busy := acquire(c.Lock("busy").Acquire(t.Context()))
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			granted := make(chan *Handle)
+			go func() {
+				h, _ := c.Lock("busy").Acquire(ctx)
+				granted <- h
+			}()
+			time.Sleep(time.Second)
+			wantErr(t, acquire(c.Lock("a").Acquire(ctx)).Release(ctx), nil)
+			a := acquire(c.Lock("a").Acquire(ctx))
+			_, err := c.Lock("a").Acquire(ctx, WithWaitLimit(0))
+			wantErr(t, err, ErrHeld)
+			wantErr(t, busy.Release(ctx), nil)
+			b := <-granted
+			if a.hold.owner != b.hold.owner {
+				t.Error("the acquires have different owners")
+			}
+			_, err = c.Lock("busy").Acquire(ctx, WithOwner(a.Owner()), WithWaitLimit(0))
+			wantErr(t, err, ErrHeld)
+			if acquire(c.Lock("a").Acquire(ctx, WithOwner(a.Owner()), WithWaitLimit(0))).Token() != a.Token() {
+				t.Error("the owner of a handle did not enter it")
+			}
+			return nil
+		}), nil)
+	})
+}
+
+// HF-11.7
+func TestRunRetriesOnlyAfterItsHandlesAreReleased(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		attempts := 0
+		err := c.Run(t.Context(), func(ctx context.Context) error {
+			attempts++
+			h, err := c.Lock("kept").Acquire(ctx, WithWaitLimit(0))
+			if err != nil {
+				return err
+			}
+			if attempts == 1 {
+				time.AfterFunc(runReleaseWait/2, func() { _ = h.Release(ctx) })
+			}
+			return &Error{Reason: ErrDeadlockVictim}
+		})
+		wantErr(t, err, ErrDeadlockVictim)
+		if attempts != 2 || f.held() != 1 || !strings.Contains(err.Error(), "did not release kept") {
+			t.Error(attempts, f.held(), err)
+		}
 	})
 }
 

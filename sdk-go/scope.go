@@ -59,7 +59,8 @@ type acquirePlan struct {
 }
 
 // plan chooses the owner of an acquire and the grants that it lists, and links the future handle to them.
-func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, alloc *acquireAlloc) (acquirePlan, error) {
+func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo bool,
+	alloc *acquireAlloc) (acquirePlan, error) {
 	h, block := &alloc.handle, sc.handle.innermostUnreleased()
 	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
 	h.nesting.external = cfg.parents
@@ -72,7 +73,10 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, alloc 
 	if sc.c == nil && cfg.owner == nil && cfg.parent == nil {
 		return p, nil
 	}
-	earlier := sc.run.snapshot()
+	var earlier []*Handle
+	if sc.run != nil {
+		p.owner, earlier = sc.run.join(h, p.owner, r.claims, isDo, cfg.owner == nil)
+	}
 
 	s.lock()
 	defer s.unlock()
