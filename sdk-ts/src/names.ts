@@ -45,14 +45,22 @@ function utf8(text: string): Uint8Array {
   return Uint8Array.from(bytes);
 }
 
-/** A set of names. The cost of a lookup depends on the depth of its names, not on the size of the set. */
+/** A multiset of names. The cost of an operation depends on the depth of its names, not on the size of the set. */
 export class NameSet {
-  readonly #names: ReadonlySet<string>;
-  readonly #ancestors: ReadonlySet<string>;
+  readonly #names = new Map<string, number>();
+  /** For each ancestor, the number of names below it. */
+  readonly #ancestors = new Map<string, number>();
 
   constructor(claims: readonly Claim[]) {
-    this.#names = new Set(claims.map(({ name }) => name));
-    this.#ancestors = new Set([...this.#names].flatMap(ancestors));
+    this.count(claims, 1);
+  }
+
+  /** Adds (1) or removes (-1) the names of some claims. */
+  count(claims: readonly Claim[], delta: 1 | -1): void {
+    for (const { name } of claims) {
+      adjust(this.#names, name, delta);
+      for (const ancestor of ancestors(name)) adjust(this.#ancestors, ancestor, delta);
+    }
   }
 
   /** Reports whether a claim is equal to, above or below a name in the set. */
@@ -61,6 +69,12 @@ export class NameSet {
       ({ name }) => this.#names.has(name) || this.#ancestors.has(name) || ancestors(name).some((a) => this.#names.has(a)),
     );
   }
+}
+
+function adjust(counts: Map<string, number>, name: string, delta: number): void {
+  const count = (counts.get(name) ?? 0) + delta;
+  if (count === 0) counts.delete(name);
+  else counts.set(name, count);
 }
 
 function ancestors(name: string): string[] {

@@ -155,13 +155,13 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     return undefined;
   },
   run: async (r, { id, push, proceeded, controller: { signal } }) => {
-    const { client, open } = clients.get(r.client)!;
+    const { client } = clients.get(r.client)!;
     let attempts = 0;
     const result = await client
       .run(async (owner) => {
         attempts++;
         for (const [i, claim] of r.claims.entries()) {
-          await lockOf(client, [claim]).acquire(open.flavor === "web" ? { signal, owner } : { signal });
+          await lockOf(client, [claim]).acquire({ signal, owner });
           if (i > 0 || attempts > 1) continue;
           push({ kind: EventKind.STEP, command: id });
           await proceeded;

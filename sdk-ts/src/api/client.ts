@@ -100,18 +100,14 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Runs a function and then releases the locks that it still holds. In Node this covers the
-   * acquires inside the function; in browsers, those that name the owner passed to it.
+   * Runs a function, and runs it again after a backoff if it fails as a deadlock victim (HF-11.7). The server detects
+   * deadlocks among the acquires inside the function; in browsers, among those that name the owner passed to it.
    *
-   * Each acquire is a new owner unless it names the owner passed to the function. The server detects deadlocks
-   * through the locks that the run held when the acquire started (HF-11.5).
+   * When the function ends, `run` releases the locks of that owner. The function must release its other handles itself,
+   * because another task may be using them. Pending acquires are cancelled when it ends or loses a lock.
    *
-   * Pending acquires are cancelled when the function ends or loses a lock. A task that may outlive the function must
-   * use `using`, which keeps its lock, and those acquired inside it, until its own function ends.
-   *
-   * If the function fails as a deadlock victim, it is retried with backoff, so it must be safe to
-   * repeat. Inside a block or another `run` the error is thrown instead, because the outer one may
-   * hold a lock of the cycle.
+   * It throws `DEADLOCK_VICTIM` instead of retrying if such a handle is still held after 1 s. It never retries inside
+   * a block or another `run`, which may hold a lock of the cycle.
    */
   async run<T>(fn: (owner: Owner) => Promise<T>): Promise<T> {
     checkValue("fn", fn, FUNCTION);

@@ -288,7 +288,7 @@ export class Core {
     const { claims } = spec;
     if (claims.length === 0) throw invalidArgument("claims", "a lock needs at least one name");
     const placement = place(this, spec, options);
-    const { owner, outer } = placement;
+    const { owner, outer, group } = placement;
     const { attempt } = owner;
     const inherited = outer.find((handle) => handle.declaration !== undefined)?.declaration;
     const declaration = options.declaration ?? inherited ?? this.declared.get()?.declaration;
@@ -297,7 +297,9 @@ export class Core {
     const closed = (continuesWork(placement) ? this.lifetime : this.closing).signal;
     const span = this.config.telemetry?.acquire(claims);
     const stopWaiting = options.background ? undefined : this.#blocked.waiting(claims, owner);
+    const unreserve = (): void => group?.names.count(claims, -1);
     let hold: Hold;
+    group?.join(claims);
     try {
       const signals = [wait.signal, ...outer.map((handle) => handle.hold.lossSignal), attempt?.signal, closed];
       const send = (rest: WaitParams): Promise<Hold> => this.#acquire(placement, claims, rest, signals, span?.trace);
@@ -307,13 +309,16 @@ export class Core {
       };
       hold = await this.processRef.until(acrossMoves(this.platform.clock, wait, reopen, send));
     } catch (e) {
+      unreserve();
       span?.end({ error: e instanceof HoldfastError ? e : undefined });
       throw e;
     } finally {
+      if (group !== undefined) group.pending--;
       stopWaiting?.();
     }
     span?.end({ token: hold.token });
     const handle: Handle = new HandleImpl(this, { hold, owner, outer, declaration, span: span?.hold?.(hold.id) });
+    if (group !== undefined && group.size > 1) owner.restrictTo(handle);
     if (attempt?.signal.aborted || closed.aborted) {
       await this.releaseQuietly(handle); // the `run` ended or the client closed after the lock was granted
       throwIfCancelled([attempt?.signal, closed], formatClaims(claims));
@@ -324,7 +329,7 @@ export class Core {
     if (attempt === undefined) return handle;
     handle.addEventListener("lost", (e) => attempt.onLost(e.error));
     if (hold.lost !== undefined) attempt.onLost(hold.lost);
-    if (!spec.block) attempt.add(handle);
+    attempt.add(handle, spec.block === true, unreserve);
     return handle;
   }
 

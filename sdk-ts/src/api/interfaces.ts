@@ -258,8 +258,14 @@ export interface Owner {
   /** @internal Forgets the parents and blocks that have ended. */
   prune(): void;
 
-  /** @internal The `run` that cancels its waits and releases its locks. */
+  /** @internal The `run` that cancels its waits. */
   readonly attempt: RunAttempt<Handle> | undefined;
+
+  /** @internal The owner to use when an acquire names this one. */
+  readonly explicit: Owner;
+
+  /** @internal Makes acquires that name this owner enter `handle`, but not the other locks of its `AcquireGroup`. */
+  restrictTo(handle: Handle): void;
 
   /** @internal The owner's state, or undefined if it has none in a live session. */
   readonly state: OwnerState | undefined;

@@ -15,6 +15,7 @@ export class OwnerImpl implements Owner {
   readonly #attempt: RunAttempt<Handle> | undefined;
   #parents: readonly Handle[];
   #blocks: readonly Scope[];
+  #standIn: Owner | undefined;
 
   constructor(
     core: LockCore,
@@ -48,10 +49,20 @@ export class OwnerImpl implements Owner {
   }
 
   get attempt(): RunAttempt<Handle> | undefined {
-    return this.#attempt;
+    // Only the explicit owner of a run ends with it. Other handles may outlive the run.
+    return this.#identity === this.#attempt?.identity ? this.#attempt : this.#attempt?.running;
+  }
+
+  get explicit(): Owner {
+    return this.#standIn ?? this;
+  }
+
+  restrictTo(handle: Handle): void {
+    this.#standIn = new OwnerImpl(this.#core, {}, [handle, ...this.#parents], this.#blocks, this.#attempt);
   }
 
   prune(): void {
+    this.#standIn?.prune();
     this.#parents = this.#parents.filter((parent) => !parent.released);
     this.#blocks = this.#blocks.filter((scope) => !scope.ended && scope.handle?.released === false);
   }

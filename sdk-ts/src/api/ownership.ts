@@ -3,6 +3,7 @@ import { HoldfastError, invalidArgument } from "../errors.js";
 import { NameSet } from "../names.js";
 import type { Hold } from "../session/state.js";
 import { type Claim, formatClaims } from "../types.js";
+import type { AcquireGroup } from "./attempt.js";
 import type { AcquireOptions, Handle, Owner } from "./interfaces.js";
 import { OwnerImpl } from "./owner.js";
 import { type AcquireSpec, activeScope, handlesOf, type LockCore, runningBlocks, withParents } from "./scope.js";
@@ -13,6 +14,8 @@ const MAX_LISTED = 256;
 /** The place of an acquire among the locks that the client holds. */
 export interface Placement {
   readonly owner: Owner;
+  /** The concurrent acquires of its `run` with which it shares the owner. */
+  readonly group?: AcquireGroup | undefined;
   /** The handles of its blocks and parents. The loss of one fails the acquire and aborts its handle's signal. */
   readonly outer: readonly Handle[];
   /** The handles that its `run` has acquired outside a block. */
@@ -21,7 +24,8 @@ export interface Placement {
 
 /** Places an acquire. The async context never grants entry: only `owner`, `parent` and a reentrant lock do. */
 export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec, options: AcquireOptions): Placement {
-  const { owner, parent, background } = options;
+  const { parent, background } = options;
+  const owner = options.owner?.explicit;
   if (owner?.belongsTo(core) === false) throw invalidArgument("owner", "belongs to another client");
   checkParent(core, parent);
   if (background) {
@@ -29,16 +33,17 @@ export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec,
     return { owner: new OwnerImpl(core), outer: [], earlier: [] };
   }
   if (owner && parent) throw invalidArgument("parent", "cannot be combined with owner");
-  // A plain acquire stays in a `run` that has ended, which cancels it: nothing would release its lock.
-  const scope = block ? activeScope(core) : core.scope.get();
+  const scope = activeScope(core);
   const blocks = runningBlocks(scope, (owner ?? parent?.owner)?.blocks);
   const enclosing = handlesOf(blocks);
   const named = parent === undefined ? (owner?.parents.filter((handle) => handle.held) ?? []) : [parent];
   const parents = withParents(reentrant ? [...named, ...enclosing.filter(overlapping(claims))] : named);
-  const inherited = scope?.attempt ?? (parent?.released === false ? parent.owner.attempt : undefined);
+  const inherited = scope?.attempt?.running ?? (parent?.released === false ? parent.owner.attempt : undefined);
   const attempt = owner === undefined ? inherited : owner.attempt;
+  const group = owner === undefined ? attempt?.groupFor(claims, block === true) : undefined;
   return {
-    owner: new OwnerImpl(core, owner?.identity, parents, blocks, attempt),
+    owner: new OwnerImpl(core, (owner ?? group)?.identity, parents, blocks, attempt),
+    group,
     outer: [...new Set([...parents, ...enclosing])],
     earlier: (inherited ?? attempt)?.newest(MAX_LISTED) ?? [],
   };

@@ -10,7 +10,7 @@ export interface AcquireSpec {
   readonly claims: readonly Claim[];
   /** Whether it enters the enclosing locks that overlap it. */
   readonly reentrant?: boolean;
-  /** Whether `using` releases the handle. Otherwise the acquire is plain, and the caller or its `run` releases it. */
+  /** Whether `using` releases the handle. Otherwise the acquire is plain, and the caller releases it. */
   readonly block?: boolean;
 }
 

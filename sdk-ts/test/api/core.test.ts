@@ -69,9 +69,9 @@ describe("run", () => {
   test("releases the remaining locks when one release fails", async () => {
     const rejection = create(ErrorSchema, { reason: ErrorReason.NOT_HOLDER });
     f.overrides.set("release b", ["error", rejection]);
-    const both = f.client.run(async () => {
-      await f.acquire("a");
-      await f.acquire("b");
+    const both = f.client.run(async (owner) => {
+      await owner.lock("a").acquire();
+      await owner.lock("b").acquire();
     });
     await assert.rejects(both, hasReason("NOT_HOLDER"));
     assert.deepEqual([...f.held.values()], ["b"]);
@@ -94,8 +94,8 @@ describe("run", () => {
       const name = `${ticks}`;
       const requested = new Promise<void>((resolve) => f.overrides.set(`acquire ${name}`, resolve));
       let wait: Promise<unknown> = Promise.resolve();
-      await f.client.run(async () => {
-        wait = f.acquire(name).catch((e: unknown) => assert.ok(hasReason("CANCELLED")(e)));
+      await f.client.run(async (owner) => {
+        wait = owner.lock(name).acquire().catch((e: unknown) => assert.ok(hasReason("CANCELLED")(e)));
         await requested;
         for (let i = 0; i < ticks; i++) await Promise.resolve();
       });
@@ -116,10 +116,10 @@ describe("run", () => {
     await settle(); // an unhandled rejection would fail the test here
   });
 
-  test("lets a callback that outlives it call using", async () => {
+  test("lets a callback that outlives it acquire locks", async () => {
     let later = (): Promise<string> => Promise.reject(new Error("never set"));
     await f.client.run(async () => {
-      later = AsyncResource.bind(() => f.client.lock("a").using(() => "done"));
+      later = AsyncResource.bind(() => f.acquire("a").then((h) => h.release().then(() => "done")));
       await settle();
     });
     assert.equal(await later(), "done");

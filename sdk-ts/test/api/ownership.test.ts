@@ -32,8 +32,11 @@ const queued = (n: string): Promise<void> => eventually(async () => (await clien
 
 async function plain(n: string, work: Work, create = lock): Promise<void> {
   const handle = await create(n).acquire();
-  await work();
-  await handle.release();
+  try {
+    await work();
+  } finally {
+    await handle.release();
+  }
 }
 
 describe("ten concurrent increments give 10", () => {
@@ -52,7 +55,7 @@ describe("ten concurrent increments give 10", () => {
     "acquiring the parent's name": (job, work) => plain(job, work, reentrant),
     "acquiring an unrelated name": (job, work) => plain(`${job}-n`, work),
     "acquiring a name below the parent": (job, work) => plain(`${job}/n`, work, reentrant),
-    "each in its own run": (job, work) => client.run(() => lock(`${job}-n`).acquire().then(work)),
+    "each in its own run": (job, work) => client.run((owner) => lock(`${job}-n`).acquire({ owner }).then(work)),
   };
   for (const [outer, scope] of Object.entries(scopes)) {
     for (const [inner, task] of Object.entries(tasks)) {
@@ -234,16 +237,16 @@ test("with more than 256 enclosing scopes, the overlapping parent is still sent"
 });
 
 describe("run", () => {
-  test("enters only through its explicit owner, and releases every lock but background ones", async () => {
-    const [n, m] = [uniqueName(), uniqueName()];
+  test("enters only through its explicit owner, and releases only the locks of that owner", async () => {
+    const n = uniqueName();
     const kept = await client.run(async (owner) => {
-      await Promise.all([lock(`${n}/1`).acquire(), owner.lock(`${n}/2`).acquire()]);
+      const [first] = await Promise.all([lock(`${n}/1`).acquire(), owner.lock(`${n}/2`).acquire()]);
       for (const name of [n, `${n}/1`, `${n}/2/a`]) assert.equal(await lock(name).tryAcquire(), undefined);
       assert.equal(await owner.lock(`${n}/1/a`).tryAcquire(), undefined);
       assert.ok(await owner.lock(`${n}/2/a`).tryAcquire());
-      return await lock(m).acquire({ background: true });
+      return first;
     });
-    assert.deepEqual([(await client.getLock(n)).holdersTotal, kept.held], [0, true]);
+    assert.deepEqual([(await client.getLock(`${n}/2`)).holdersTotal, kept.held], [0, true]);
   });
 
   test("reports no deadlock when one block holds a lock and a concurrent one waits", async () => {
@@ -294,8 +297,8 @@ describe("run", () => {
       const [a, b] = [uniqueName(), uniqueName()];
       const rival = await lock(`${b}/1`).acquire();
       let attempts = 0;
-      await client.run(async () => {
-        await lock(`${b}/2`).acquire(); // overlaps b, so it does not enclose that request
+      await client.run(async (owner) => {
+        await owner.lock(`${b}/2`).acquire(); // overlaps b, so it does not enclose that request
         await lock(a).using(async () => {
           if (++attempts > 1) return;
           outside(() => rival.owner.lock(a).using(() => undefined)).catch(() => undefined);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
-import { type Client, createClient, HoldfastError } from "../../src/index.js";
+import { type Client, createClient, type Handle, HoldfastError } from "../../src/index.js";
 import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
@@ -22,13 +22,13 @@ after(async () => {
 });
 
 describe("run", () => {
-  test("releases its locks when the function returns or throws", async () => {
+  test("releases the locks of its owner when the function returns or throws", async () => {
     const [n, m] = [uniqueName(), uniqueName()];
     await client.run(async (owner) => {
       const first = await owner.lock(n).acquire();
       const second = await owner.lock(n).acquire();
       assert.equal(first.token, second.token);
-      await client.lock(m).acquire();
+      await owner.lock(m).acquire();
     });
     for (const lock of [n, m]) assert.equal((await client.getLock(lock)).holdersTotal, 0);
     const boom = new Error("boom");
@@ -47,14 +47,49 @@ describe("run", () => {
     let attempts = 0;
     const lockInOrder = (a: string, b: string) => async (): Promise<void> => {
       attempts++;
-      await client.lock(a).acquire();
+      await using first = await client.lock(a).acquire();
       if (attempts <= 2) await eventually(() => attempts === 2);
-      await client.lock(b).acquire();
+      await client.lock(b).using(() => first.check());
     };
     await Promise.all([client.run(lockInOrder(n, m)), client.run(lockInOrder(m, n))]);
     assert.ok(attempts >= 3);
     const [deadlock] = await client.admin.deadlocks(1);
     assert.ok(deadlock?.victim !== undefined && deadlock.cycle.length === 2);
+  });
+
+  test("HF-11.7: leaves a plain handle held and usable", async () => {
+    const n = uniqueName();
+    await using kept = await client.run(() => client.lock(n).acquire());
+    for (const options of [{ parent: kept }, { owner: kept.owner }]) {
+      assert.equal(await client.lock(n).using(options, (h) => h.token), kept.token);
+    }
+  });
+
+  test("HF-11.5: detects a deadlock of concurrent acquires, and names the handle that prevents a retry", async () => {
+    const [a, b] = [uniqueName(), uniqueName()];
+    const rival = await other.lock(b).acquire();
+    let first: Promise<Handle> | undefined;
+    const run = client.run(() => {
+      first = client.lock(a).acquire({ waitMs: 20_000 });
+      return Promise.all([first, client.lock(b).acquire({ waitMs: 20_000, priority: -1 })]);
+    });
+    const failed = assert.rejects(run, { reason: "DEADLOCK_VICTIM", message: new RegExp(`still holds ${a}`) });
+    await waitForWaiters(client, b, 1);
+    const rivalDone = rival.owner.lock(a).using(() => rival.release());
+    await Promise.race([failed, rivalDone]);
+    await (await first!).release();
+    await rivalDone;
+  });
+
+  test("HF-11.5: concurrent acquires do not enter each other's locks", async () => {
+    const [a, b] = [uniqueName(), uniqueName()];
+    await client.run(async () => {
+      const [x, y, ...rest] = await Promise.all([a, b, a, `${b}/1`].map((name) => client.lock(name).tryAcquire()));
+      assert.deepEqual(rest, [undefined, undefined]);
+      assert.equal(await x!.owner.lock(b).tryAcquire(), undefined);
+      assert.equal(await x!.owner.lock(a).using({ waitMs: 0 }, (h) => h.token), x!.token);
+      await Promise.all([x!.release(), y!.release()]);
+    });
   });
 
   test("a deadlock victim outside run receives the cycle", async () => {

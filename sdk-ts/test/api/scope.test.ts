@@ -63,16 +63,13 @@ describe("using", () => {
     const [inside, enter] = gate();
     const [later, resume] = gate();
     let branch: Promise<unknown> = Promise.resolve();
-    await client.run(async () => {
+    await client.run(async (owner) => {
       branch = client.lock(n).using(async (h) => {
-        await client.lock(plain).acquire();
+        await owner.lock(plain).acquire();
         enter();
         await later;
         assert.ok(hasReason("CANCELLED")(h.signal.reason));
-        await assert.rejects(
-          client.lock(n).using(() => undefined),
-          hasReason("CANCELLED"),
-        );
+        await assert.rejects(owner.lock(plain).acquire(), hasReason("CANCELLED"));
       });
       await inside;
     });
