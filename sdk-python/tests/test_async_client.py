@@ -213,12 +213,7 @@ async def test_locked_and_run(client: AsyncClient, other: AsyncClient, name: str
     async with other.lock(f"{name}/1"):
         assert await work(1) is None
 
-    async def leave_open() -> str:
-        await client.lock(name).acquire()
-        return "done"
-
-    assert await client.run(leave_open) == "done"
-    await wait_until_free(client, name)
+    assert await client.run(lambda: work(2)) == 2
 
 
 async def test_election_and_reads(client: AsyncClient, other: AsyncClient, name: str) -> None:

@@ -1,4 +1,4 @@
-"""`Client.run`: releasing locks and retrying deadlock victims (HF-11.7)."""
+"""`Client.run`: retrying deadlock victims (HF-11.7)."""
 
 from __future__ import annotations
 
@@ -9,41 +9,33 @@ import weakref
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread
-from holdfast import Client, Reason
-from holdfast._errors import error
+from conftest import in_thread
+from holdfast import Client
 
 
-def test_run_releases_all_locks_when_one_release_fails(
-    client: Client, other: Client, name: str, monkeypatch: pytest.MonkeyPatch
+def test_run_leaves_a_handle_that_a_worker_may_be_using(client: Client, name: str) -> None:
+    with client.run(client.lock(name).acquire) as handle:
+        handle.check()
+
+
+@pytest.mark.parametrize("form", ["plain", "background", "inner run", "open block"])
+def test_run_does_not_retry_while_the_attempt_holds_a_lock(
+    client: Client, name: str, form: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    def fail(*_: object) -> None:
-        raise error(Reason.NOT_HOLDER, "release rejected")
+    """The retry would wait for that lock, or deadlock on it again."""
+    lock, handles = client.lock(name, background=form == "background"), []
+    acquire = {"inner run": lambda: client.run(lock.acquire), "open block": lock.__enter__}
 
-    def work() -> None:
-        client.lock(f"{name}/a").acquire()
-        client.lock(f"{name}/b").acquire()
+    def victim() -> None:
+        assert not handles, "retried"
+        handles.append(acquire.get(form, lock.acquire)())
+        raise holdfast.DeadlockVictimError
 
-    monkeypatch.setattr("holdfast._api.run.end_release", fail)
-    with fails_with(Reason.NOT_HOLDER, match="rejected"):
-        client.run(work)
-    eventually(lambda: other.get_lock(f"{name}/a").holders_total == 0)
-    eventually(lambda: other.get_lock(f"{name}/b").holders_total == 0)
-
-
-def test_nested_run_releases_only_its_own_locks(client: Client, name: str) -> None:
-
-    def inner() -> None:
-        client.lock(f"{name}/inner").acquire()
-
-    def outer() -> None:
-        client.lock(f"{name}/outer").acquire()
-        client.run(inner)
-        assert client.get_lock(f"{name}/inner").holders_total == 0
-        assert client.get_lock(f"{name}/outer").holders_total == 1
-
-    client.run(outer)
-    assert client.get_lock(f"{name}/outer").holders_total == 0
+    with pytest.raises(holdfast.DeadlockVictimError):
+        client.run(victim)
+    assert f"still holds {name}" in caplog.text
+    handles[0].check()
+    handles[0].release()
 
 
 def test_run_retries_deadlock_victim(client: Client, other: Client, name: str) -> None:
@@ -54,11 +46,11 @@ def test_run_retries_deadlock_victim(client: Client, other: Client, name: str) -
     def work(c: Client, worker: str, first: str, second: str) -> str:
         def once() -> str:
             attempts[worker] += 1
-            c.lock(first).acquire()
-            if attempts[worker] == 1:
-                both.wait(20)
-            c.lock(second).acquire()
-            return worker
+            with c.lock(first):
+                if attempts[worker] == 1:
+                    both.wait(20)
+                with c.lock(second):
+                    return worker
 
         return c.run(once)
 
@@ -89,7 +81,6 @@ def test_run_does_not_retry_when_caller_holds_a_lock(client: Client, name: str) 
 
 def test_run_does_not_retain_released_handles(client: Client, name: str) -> None:
     def work() -> None:
-        client.lock(f"{name}/kept").acquire()
         with client.lock(f"{name}/released") as handle:
             state = weakref.ref(handle._state)
         del handle

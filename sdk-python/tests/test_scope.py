@@ -404,13 +404,17 @@ async def test_run_retries_when_a_child_is_the_victim(
 ) -> None:
     attempts, both = [], asyncio.Event()
 
+    async def child(second: str) -> None:
+        async with aclient.lock(f"{name}/{second}", wait=20, on_deadlock=action):
+            pass
+
     async def transfer(first: str, second: str) -> None:
         async with aclient.lock(f"{name}/{first}", wait=20):
             attempts.append(first)
             if len(attempts) == 2:
                 both.set()
             await both.wait()
-            await spawn(aclient.lock(f"{name}/{second}").acquire(wait=20, on_deadlock=action))
+            await spawn(child(second))
 
     await asyncio.gather(
         aclient.run(lambda: transfer("a", "b")), aclient.run(lambda: transfer("b", "a"))

@@ -345,16 +345,21 @@ async def run(job: Job, args: pb.Run, result: pb.Result) -> None:
 
     async def work() -> None:
         result.attempts += 1
-        for i, claim in enumerate(args.claims):
-            options = {} if is_async(client) else {"cancel": job.cancel}
-            await resolve(build_lock(client, [claim]).acquire(**options))
-            if i == 0 and result.attempts == 1:
-                send_event("STEP", command=job.command.id)
-                await (
-                    asyncio.to_thread(job.step.wait)
-                    if is_async(client)
-                    else resolve(job.step.wait())
-                )
+        held = []
+        try:
+            for i, claim in enumerate(args.claims):
+                options = {} if is_async(client) else {"cancel": job.cancel}
+                held.append(await resolve(build_lock(client, [claim]).acquire(**options)))
+                if i == 0 and result.attempts == 1:
+                    send_event("STEP", command=job.command.id)
+                    await (
+                        asyncio.to_thread(job.step.wait)
+                        if is_async(client)
+                        else resolve(job.step.wait())
+                    )
+        finally:
+            for handle in reversed(held):
+                await resolve(handle.release())
 
     await (
         client.run(work) if is_async(client) else resolve(client.run(lambda: run_blocking(work())))

@@ -1,4 +1,4 @@
-"""`run`: calls a function, releases its locks, and retries it after a deadlock (HF-11.7)."""
+"""`run`: calls a function, and retries it after a deadlock (HF-11.7)."""
 
 from __future__ import annotations
 
@@ -8,13 +8,12 @@ from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
-from .._errors import DeadlockVictimError, HoldfastError, LostError, LostReason
+from .._errors import DeadlockVictimError, LostError, LostReason
 from .._names import overlap
 from .._runtime.engine import WaitStrategy
 from .._session.state import HandleState
 from .._transport.retry import backoff
 from .core import Core
-from .handle import begin_release, end_release
 from .ownership import MAX_LISTED, earlier_handles, enclosing_handles
 from .scope import current_caller
 
@@ -33,6 +32,8 @@ class Run:
         self.handles: dict[HandleState, None] = {}  # unreleased, in the order of their grants
         self.victim = False  # true if the server ended one of its grants to break a deadlock
         self.finished = False
+        # A handle that outlived the attempt, and that no block of another task is going to release.
+        self.kept: HandleState | None = None
 
     def add(self, state: HandleState) -> None:
         if not self.finished:
@@ -52,20 +53,15 @@ class Run:
             while run is not None:
                 run.victim, run = True, run.outer
 
-    def finish(self) -> list[HandleState]:
-        """End the attempt and return the handles to release.
-
-        Handles of other threads and of running tasks are excluded: they may still be in use.
-        """
+    def finish(self) -> None:
+        """End the attempt. Its unreleased handles pass to the enclosing run, if there is one."""
         self.finished = True
-        handles = self.handles.copy()
-        for state in handles:
+        for state in list(self.handles):
             self.forget(state)
-        return [
-            state
-            for state in reversed(handles)
-            if state.caller == self.caller or state.caller.is_finished_task()
-        ]
+            if state.active and (not state.in_block or state.caller == self.caller):
+                self.kept = state
+            if self.outer is not None:
+                self.outer.add(state)
 
 
 def current_run(core: Core) -> Run | None:
@@ -86,10 +82,19 @@ async def run(core: Core, strategy: WaitStrategy, fn: Callable[[], Awaitable[T]]
     while True:
         attempt = Run(core)
         try:
-            _runs.set((*_runs.get(), attempt))
-            return await _run_once(core, strategy, attempt, fn)
+            try:
+                _runs.set((*_runs.get(), attempt))
+                return await fn()
+            finally:
+                attempt.finish()
         except Exception as e:
             if nested or not _should_retry(e, attempt, parents):
+                raise
+            if attempt.kept is not None:
+                core.config.logger.warning(
+                    "run() does not retry a deadlock victim that still holds %s; use a with block",
+                    attempt.kept.hold.name,
+                )
                 raise
         finally:
             _runs.set(tuple(r for r in _runs.get() if r is not attempt and not r.finished))
@@ -111,26 +116,3 @@ def _should_retry(e: Any, attempt: Run, parents: list[HandleState]) -> bool:
 def _in_cycle(parent: HandleState, e: DeadlockVictimError) -> bool:
     """Report whether the cycle may pass through a parent's lock, which a retry would not release."""
     return overlap(parent.hold.claims, [step.claim for step in e.cycle])
-
-
-async def _run_once(
-    core: Core, strategy: WaitStrategy, attempt: Run, fn: Callable[[], Awaitable[T]]
-) -> T:
-    failed = False
-    try:
-        return await fn()
-    except BaseException:
-        failed = True
-        raise
-    finally:
-        # Start every release before waiting for any, so that a failure leaves no lock held.
-        releasing = [state for state in attempt.finish() if begin_release(core, state)]
-        failures: list[HoldfastError] = []
-        for state in releasing:
-            try:
-                await end_release(core, strategy, state)
-            except HoldfastError as e:
-                core.config.logger.warning("failed to release %s: %s", state.hold.name, e)
-                failures.append(e)
-        if failures and not failed:
-            raise failures[0]

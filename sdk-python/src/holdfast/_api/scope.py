@@ -54,10 +54,6 @@ class Caller(NamedTuple):
         """Return the task, or else the thread or greenlet. It is None once that is collected."""
         return (self.task or self.thread)()
 
-    def is_finished_task(self) -> bool:
-        task = self.runner()
-        return self.task is not None and (task is None or task.done())
-
 
 def current_caller() -> Caller:
     try:

@@ -69,7 +69,7 @@ class SessionContext(Protocol):
 
 
 class HandleTracker(Protocol):
-    """Tracks the handles that a `Client.run` attempt must release."""
+    """Tracks the unreleased handles of a `Client.run` attempt."""
 
     def add(self, state: HandleState) -> None: ...
     def forget(self, state: HandleState) -> None: ...
