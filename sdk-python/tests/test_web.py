@@ -34,29 +34,36 @@ def increment():
     path.write_text(str(count))
     return count
 """
-WSGI = (
-    COMMON
-    + """
-startup = client.lock(name + "/startup").shared().acquire()
-
+APP = """
 def app(environ, start_response):
     with lock, lock:
         count = increment()
     start_response("200 OK", [])
     return [str(count).encode()]
 """
-)
-# A uWSGI worker hangs if it is forked while a thread holds the GIL, so stop the master's engine.
+WSGI = COMMON + 'startup = client.lock(name + "/startup").shared().acquire()' + APP
+# A uWSGI worker hangs if it is forked while a thread holds the GIL, so no call may leave one running.
 UWSGI = (
-    WSGI
+    COMMON
     + """
 import threading, uwsgi
-if uwsgi.worker_id() == 0:
-    stopped = threading.Event()
-    client._core._engine.call_soon(lambda: (stopped.set(), threading.Event().wait()))
-    stopped.wait()
-    time.sleep(0.05)
+
+def migrate():
+    with client.lock(name + "/startup") as handle:
+        assert client.lock(name + "/startup").try_acquire() is None
+        handle.check()
+
+def detached():
+    grant = client.acquire_detached(name + "/startup")
+    assert client.lock(name + "/startup").try_acquire() is None
+    assert uwsgi.worker_id() or threading.active_count() == 1
+    client.release_detached(grant.ref)
+
+for call in migrate, detached, client.session_id, lambda: client.get_lock(name):
+    call()
+    assert uwsgi.worker_id() or threading.active_count() == 1, call
 """
+    + APP
 )
 FASTAPI = (
     COMMON
@@ -156,10 +163,19 @@ def test_uwsgi(url: str, client: Client, name: str, tmp_path: Path, lazy: str) -
         os.kill(int((tmp_path / "pid").read_text()), signal.SIGHUP)
         eventually(lambda: "binary reloading uWSGI" in log())
         assert_requests_exclude_each_other(port, first=REQUESTS + 1)
-    assert ("a new worker may hang" in log()) == (not lazy)
+    assert "a new worker may hang" not in log()
     assert "NO MERCY" not in log()
     assert "Segmentation Fault" not in log()
     assert not client.get_lock(f"{name}/counter").holders
+
+
+def test_uwsgi_master_that_holds_a_lock(url: str, name: str, tmp_path: Path) -> None:
+    """It keeps the lock, and warns. The worker may hang, so it gets little time to stop."""
+    command = "pyuwsgi --master --enable-threads --http-socket fd://{fd} --worker-reload-mercy 1"
+    with serve(tmp_path, WSGI, f"{command} --die-on-term --module", url, name):
+        eventually(lambda: "a new worker may hang" in (tmp_path / "log").read_text())
+        with Client(url) as client:
+            assert client.get_lock(f"{name}/startup").holders
 
 
 def test_fastapi_sync_dependency(url: str, client: Client, name: str, tmp_path: Path) -> None:

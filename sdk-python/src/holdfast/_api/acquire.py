@@ -50,7 +50,8 @@ async def acquire(
     span = core.telemetry.acquire(claims, state)
     failure: BaseException | None = None
     try:
-        await _acquire_across_moves(core, strategy, claims, opts, state, owner)
+        async with core.in_use(strategy):
+            await _acquire_across_moves(core, strategy, claims, opts, state, owner)
     except BaseException as e:
         failure = e
         if isinstance(e, HoldfastError):

@@ -225,12 +225,12 @@ class AsyncClient:
         return await detached.release(self._core, _strategy, ref)
 
     async def run(self, fn: Callable[[], Awaitable[T]]) -> T:
-        """Call a function, and then release the locks that it and its finished tasks still hold.
+        """Call a function, and again after a backoff if it or a task inside it is a deadlock victim.
 
-        If it fails because it, or a task inside it, is a deadlock victim, it is called again after a
-        backoff (HF-11.7). The error is raised instead if a retry cannot release everything involved:
-        the caller holds a lock or is inside another `run`, or the cycle includes a name that overlaps
-        an enclosing block's lock.
+        The function must release its own locks, preferably with `with` blocks, because another task may
+        be using a handle (HF-11.7). The error is raised instead if a lock would stay held during the
+        retry: the function left a handle unreleased, the caller holds a lock or is inside another
+        `run`, or the cycle includes a name that overlaps an enclosing block's lock.
         """
         return await run(self._core, _strategy, fn)
 
@@ -245,7 +245,7 @@ class AsyncClient:
 
     async def session_id(self) -> int:
         """Return the ID of the client's session, opening one if necessary."""
-        return (await self._core.session(_strategy)).id
+        return await self._core.session_id(_strategy)
 
     async def get_lock(self, name: str, *, stale: bool = False) -> LockInfo:
         """Return the holders, waiters and lock-delay tombstones of a lock.

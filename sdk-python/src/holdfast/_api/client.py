@@ -213,12 +213,12 @@ class Client:
         return run_blocking(detached.release(self._core, _strategy, ref))
 
     def run(self, fn: Callable[[], T]) -> T:
-        """Call a function, and then release the locks that it and its finished tasks still hold.
+        """Call a function, and again after a backoff if it or a task inside it is a deadlock victim.
 
-        If it fails because it, or a task inside it, is a deadlock victim, it is called again after a
-        backoff (HF-11.7). The error is raised instead if a retry cannot release everything involved:
-        the caller holds a lock or is inside another `run`, or the cycle includes a name that overlaps
-        an enclosing block's lock.
+        The function must release its own locks, preferably with `with` blocks, because another task may
+        be using a handle (HF-11.7). The error is raised instead if a lock would stay held during the
+        retry: the function left a handle unreleased, the caller holds a lock or is inside another
+        `run`, or the cycle includes a name that overlaps an enclosing block's lock.
         """
 
         async def call() -> T:
@@ -237,7 +237,7 @@ class Client:
 
     def session_id(self) -> int:
         """Return the ID of the client's session, opening one if necessary."""
-        return run_blocking(self._core.session(_strategy)).id
+        return run_blocking(self._core.session_id(_strategy))
 
     def get_lock(self, name: str, *, stale: bool = False) -> LockInfo:
         """Return the holders, waiters and lock-delay tombstones of a lock.

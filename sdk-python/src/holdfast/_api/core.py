@@ -9,7 +9,7 @@ import secrets
 import sys
 import warnings
 import weakref
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from typing import Any, NoReturn, TypeVar
 
 from .._errors import InvalidArgumentError, Reason, closed_error, error
@@ -24,7 +24,7 @@ from .._runtime.engine import (
     in_engine,
     with_timeout,
 )
-from .._runtime.threads import host_forks_without_the_gil, native_rlock
+from .._runtime.threads import host_forks_unsafely, host_has_forked, native_rlock
 from .._session.session import CLOSE_POLL_INTERVAL, Session
 from .._session.state import HandleState, Op, OwnerState
 from .._transport.cluster_check import ClusterCheck
@@ -42,8 +42,10 @@ from .telemetry import Telemetry
 
 MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
 MIN_CLOSE_CALL_TIMEOUT = 5.0  # seconds
+MASTER_CHECK_INTERVAL = 1.0  # seconds
 
 T = TypeVar("T")
+_UNTRACKED = contextlib.nullcontext()
 _HandlesByRunner = weakref.WeakKeyDictionary[object, dict[HandleState, Owner]]
 
 
@@ -97,6 +99,7 @@ class Core:
         self.plain_handles: _HandlesByRunner = weakref.WeakKeyDictionary()
         self.reentrant_handles: _HandlesByRunner = weakref.WeakKeyDictionary()
         self._cluster_check = ClusterCheck(self._bases, self.credentials, self.config.logger)
+        self.users: set[object] = set()  # open watches and, in a uWSGI master, calls in progress
 
     def check_fork(self) -> None:
         """Detect a fork that bypassed Python's fork hooks. Every entry point calls this."""
@@ -139,13 +142,49 @@ class Core:
                 )
                 router = Router(seed, config.namespace, self._redirect_policy)
                 self._engine, self._router = Engine("holdfast"), router
-                if host_forks_without_the_gil():
-                    self._engine.call_soon(
-                        config.logger.warning,
-                        "a client is running in the uWSGI master, so a new worker may hang; "
-                        "set py-call-uwsgi-fork-hooks or lazy-apps",
-                    )
+                if host_forks_unsafely():
+                    self._engine.job(_supervise_master(weakref.ref(self)))
             return self._engine, self._router
+
+    def in_use(self, strategy: WaitStrategy) -> contextlib.AbstractAsyncContextManager[None]:
+        """Enclose a call, so that it leaves no idle engine running in a uWSGI master."""
+        return self._track_call(strategy) if host_forks_unsafely() else _UNTRACKED
+
+    @contextlib.asynccontextmanager
+    async def _track_call(self, strategy: WaitStrategy) -> AsyncIterator[None]:
+        call = object()
+        try:
+            with self.lock:
+                self.users.add(call)
+            yield
+        finally:
+            self.users.discard(call)
+            engine = self.stop_if_idle()
+            if engine is not None and not in_engine():
+                await strategy.wait(engine.stopped)
+                engine.join()
+
+    def stop_if_idle(self) -> Engine | None:
+        """If nothing is held or awaited, start to close the session and return the stopping engine.
+
+        The next call starts a new one. If the session cannot be closed, it expires.
+        """
+        with self.lock:
+            engine, router = self._engine, self._router
+            if engine is None or router is None or self.users or self.closing.is_set():
+                return None
+            shutdown = Shutdown(Latch(), self.sessions, False, ())
+            if shutdown.is_busy():
+                return None
+            attempt, self._session_attempt = self._session_attempt, None
+            self._engine, self._router, self.sessions = None, None, weakref.WeakSet()
+            if not self._cluster_check.passed:  # It belongs to the engine's event loop.
+                self._cluster_check = ClusterCheck(
+                    self._bases, self.credentials, self.config.logger
+                )
+            job = engine.job(shutdown.run(router, attempt, 0, MIN_CLOSE_CALL_TIMEOUT))
+            job.done.add(engine.stop)
+            return engine
 
     # Calls.
 
@@ -167,19 +206,20 @@ class Core:
         self.check_fork()
         if acquiring and self.closing.is_set():
             raise closed_error()
-        engine, router = self.start()
-        job = engine.job(coroutine(router))
-        try:
-            if timeout is None:
-                timeout = self.config.call_timeout
-            closing = self.closing if acquiring else None
-            woken = await strategy.wait(job.done, cancel, closing, timeout=timeout)
-            if job.done.is_set():
-                return job.outcome()
-        except BaseException:
+        async with self.in_use(strategy):
+            engine, router = self.start()
+            job = engine.job(coroutine(router))
+            try:
+                if timeout is None:
+                    timeout = self.config.call_timeout
+                closing = self.closing if acquiring else None
+                woken = await strategy.wait(job.done, cancel, closing, timeout=timeout)
+                if job.done.is_set():
+                    return job.outcome()
+            except BaseException:
+                job.cancel()
+                raise
             job.cancel()
-            raise
-        job.cancel()
         if closing is not None and closing.is_set():
             raise closed_error()
         if woken:
@@ -261,6 +301,11 @@ class Core:
                 Reason.CANCELLED, "cancelled while opening a session", cause=router.last_error
             )
         raise error(Reason.UNAVAILABLE, "timed out opening a session", cause=router.last_error)
+
+    async def session_id(self, strategy: WaitStrategy) -> int:
+        self.check_fork()
+        async with self.in_use(strategy):
+            return (await self.session(strategy)).id
 
     def owner(self, key: Identity, session: Session | None) -> OwnerState | None:
         """Return an owner's state in the live session. It is created only if a session is given."""
@@ -371,6 +416,23 @@ class SessionAttempt:
         if not self.job.done.is_set():
             return False
         return self.job.error is not None or self.job.outcome().ended is not None
+
+
+async def _supervise_master(ref: weakref.ref[Core]) -> None:
+    """Stop an engine that became idle outside a call, and warn once if it runs while uWSGI forks."""
+    warned = False
+    while host_forks_unsafely():
+        await asyncio.sleep(MASTER_CHECK_INTERVAL)
+        core = ref()
+        if core is None or core.closing.is_set() or core.stop_if_idle() is not None:
+            return
+        if not warned and host_has_forked():
+            warned = True
+            core.config.logger.warning(
+                "the uWSGI master holds or awaits a lock, so a new worker may hang; "
+                "set py-call-uwsgi-fork-hooks or lazy-apps"
+            )
+        del core
 
 
 def _validate(config: Config) -> None:
@@ -484,10 +546,10 @@ class Shutdown:
         for session in list(self._sessions):
             if not self.release:
                 session.abort_waits(keep_nested=True)
-        while not self.release and loop.time() < deadline and self._is_busy():
+        while not self.release and loop.time() < deadline and self.is_busy():
             await asyncio.sleep(CLOSE_POLL_INTERVAL)
 
-    def _is_busy(self) -> bool:
+    def is_busy(self) -> bool:
         for session in list(self._sessions):
             with session.lock:
                 if any(state not in self.enclosing for state in session.handles()):

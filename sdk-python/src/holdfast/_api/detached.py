@@ -172,9 +172,11 @@ async def release(core: Core, strategy: WaitStrategy, ref: str) -> int:
         request_id=random.randrange(2**32, 2**62),
     )
     core.check_fork()
-    engine, router = core.start()
-    job = engine.job(_release(router, request, max(MIN_RELEASE_TIMEOUT, core.config.call_timeout)))
-    await strategy.wait(job.done)
+    timeout = max(MIN_RELEASE_TIMEOUT, core.config.call_timeout)
+    async with core.in_use(strategy):
+        engine, router = core.start()
+        job = engine.job(_release(router, request, timeout))
+        await strategy.wait(job.done)
     return job.outcome()
 
 

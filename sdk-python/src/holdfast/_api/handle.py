@@ -74,7 +74,8 @@ async def release(core: Core, strategy: WaitStrategy, state: HandleState) -> Non
     """Release a handle. The grant ends with the last handle that shares it."""
     try:
         if begin_release(core, state):
-            await end_release(core, strategy, state)
+            async with core.in_use(strategy):
+                await end_release(core, strategy, state)
     except BaseException:
         state.dispose()  # Completes a release that was interrupted.
         raise

@@ -123,7 +123,10 @@ class Watcher:
         self._pid = os.getpid()
         self._closing = core.closing
         self._engine: Engine
-        self._engine, router = core.start()
+        with core.lock:
+            self._engine, router = core.start()
+            self._users, self._user = core.users, object()
+            self._users.add(self._user)
         self._request = lock_pb.WatchLocksRequest(
             prefix=prefix, namespace=core.config.namespace, cursor=cursor
         )
@@ -157,6 +160,7 @@ class Watcher:
             )
 
     def close(self) -> None:
+        self._users.discard(self._user)
         self._job.cancel_paced()
 
     def _put(self, item: LockEvent | HoldfastError) -> None:

@@ -101,13 +101,19 @@ def start_thread(name: str, target: Callable[[], None]) -> threading.Thread | No
     return thread
 
 
-def host_forks_without_the_gil() -> bool:
-    """Report whether this is a uWSGI master, whose worker hangs if another thread holds the GIL."""
+def host_forks_unsafely() -> bool:
+    """Report whether uWSGI will fork this process. A worker hangs if a thread has the GIL then."""
     uwsgi = sys.modules.get("uwsgi")
-    if uwsgi is None or not hasattr(uwsgi, "worker_id"):
+    if uwsgi is None or not hasattr(uwsgi, "worker_id") or uwsgi.worker_id() != 0:
         return False
-    is_master = uwsgi.masterpid() == os.getpid()
-    return is_master and not uwsgi.opt.get("py-call-uwsgi-fork-hooks")
+    # Without a master, the process that loads the application forks the other workers.
+    forks = uwsgi.masterpid() == os.getpid() or (uwsgi.masterpid() == 0 and uwsgi.numproc > 1)
+    return forks and not uwsgi.opt.get("py-call-uwsgi-fork-hooks")
+
+
+def host_has_forked() -> bool:
+    """Report whether uWSGI has started a worker. Requires that it is the host."""
+    return any(worker["pid"] for worker in sys.modules["uwsgi"].workers())
 
 
 def forget_threads() -> None:
