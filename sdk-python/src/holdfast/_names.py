@@ -26,14 +26,19 @@ def escape_segment(text: str) -> str:
     return f"{segment[:HASHED_PREFIX_BYTES]}%%{hashlib.sha256(raw).hexdigest()}"
 
 
-def overlap(these: Iterable[Claim], those: Iterable[Claim]) -> bool:
+def overlap(these: Iterable[Claim], those: Sequence[Claim]) -> bool:
     """Report whether a name of one group is equal to, above or below a name of the other."""
-    left, right = [claim.name + "/" for claim in these], [claim.name + "/" for claim in those]
-    return any(a.startswith(b) or b.startswith(a) for a in left for b in right)
+    return any(_related(a.name, b.name) for a in these for b in those)
 
 
 def overlap_unshared(these: Sequence[Claim], those: Sequence[Claim]) -> bool:
     """Like `overlap`, but ignore pairs of names that are both in shared mode."""
-    return overlap([c for c in these if c.mode is not Mode.SHARED], those) or overlap(
-        these, [c for c in those if c.mode is not Mode.SHARED]
-    )
+    for a in these:  # An acquire calls this for up to 256 handles, and loops are the fastest form.
+        for b in those:
+            if _related(a.name, b.name) and not (a.mode is b.mode is Mode.SHARED):
+                return True
+    return False
+
+
+def _related(a: str, b: str) -> bool:
+    return a == b or a.startswith(b + "/") or b.startswith(a + "/")
