@@ -48,6 +48,38 @@ def can_enter(lock: Lock) -> bool:
     return handle is not None
 
 
+@pytest.mark.parametrize("acquired", [False, True])
+def test_exit_stack_neither_enters_nor_is_entered(
+    client: Client, name: str, acquired: bool
+) -> None:
+    """`pop_all` can hand the stack to a worker, so the thread proves nothing."""
+    lock = client.lock(name)
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(lock.acquire() if acquired else lock)
+        with fails_with(Reason.SELF_DEADLOCK), lock:
+            pass
+        with client.rlock(name):
+            pass
+    with lock, contextlib.ExitStack() as stack, fails_with(Reason.SELF_DEADLOCK):
+        stack.enter_context(lock)
+    assert not client.get_lock(name).holders
+
+
+@pytest.mark.parametrize("acquired", [False, True])
+async def test_async_exit_stack_neither_enters_nor_is_entered(
+    aclient: AsyncClient, name: str, acquired: bool
+) -> None:
+    lock = aclient.lock(name)
+    async with contextlib.AsyncExitStack() as stack:
+        await stack.enter_async_context(await lock.acquire() if acquired else lock)
+        with fails_with(Reason.SELF_DEADLOCK):
+            async with lock:
+                pass
+    async with lock, contextlib.AsyncExitStack() as stack:
+        with fails_with(Reason.SELF_DEADLOCK):
+            await stack.enter_async_context(lock)
+
+
 @pytest.mark.parametrize("suffix", ["", "/below", "-unrelated"])
 async def test_sibling_tasks_exclude_each_other(
     aclient: AsyncClient, name: str, suffix: str
@@ -284,11 +316,18 @@ def test_invalid_owner_and_parent(url: str, client: Client, name: str) -> None:
 
 @pytest.mark.usefixtures("small_limit")
 def test_overlapping_parent_is_kept_beyond_the_limit(client: Client, name: str) -> None:
-    with contextlib.ExitStack() as stack:
-        outer = [stack.enter_context(client.lock(f"{name}/{i}")) for i in range(6)]
-        with client.lock(f"{name}/0/x", wait=0):
-            (holder,) = client.get_lock(f"{name}/0/x").holders
-        assert set(holder.parent_grant_ids) == {handle.grant_id for handle in outer[:1] + outer[3:]}
+    outer: list[Handle] = []
+
+    def nest(depth: int) -> set[int]:
+        if depth == 6:
+            with client.lock(f"{name}/0/x", wait=0):
+                (holder,) = client.get_lock(f"{name}/0/x").holders
+            return set(holder.parent_grant_ids)
+        with client.lock(f"{name}/{depth}") as handle:
+            outer.append(handle)
+            return nest(depth + 1)
+
+    assert nest(0) == {handle.grant_id for handle in outer[:1] + outer[3:]}
 
 
 def test_inherited_token_follows_its_parent(client: Client, name: str) -> None:

@@ -44,7 +44,7 @@ async def acquire(
     stop_if_exiting()
     if not claims:
         raise InvalidArgumentError("claims: a lock needs at least one name", field="claims")
-    owner = resolve_owner(core, claims, opts, block=state.in_block)
+    owner = resolve_owner(core, claims, opts, block=state.in_block and not state.movable)
     state.caller, state.background = current_caller(), opts.background
     state.declaration = current_declaration(core, owner)
     span = core.telemetry.acquire(claims, state)

@@ -16,7 +16,7 @@ from .._types import Claim, Mode
 from . import handle as handle_ops
 from .acquire import acquire
 from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
-from .blocks import OpenBlocks
+from .blocks import OpenBlocks, enter_method
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
 from .scope import prune_blocks
@@ -124,8 +124,9 @@ class AsyncHandle(HandleBase):
             self._core, _strategy, self._state, name, Mode.EXCLUSIVE, opts, drop=True
         )
 
-    async def __aenter__(self) -> Self:
-        self._enter()
+    @enter_method
+    async def __aenter__(self, _movable: bool = False) -> Self:
+        self._enter(movable=_movable)
         return self
 
     async def __aexit__(
@@ -218,11 +219,12 @@ class AsyncAcquirable(LockBase):
             state.dispose()
             raise
 
-    async def __aenter__(self) -> AsyncHandle:
-        state = HandleState(in_block=True)
+    @enter_method
+    async def __aenter__(self, _movable: bool = False) -> AsyncHandle:
+        state = HandleState(in_block=True, movable=_movable)
         try:
             handle = await self._acquire(self._defaults, state)
-            await handle.__aenter__()
+            await handle.__aenter__(_movable)
             guard = CancelOnLoss(state) if self._defaults.cancel_on_loss else None
             self._blocks.add(state, (handle, guard))
             return handle

@@ -379,9 +379,10 @@ class HandleBase:
 
         self._state.release_requested.add(schedule)
 
-    def _enter(self) -> None:
+    def _enter(self, *, movable: bool) -> None:
         enter(self._core, self._state)
         try:
+            self._state.movable = movable
             open_block(self._state, self._owner)
             forget(self._core, self._state)
             if self._state.span is not None:

@@ -21,7 +21,7 @@ from . import handle as handle_ops
 from . import reads
 from .acquire import acquire
 from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
-from .blocks import OpenBlocks
+from .blocks import OpenBlocks, enter_method
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
 from .scope import current_caller, prune_blocks
@@ -137,8 +137,9 @@ class Handle(HandleBase):
             )
         )
 
-    def __enter__(self) -> Self:
-        self._enter()
+    @enter_method
+    def __enter__(self, _movable: bool = False) -> Self:
+        self._enter(movable=_movable)
         return self
 
     def __exit__(
@@ -198,10 +199,11 @@ class Acquirable(LockBase):
     def _granted(self, handle: Handle) -> Handle:
         return handle
 
-    def __enter__(self) -> Handle:
-        state = HandleState(in_block=True)
+    @enter_method
+    def __enter__(self, _movable: bool = False) -> Handle:
+        state = HandleState(in_block=True, movable=_movable)
         try:
-            handle = self._acquire(self._defaults, state).__enter__()
+            handle = self._acquire(self._defaults, state).__enter__(_movable)
             self._blocks.add(state, handle)
             return handle
         except BaseException:

@@ -3,6 +3,7 @@
     held handle                              `with lock`   `lock.acquire()`   reentrant lock
     block of the same thread and task        enters        enclosing          enters
     block inherited from another task        enclosing     enclosing          enters
+    block on an ExitStack                    enclosing     enclosing          enters
     earlier acquire() from a reentrant lock  edge          edge               enters
     other earlier acquire()                  edge          edge               edge
 
@@ -82,7 +83,7 @@ def resolve_owner(core: Core, claims: tuple[Claim, ...], opts: Options, *, block
     around = blocks(core)
     # Other threads can use the grants of an explicit owner, so its caller proves nothing.
     caller = current_caller() if block and opts.owner is None else None
-    entered = [held for held in around if held.state.caller == caller]
+    entered = [held for held in around if held.state.caller == caller and not held.state.movable]
     if opts.parent is not None:
         entered.append(Held(opts.parent._state, opts.parent.owner))
     parents = [s for held in entered for s in (*held.owner._parents, held.state)]
@@ -139,10 +140,10 @@ def listed_grants(
 
     def grants(states: Iterable[HandleState]) -> list[Hold]:
         holds = [s.hold for s in _active(states) if s.hold.session is owner_state.session]
-        return [h for h in reversed(holds) if h.owner is not owner_state and h.check() is None]
+        return [h for h in reversed(holds) if h.owner is not owner_state]
 
     with owner_state.session.lock:
-        first = list(dict.fromkeys(grants(required)))
+        first = list(dict.fromkeys(hold for hold in grants(required) if hold.check() is None))
         found = list(dict.fromkeys(first + grants(earlier)))
     if len(found) <= MAX_LISTED:
         return found

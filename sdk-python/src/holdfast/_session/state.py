@@ -209,7 +209,7 @@ class OwnerState:
 class HandleState:
     """The state of one handle. It is created before the acquire, so that cleanup can always find it."""
 
-    def __init__(self, *, in_block: bool = False) -> None:
+    def __init__(self, *, in_block: bool = False, movable: bool = False) -> None:
         self.op: Op | None = None  # the acquire; None after a local re-entry
         self.granted: Hold | None = None
         self.released = False  # whether the application has released the handle
@@ -226,6 +226,7 @@ class HandleState:
         self.caller: Any = None
         self.thread_id = threading.get_ident()
         self.in_block = in_block  # whether a `with` statement releases it
+        self.movable = movable  # whether that block is on an `ExitStack`, which can be handed over
         self.background = False
         self.recorded_in: dict[HandleState, Any] | None = None  # the caller's earlier handles
 
