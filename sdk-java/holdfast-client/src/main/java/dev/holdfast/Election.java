@@ -7,8 +7,11 @@ import java.util.concurrent.CompletableFuture;
 /**
  * A leader election built on an exclusive lock. The holder is the leader, and the metadata of its grant is the
  * value that it announces. Thread-safe.
+ *
+ * <p>The client cannot tell when a leader's work has stopped, so it never resigns for you. Resign before shutting down;
+ * otherwise the next candidate is elected only when the session expires.
  */
-public interface Election {
+public interface Election extends AutoCloseable {
   /**
    * Blocks until this candidate is elected. It remains the leader while the handle is held.
    *
@@ -30,6 +33,12 @@ public interface Election {
 
   /** Gives up leadership won through this object. Does nothing if it is not the leader. */
   void resign();
+
+  /** Calls {@link #resign}, so that try-with-resources or a container such as Spring hands over leadership. */
+  @Override
+  default void close() {
+    resign();
+  }
 
   /**
    * Asynchronous version of {@link #resign}.

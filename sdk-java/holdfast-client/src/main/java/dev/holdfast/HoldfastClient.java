@@ -109,14 +109,15 @@ public interface HoldfastClient extends AutoCloseable {
   Owner newOwner();
 
   /**
-   * Calls {@code work} on this thread, then releases any locks that it acquired and still holds.
+   * Calls {@code work} on this thread, then releases the remaining handles that it acquired and that belong to the
+   * thread. It never releases other handles, because another task may be using them (HF-11.7).
    *
    * <p>If the work fails as a deadlock victim, it is retried with backoff, so it must be safe to repeat. Only the
-   * outermost {@code run} retries. If the thread holds a lock from outside the run, the exception is rethrown
-   * instead.
+   * outermost {@code run} retries. If the thread holds a lock from outside the run, or acquired a handle in the attempt
+   * that is still held, the exception is rethrown instead.
    *
    * <p>The victim may be a {@linkplain AcquireOptions#parent(Handle) child}, and its exception may be the
-   * cause of the one thrown. Children on other threads must close their own handles.
+   * cause of the one thrown. Children must close their own handles.
    *
    * @param work the task to run
    * @param <T> the result type
@@ -301,7 +302,8 @@ public interface HoldfastClient extends AutoCloseable {
    * Waits for the work that holds locks, then closes the session and stops the client's threads (HF-11.9).
    *
    * <p>Meanwhile, the session is renewed. New and waiting acquires fail with {@code CLOSED}, unless they are made under
-   * a held lock. The call does not wait for the calling thread's own locks, and an interrupt ends the wait.
+   * a held lock. The call does not wait for the locks of the calling thread or of threads that have ended, and an
+   * interrupt ends the wait.
    *
    * <p>Handles that remain are lost with {@link LostReason#CLOSED}, and a warning names them. Their work may still be
    * running, so their locks are not released, but expire with the session. Further calls wait for the first to finish.

@@ -27,6 +27,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -229,6 +230,21 @@ class AsyncTest {
       }
     }
     await(one.releaseAsync());
+  }
+
+  @Test
+  void endingADerivedStageCancelsTheAcquire() throws Exception {
+    String name = name();
+    HoldfastLock lock = client.lock(name);
+    try (Handle held = await(lock.acquireAsync())) {
+      List<CompletableFuture<Void>> chains = Stream.of(lock.acquireAsync(), lock.acquireAsync(),
+          client.election(name).campaignAsync("")).map(f -> f.thenApply(h -> h).thenAccept(Handle::close)).toList();
+      eventually("requests are queued", () -> client.getLock(held.name()).waitersTotal() == 3);
+      chains.get(0).orTimeout(1, TimeUnit.MILLISECONDS);
+      chains.get(1).completeOnTimeout(null, 1, TimeUnit.MILLISECONDS);
+      chains.get(2).cancel(false);
+      eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
+    }
   }
 
   @Test

@@ -170,10 +170,21 @@ class ChildScopeTest {
   }
 
   @Test
-  void runReleasesChildHandlesOfItsThreadButNotTransferableOnes() throws Exception {
-    Handle child = client.run(() -> below.acquire(NO_WAIT.parent(lock.acquire(DEFAULTS.transferable()))));
-    assertFalse(child.isHeld());
-    assertEquals(1, client.getLock(name).holdersTotal());
+  void runReleasesOnlyTheHandlesOfItsThread() throws Exception {
+    List<Handle> handles = client.run(() -> {
+      Handle own = lock.acquire();
+      return List.of(own, below.acquire(NO_WAIT.parent(own)), client.lock(name()).acquire(NO_WAIT.owner(own.owner())),
+          client.lock(name()).acquire(NO_WAIT.transferable()));
+    });
+    assertEquals(List.of(false, true, true, true), handles.stream().map(Handle::isHeld).toList());
+  }
+
+  @Test
+  void runDoesNotRetryWhileAHandleOfTheAttemptIsHeld() {
+    assertThrows(DeadlockVictimException.class, () -> client.run(() -> {
+      lock.acquire(NO_WAIT.transferable());
+      throw Reason.DEADLOCK_VICTIM.exception("injected");
+    }));
   }
 
   @Test

@@ -81,6 +81,15 @@ class CloseTest {
     assertTrue(isHeld(name));
   }
 
+  @Test
+  void closeDoesNotWaitForAThreadThatHasEnded() throws Exception {
+    Thread holder = new Thread(lock::acquire);
+    holder.start();
+    holder.join();
+    client.close();
+    assertTrue(isHeld(name));
+  }
+
   /** Takes locks below the name {@code args[1]}, and then ends as {@code args[2]} says. */
   static final class Program {
     private Program() {}
@@ -90,6 +99,10 @@ class CloseTest {
       CountDownLatch exiting = new CountDownLatch(1);
       Runtime.getRuntime().addShutdownHook(new Thread(exiting::countDown));
       Handle main = client.lock(args[1] + "/main").acquire();
+      client.election(args[1] + "-leader").campaign("for life");
+      Thread ended = new Thread(client.lock(args[1] + "-abandoned")::acquire);
+      ended.start();
+      ended.join();
       CountDownLatch started = new CountDownLatch(1);
       Thread worker = new Thread(new FutureTask<>(() -> {
         try (Handle work = client.lock(args[1] + "/worker").acquire()) {
@@ -107,6 +120,13 @@ class CloseTest {
       System.out.println("started");
       if (args[2].equals("exit")) {
         System.exit(0);
+      } else if (args[2].equals("callback")) {
+        main.close();
+        client.lock(args[1] + "-async").acquireAsync().thenRunAsync(() -> System.exit(0), task -> {
+          Thread daemon = new Thread(task);
+          daemon.setDaemon(true);
+          daemon.start();
+        }).join();
       } else if (args[2].equals("signal")) {
         worker.join();
         main.close();
@@ -140,6 +160,13 @@ class CloseTest {
   }
 
   @Test
+  void exitFromACallbackDoesNotWaitForItsHandle() throws Exception {
+    Process process = start("callback");
+    process.getOutputStream().close();
+    assertEquals(0, process.waitFor());
+  }
+
+  @Test
   void signalWaitsForAllWork() throws Exception {
     Process process = start("signal");
     process.toHandle().destroy();
@@ -148,5 +175,6 @@ class CloseTest {
     process.getOutputStream().close();
     assertEquals(128 + 15, process.waitFor());
     assertFalse(isHeld(name));
+    assertTrue(isHeld(name + "-leader") && isHeld(name + "-abandoned"));
   }
 }

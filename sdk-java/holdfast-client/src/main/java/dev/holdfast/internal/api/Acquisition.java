@@ -27,6 +27,7 @@ final class Acquisition {
   private final Nesting nesting;
   private final Thread thread; // the thread that owns the handle, or null if any thread may release it
   private final RunScope run; // null outside a run
+  private final RunScope attempt; // see HandleImpl.attempt
   private final Telemetry.AcquireSpan span;
   private AcquireCall call; // null until started
   private HandleImpl handle; // null until granted
@@ -54,6 +55,7 @@ final class Acquisition {
     owner = newOwner ? new OwnerImpl(core, parent, nesting) : caller;
     thread = owner == calling.owner && o.owner().isEmpty() ? Thread.currentThread() : null;
     run = caller == null ? null : innermostRun(caller);
+    attempt = calling.attempt;
     if (run != null && newOwner && owner.root != caller && parent.isHeld()) {
       caller.hasOuterParent = true;
     }
@@ -113,7 +115,7 @@ final class Acquisition {
       failed(e);
       throw e;
     }
-    return core.toFuture(new HandleCall(), label, HandleImpl::discard);
+    return core.toFuture(new AcquireFuture<>(), new HandleCall(), label, HandleImpl::discard);
   }
 
   /** Maps the result of an asynchronous acquire to a handle. */
@@ -164,8 +166,9 @@ final class Acquisition {
       throw ClientCore.closedError();
     }
     handle.startSpan(span);
-    if (run != null) {
-      run.add(handle);
+    handle.attempt = attempt;
+    if (run != null && !run.add(handle)) {
+      throw RunScope.endedError();
     }
     span.granted(hold.token);
     return handle;

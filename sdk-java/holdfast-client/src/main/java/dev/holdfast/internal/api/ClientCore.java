@@ -401,7 +401,7 @@ public final class ClientCore {
     try {
       if (!release) {
         List.copyOf(pendingCalls).stream().filter(this::refuses).forEach(call -> call.abort(closedError()));
-        openHandles.awaitNone(handle -> handle.thread != Thread.currentThread(), nanos);
+        openHandles.awaitNone(handle -> handle.thread != Thread.currentThread() && !handle.isAbandoned(), nanos);
       }
       List<HandleImpl> held = openHandles.seal();
       if (!release && !held.isEmpty()) {

@@ -41,17 +41,19 @@ final class ElectionImpl implements Election {
 
   @Override
   public Handle campaign(String value) {
-    Handle handle = lock.acquire(campaignOptions(value));
-    leadership.set(handle);
-    return handle;
+    return elected(lock.acquire(campaignOptions(value)));
   }
 
   @Override
   public CompletableFuture<Handle> campaignAsync(String value) {
-    return Reads.mapped(lock.acquireAsync(campaignOptions(value)), handle -> {
-      leadership.set(handle); // before the future completes, since the caller may resign immediately
-      return handle;
-    }, HandleImpl::discard);
+    return Reads.mapped(lock.acquireAsync(campaignOptions(value)), this::elected, HandleImpl::discard);
+  }
+
+  /** Records a win before the caller learns of it, since the caller may resign immediately. */
+  private Handle elected(Handle handle) {
+    ((HandleImpl) handle).leadership = true;
+    leadership.set(handle);
+    return handle;
   }
 
   @Override

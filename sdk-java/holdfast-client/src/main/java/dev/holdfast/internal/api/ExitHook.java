@@ -1,6 +1,7 @@
 package dev.holdfast.internal.api;
 
 import dev.holdfast.internal.common.Log;
+import java.util.Set;
 
 /**
  * The shutdown hook of a client that has opened a session (HF-11.9). What it does depends on why the JVM exits:
@@ -9,8 +10,8 @@ import dev.holdfast.internal.common.Log;
  *   <li>The last non-daemon thread has ended: it releases the locks of threads that have ended.
  *   <li>A thread called {@code System.exit}: it releases that thread's locks, and waits for those of the other
  *       non-daemon threads.
- *   <li>A signal arrived, or a daemon thread called {@code System.exit}: the program was still running, so the hook
- *       also waits for all other locks.
+ *   <li>A signal arrived: the program was still running, so the hook waits for all locks that are held at that time,
+ *       except leaderships and those of threads that have ended. Waiting would not end those.
  * </ul>
  *
  * <p>It waits for at most the close timeout, and the locks that remain expire. It never closes the client, because
@@ -50,19 +51,22 @@ final class ExitHook extends Thread {
 
   @Override
   public void run() {
+    Set<HandleImpl> held = Set.copyOf(core.openHandles.list()); // a busy program never stops acquiring others
     core.openHandles.list().stream().filter(this::isUnused).forEach(handle -> handle.startRelease(false));
-    core.openHandles.awaitNone(this::isRunning, Await.saturatedNanos(core.config.closeTimeout));
+    core.openHandles.awaitNone(handle -> held.contains(handle) && isRunning(handle),
+        Await.saturatedNanos(core.config.closeTimeout));
     core.flush();
   }
 
   private boolean isUnused(HandleImpl handle) {
     // While other threads run, they may rely on a lock that was taken for the whole process by a thread that ended.
     boolean finished = initiator.getName().startsWith("DestroyJavaVM");
-    return handle.thread == initiator || finished && handle.thread != null && !handle.thread.isAlive();
+    return handle.thread == initiator || finished && handle.isAbandoned();
   }
 
   private boolean isRunning(HandleImpl handle) {
-    // Signal handlers are daemon threads.
-    return initiator.isDaemon() || handle.thread != null && handle.thread.isAlive() && !handle.thread.isDaemon();
+    boolean signalled = initiator.getName().startsWith("SIG"); // such as "SIGTERM handler"
+    return !handle.leadership && !handle.isAbandoned()
+        && (signalled || handle.thread != null && !handle.thread.isDaemon());
   }
 }

@@ -41,6 +41,8 @@ final class HandleImpl implements Handle {
   volatile Telemetry.HoldSpan span = Telemetry.HoldSpan.NONE;
   private final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
+  volatile RunScope attempt; // the outermost blocking run of the acquiring thread, or null
+  volatile boolean leadership; // won in an election, so it may be held for the life of the process
   private volatile boolean released; // written under the session's lock
 
   HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Nesting nesting, Thread thread) {
@@ -56,6 +58,11 @@ final class HandleImpl implements Handle {
 
   void startSpan(Telemetry.AcquireSpan acquire) {
     span = acquire.startHold(hold, listeners.loss);
+  }
+
+  /** Reports whether the only thread that could release the handle has ended. */
+  boolean isAbandoned() {
+    return thread != null && !thread.isAlive();
   }
 
   /** Reports whether the handle was released. It takes no lock. */
@@ -212,7 +219,7 @@ final class HandleImpl implements Handle {
   @Override
   public void release() {
     checkThread();
-    releaseOnAnyThread();
+    Await.uninterruptibly(startRelease(false), releaseTimeout(), this::releaseTimeoutError);
   }
 
   /** The owning thread may have re-entered the lock, so no other thread can know that its work is done (HF-11.5). */
@@ -222,10 +229,6 @@ final class HandleImpl implements Handle {
           + "\" and is still held; to release a lock on another thread, acquire it with "
           + "AcquireOptions.transferable() or acquireAsync");
     }
-  }
-
-  void releaseOnAnyThread() {
-    Await.uninterruptibly(startRelease(false), releaseTimeout(), this::releaseTimeoutError);
   }
 
   @Override

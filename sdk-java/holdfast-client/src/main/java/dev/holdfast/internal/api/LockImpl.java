@@ -53,7 +53,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
   @Override
   public CompletableFuture<Optional<Handle>> tryAcquireAsync() {
     CompletableFuture<Handle> acquiring = acquireAsync(options.waitLimit(Duration.ZERO));
-    CompletableFuture<Optional<Handle>> out = new CompletableFuture<>();
+    CompletableFuture<Optional<Handle>> out = new AcquireFuture<>();
     acquiring.whenComplete((handle, e) -> {
       if (e instanceof WaitLimitException) {
         out.complete(Optional.empty());

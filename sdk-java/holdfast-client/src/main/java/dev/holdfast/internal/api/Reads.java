@@ -49,7 +49,7 @@ final class Reads {
 
   /** Also passes a value that arrives after cancellation to {@code discard}. */
   static <A, B> CompletableFuture<B> mapped(CompletableFuture<A> call, Function<A, B> mapper, Consumer<A> discard) {
-    CompletableFuture<B> out = new CompletableFuture<>();
+    CompletableFuture<B> out = call.newIncompleteFuture();
     call.whenComplete((a, e) -> {
       if (e != null) {
         out.completeExceptionally(e instanceof CompletionException c && c.getCause() != null

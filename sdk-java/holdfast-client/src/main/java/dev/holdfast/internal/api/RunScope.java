@@ -1,5 +1,6 @@
 package dev.holdfast.internal.api;
 
+import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -7,13 +8,13 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.ReentrantLock;
 
-/** Tracks the acquires and handles of one attempt of {@code client.run}, so that none outlives it. Thread-safe. */
+/** Tracks the acquires and handles of one attempt of {@code client.run}. Thread-safe. */
 final class RunScope {
   private final ReentrantLock lock = new ReentrantLock();
   private final Set<AcquireCall> pending = new HashSet<>();
   private final Set<HandleImpl> handles = new LinkedHashSet<>(); // unreleased, in acquisition order
   private boolean cancelled; // new acquires are aborted
-  private boolean ended; // new handles are released
+  private boolean ended; // new handles are refused
 
   /** Tracks an acquire, or aborts it if the run was cancelled. */
   void add(AcquireCall acquire) {
@@ -41,22 +42,22 @@ final class RunScope {
   }
 
   private static void abort(AcquireCall acquire) {
-    acquire.abort(Reason.CANCELLED.exception("the run has ended"));
+    acquire.abort(endedError());
   }
 
-  /** Tracks a handle, or releases it if the run has ended. */
-  void add(HandleImpl handle) {
-    boolean late;
+  static HoldfastException endedError() {
+    return Reason.CANCELLED.exception("the run has ended");
+  }
+
+  /** Tracks a handle. Returns false if the run has ended, in which case the application must not receive it. */
+  boolean add(HandleImpl handle) {
     lock.lock();
     try {
-      late = ended;
       handles.add(handle);
       handle.run = this;
+      return !ended;
     } finally {
       lock.unlock();
-    }
-    if (late) {
-      HandleImpl.discard(handle);
     }
   }
 
@@ -83,7 +84,7 @@ final class RunScope {
     toAbort.forEach(RunScope::abort);
   }
 
-  /** Cancels the run and returns the handles that the caller must release. */
+  /** Cancels the run and returns its unreleased handles. */
   List<HandleImpl> end() {
     cancel();
     lock.lock();

@@ -62,14 +62,17 @@ final class Runner {
   }
 
   <T> T run(Callable<T> work) throws Exception {
-    OwnerImpl owner = core.threadState().owner;
+    ThreadState calling = core.threadState();
+    OwnerImpl owner = calling.owner;
+    RunScope outer = calling.attempt;
     for (int failures = 1;; failures++) {
       RunScope run = new RunScope();
       boolean outermost = start(owner, run);
+      calling.attempt = outer == null ? run : outer;
       try {
         return runOnce(owner, run, work);
       } catch (Exception e) {
-        if (!outermost || owner.hasOuterParent || !wasVictim(owner, e)) {
+        if (!outermost || owner.hasOuterParent || !wasVictim(owner, e) || leftHandles(run)) {
           throw e;
         }
         try {
@@ -78,13 +81,21 @@ final class Runner {
           Thread.currentThread().interrupt();
           throw e;
         }
+      } finally {
+        calling.attempt = outer;
       }
     }
   }
 
+  /** Reports whether an attempt left a handle that the run may not release, for which a retry could wait forever. */
+  private boolean leftHandles(RunScope run) {
+    return core.openHandles.list().stream()
+        .anyMatch(handle -> (handle.attempt == run || handle.run == run) && handle.isHeld());
+  }
+
   /**
-   * Runs one attempt, then releases its handles in reverse order. A failed release never hides the work's
-   * exception.
+   * Runs one attempt, then releases the handles that belong to this thread, in reverse order. Another task may be using
+   * the rest (HF-11.7). A failed release never hides the work's exception.
    */
   private <T> T runOnce(OwnerImpl owner, RunScope run, Callable<T> work) throws Exception {
     Throwable failed = null;
@@ -94,11 +105,12 @@ final class Runner {
       failed = e;
       throw e;
     } finally {
-      List<HandleImpl> handles = end(owner, run);
+      List<HandleImpl> handles =
+          end(owner, run).stream().filter(handle -> handle.thread == Thread.currentThread()).toList();
       HoldfastException releaseError = null;
       for (int i = handles.size() - 1; i >= 0; i--) {
         try {
-          handles.get(i).releaseOnAnyThread();
+          handles.get(i).release();
         } catch (HoldfastException e) {
           releaseError = e;
         }

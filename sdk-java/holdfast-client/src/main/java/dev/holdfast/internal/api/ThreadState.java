@@ -15,6 +15,8 @@ final class ThreadState {
   final Map<List<Claim>, Deque<LockViewImpl.Locked>> locked = new HashMap<>(0);
   /** The outermost declaration that the thread is running under, or null. */
   Declaration declaration;
+  /** The current attempt of the thread's outermost blocking run, or null. */
+  RunScope attempt;
 
   ThreadState(ClientCore core) {
     owner = new OwnerImpl(core);

@@ -45,12 +45,11 @@ class RunnerTest {
   }
 
   @Test
-  void handleAddedAfterEndIsReleased() {
+  void handleAddedAfterEndIsRefused() {
     RunScope run = new RunScope();
     run.end();
     HandleImpl handle = new HandleImpl(core, new SessionFixture().hold(), new OwnerImpl(core), Nesting.NONE, null);
-    run.add(handle);
-    assertFalse(handle.isHeld());
+    assertFalse(run.add(handle));
   }
 
   /** The run cannot release the outer lock, so a retry would deadlock again. */
@@ -84,7 +83,7 @@ class RunnerTest {
     assertThrows(LostException.class, () -> new Runner(core).run(() -> {
       if (attempts.incrementAndGet() == 1) {
         OwnerImpl owner = core.threadState().owner;
-        owner.runs.getLast().add(new HandleImpl(core, hold, owner, Nesting.NONE, null));
+        owner.runs.getLast().add(new HandleImpl(core, hold, owner, Nesting.NONE, Thread.currentThread()));
         hold.session.lock();
         hold.lose(LostReason.VICTIM, "injected");
         hold.session.unlock();

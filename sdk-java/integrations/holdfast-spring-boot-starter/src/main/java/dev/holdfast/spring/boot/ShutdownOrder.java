@@ -1,5 +1,6 @@
 package dev.holdfast.spring.boot;
 
+import dev.holdfast.Election;
 import dev.holdfast.HoldfastClient;
 import java.util.List;
 import java.util.concurrent.Executor;
@@ -9,8 +10,9 @@ import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.scheduling.TaskScheduler;
 
 /**
- * Makes Spring destroy every executor and scheduler before any client, so that a task keeps its locks while its
- * executor waits for it. Spring destroys a bean's dependents first, and publishes this event before it destroys any.
+ * Makes Spring destroy executors and schedulers, then elections, then clients, so that a task keeps its locks and its
+ * leadership while its executor waits for it. Spring destroys a bean's dependents first, and publishes this event
+ * before it destroys any.
  */
 final class ShutdownOrder implements ApplicationListener<ContextClosedEvent> {
   private final ConfigurableListableBeanFactory beans;
@@ -21,10 +23,16 @@ final class ShutdownOrder implements ApplicationListener<ContextClosedEvent> {
 
   @Override
   public void onApplicationEvent(ContextClosedEvent event) {
-    for (String client : singletons(HoldfastClient.class)) {
-      for (Class<?> type : List.of(Executor.class, TaskScheduler.class)) {
-        singletons(type).forEach(executor -> beans.registerDependentBean(client, executor));
-      }
+    for (Class<?> executor : List.of(Executor.class, TaskScheduler.class)) {
+      destroyInOrder(executor, Election.class);
+      destroyInOrder(executor, HoldfastClient.class);
+    }
+    destroyInOrder(Election.class, HoldfastClient.class);
+  }
+
+  private void destroyInOrder(Class<?> first, Class<?> second) {
+    for (String later : singletons(second)) {
+      singletons(first).forEach(earlier -> beans.registerDependentBean(later, earlier));
     }
   }
 

@@ -2,6 +2,8 @@ package dev.holdfast.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.holdfast.Election;
+import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.info.LockInfo;
@@ -13,6 +15,7 @@ import io.opentelemetry.sdk.testing.junit5.OpenTelemetryExtension;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.concurrent.Executor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -47,6 +50,33 @@ class HoldfastAutoConfigurationTest {
             context.getBean(HoldfastLockRegistry.class).obtain("a").unlock();
           });
       assertThat(observer.listSessions()).isEmpty();
+    }
+  }
+
+  /** Records whether the application still led when Spring stopped its executor. */
+  static final class LeaderTasks implements Executor, AutoCloseable {
+    private Handle leadership;
+    private boolean ledUntilClosed;
+
+    @Override
+    public void execute(Runnable task) {
+      task.run();
+    }
+
+    @Override
+    public void close() {
+      ledUntilClosed = leadership.isHeld();
+    }
+  }
+
+  @Test
+  void electionResignsAfterExecutorsStop() {
+    LeaderTasks tasks = new LeaderTasks();
+    try (HoldfastClient client = Holdfast.connect(SERVER.url())) {
+      runner.withBean(LeaderTasks.class, () -> tasks).withBean(Election.class, () -> client.election("leader"))
+          .run(context -> tasks.leadership = context.getBean(Election.class).campaign("app"));
+      assertThat(tasks.ledUntilClosed).isTrue();
+      assertThat(client.election("leader").leader()).isEmpty();
     }
   }
 
