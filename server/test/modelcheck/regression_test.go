@@ -166,3 +166,16 @@ func TestGrantFromSameBatchRenewsSession(t *testing.T) {
 			acquire(2, "", 60_000, claim("b", locktable.X))),
 		batchAt(3, 500, &locktable.Release{Caller: callerFor(1), Grant: 2}, &locktable.Release{Caller: sessionless, Grant: 3}))
 }
+
+// HF-5.5: a try-acquire that its enclosing grant blocks is placed behind the children of that grant.
+func TestHeldByEnclosingGrantListsItsChildren(t *testing.T) {
+	outer := []locktable.GrantRef{{Grant: 1, Session: 1}}
+	child := acquire(1, "child", 60_000, claim("a", locktable.X), claim("b", locktable.X))
+	child.Parents = outer
+	try := acquire(1, "try", 0, claim("a", locktable.S))
+	try.Enclosing, try.Priority = outer, 1
+	assertAgree(t, locktable.DefaultTuning,
+		openSessions(90_000, 90_000),
+		batchAt(2, 0, acquire(1, "", 0, claim("a", locktable.X)), acquire(2, "", 0, claim("b", locktable.X))),
+		batchAt(3, 0, child, try))
+}
