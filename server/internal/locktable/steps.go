@@ -153,7 +153,8 @@ func (t *Table) mayEvict() bool { return t.meter.steps-t.allowed.expiryStart <= 
 func (t *Table) mayFireTimers() bool {
 	// Each of these namespaces gets a deadlock search with an allowance of its own.
 	const maxSuspectNamespaces = 2
-	return t.meter.steps-t.allowed.expiryStart <= t.allowed.limit/2 && len(t.suspectNamespaces) < maxSuspectNamespaces
+	return t.meter.steps-t.allowed.expiryStart <= t.allowed.limit/2 &&
+		(len(t.suspectNamespaces) < maxSuspectNamespaces || t.tuning.Steps == 0)
 }
 
 func (t *Table) hasBacklogSteps() bool { return t.allowed.backlog > 0 }
