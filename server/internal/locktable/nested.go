@@ -177,8 +177,7 @@ func (qe *queueEntry) blockingHolds() int32 {
 func (r *request) parentBlocks(w *request) bool {
 	t := r.ns.t
 	t.meter.visit(1 + len(r.parents)/16)
-	// Siblings are the common case. Only an arriving request that will not wait can be blocked by its own parent.
-	if (w.arrival != t.at || len(w.entered) == len(w.parents)) && slices.Equal(r.parents, w.parents) {
+	if slices.Equal(r.parents, w.entered) { // the common case of siblings
 		return false
 	}
 	for i := range w.entries {

@@ -179,3 +179,17 @@ func TestHeldByEnclosingGrantListsItsChildren(t *testing.T) {
 		batchAt(2, 0, acquire(1, "", 0, claim("a", locktable.X)), acquire(2, "", 0, claim("b", locktable.X))),
 		batchAt(3, 0, child, try))
 }
+
+// HF-5.5: an upgrade passes a waiter that it encloses, which is requeued behind a child before it is aborted.
+func TestEnclosedWaiterIsRequeuedBehindChildren(t *testing.T) {
+	outer := []locktable.GrantRef{{Grant: 1, Session: 1}}
+	enclosed := acquire(1, "enclosed", 60_000, claim("a", locktable.S), claim("b", locktable.X))
+	enclosed.Enclosing = outer
+	child := acquire(1, "child", 60_000, claim("a/1", locktable.X))
+	child.Parents = outer
+	assertAgree(t, locktable.Tuning{BatchWork: 1024, PassLimit: 1, DedupEntries: 4, RetainedSessions: 100},
+		openSessions(90_000, 90_000),
+		batchAt(2, 0, acquire(1, "", 0, claim("a", locktable.S)), acquire(2, "", 0, claim("b", locktable.X))),
+		batchAt(3, 0, enclosed, child),
+		batchAt(4, 0, &locktable.Convert{Caller: callerFor(1), Grant: 1, Name: "a", Mode: locktable.SIX, WaitLimit: 50}))
+}
