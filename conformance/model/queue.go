@@ -173,7 +173,7 @@ func (t *Table) grant(r *Request) Result {
 			g.TakenUntil = t.T + c.MinHold
 		}
 		if c.MaxHold > 0 {
-			g.MaxHoldDeadline = t.T + c.MaxHold
+			g.maxHold, g.MaxHoldDeadline = c.MaxHold, t.T+c.MaxHold
 		}
 		t.inherit(r)
 		t.inheritFromPassing(r)

@@ -36,7 +36,7 @@ func (t *Table) protect(s *Session) {
 		return t.T + min(ttl, cmp.Or(c.MaxHold, ttl)) + c.LockDelay
 	}
 	options := func(g *Grant) Command {
-		return Command{MaxHold: max(0, g.MaxHoldDeadline-g.Since), LockDelay: g.LockDelay}
+		return Command{MaxHold: g.maxHold, LockDelay: g.LockDelay}
 	}
 	for _, r := range sorted(t.Queue, byArrival) {
 		end := max(until(r.withDefaults()), t.T+r.withDefaults().MinHold)

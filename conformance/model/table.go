@@ -34,6 +34,7 @@ type (
 		Explicit, Claims                             []Claim
 		Depth                                        uint32
 		Lease, LeaseDeadline, MaxHoldDeadline, Since Millis
+		maxHold                                      Millis // the option, which an operator deadline does not shorten
 		LockDelay, TakenUntil                        Millis
 		Metadata, Ending, Detail                     string
 		Parents                                      []int64 // HF-5.4
