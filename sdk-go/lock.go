@@ -363,7 +363,8 @@ func serverWaitLimit(ctx context.Context, cfg *acquireConfig) time.Duration {
 	if cfg.hasLimit {
 		return cfg.waitLimit
 	}
-	if deadline, ok := ctx.Deadline(); ok {
+	// A request with the caller's nonce must be the same each time that it is repeated (HF-7.1).
+	if deadline, ok := ctx.Deadline(); ok && cfg.nonce == "" {
 		return min(time.Until(deadline), maxWaitLimit-time.Second) + time.Second
 	}
 	return maxWaitLimit

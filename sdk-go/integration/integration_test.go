@@ -369,7 +369,9 @@ func testDetached(t *testing.T, c *holdfast.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := c.AcquireDetached(testContext(t), c.Lock("detached"), holdfast.WithNonce("n-1"),
+	shorter, cancel := context.WithTimeout(testContext(t), 17*time.Second)
+	defer cancel()
+	again, err := c.AcquireDetached(shorter, c.Lock("detached"), holdfast.WithNonce("n-1"),
 		holdfast.WithDetachedTTL(time.Minute))
 	if err != nil || again.ID != d.ID || again.Token != d.Token {
 		t.Fatalf("%+v %v", again, err)
