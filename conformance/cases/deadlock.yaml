@@ -127,6 +127,18 @@ cases:
       - B: release $b -> ok
       - await $w -> granted
 
+  - name: cycle between unrelated owners is suspected but not resolved
+    clauses: [HF-8.8]
+    steps:
+      - 'call SessionService/OpenSession {"namespace":"NAMESPACE","ttl":"120s"} -> ok $s'
+      - 'call LockService/Acquire {"sessionId":"$s.sessionId","owner":"holder","name":"left"} -> ok outcome=OUTCOME_GRANTED'
+      - 'call LockService/Execute {"sessionId":"$s.sessionId","operations":[{"acquire":{"requestId":"1","owner":"waiter","name":"left","wait":"120s"}}]} -> ok'
+      - wait 10500ms
+      - 'call SessionService/RenewSession {"sessionId":"$s.sessionId"} -> ok'
+      - 'call AdminService/ListDeadlocks {"namespace":"NAMESPACE"} -> ok suspected.0.sessions.0.wanted.name=left'
+      - server lock left -> 1 waiter
+      - 'call SessionService/CloseSession {"sessionId":"$s.sessionId"} -> ok'
+
   - name: run helper retries after a deadlock
     clauses: [HF-11.7]
     needs: [run]

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -129,8 +130,7 @@ func errorReason(body []byte) (string, error) {
 	return strings.ToUpper(connectErr.Code), nil
 }
 
-// jsonField returns the value at a path such as grant.deadlines.sessionMs. Arrays are not
-// supported.
+// jsonField returns the value at a path such as grant.deadlines.sessionMs or blockers.0.name.
 func jsonField(text, path string) (string, error) {
 	var node any
 	d := json.NewDecoder(strings.NewReader(text))
@@ -139,6 +139,11 @@ func jsonField(text, path string) (string, error) {
 		return "", err
 	}
 	for name := range strings.SplitSeq(path, ".") {
+		array, _ := node.([]any)
+		if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < len(array) {
+			node = array[i]
+			continue
+		}
 		object, ok := node.(map[string]any)
 		if !ok {
 			return "", fmt.Errorf("response %s has no field %s", text, path)

@@ -33,7 +33,7 @@ var injectableCodes = map[string]connect.Code{
 	"REQUEST_ID_REUSED": connect.CodeFailedPrecondition, "COMPACTED": connect.CodeOutOfRange,
 	"PERMITS_MISMATCH": connect.CodeFailedPrecondition, "LOCK_ORDER_VIOLATED": connect.CodeFailedPrecondition,
 	"DECLARATION_VIOLATED": connect.CodeFailedPrecondition, "WRONG_CLUSTER": connect.CodeFailedPrecondition,
-	"NAMESPACE_UNAVAILABLE": connect.CodeUnavailable,
+	"NAMESPACE_UNAVAILABLE": connect.CodeUnavailable, "SELF_DEADLOCK": connect.CodeFailedPrecondition,
 }
 
 // CanInject reports whether reason is valid for Rule.Reason.
