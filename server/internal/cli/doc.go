@@ -22,7 +22,8 @@
 // A command parses its flags, calls an RPC or a package of the server, and prints the result. Logic
 // that would make sense without a terminal belongs in the package that owns the subject, such as
 // cluster/recovery. Results go to stdout and diagnostics to stderr, so that the output can be piped.
-// A command returns its error instead of printing it.
+// A command returns its error instead of printing it. One that destroys something which the user has
+// not named exactly, or which is hard to get back, first calls Env.Confirm.
 //
 // To add a command, list it in its group's commands.go or add it to its parent command, test it with
 // a script in testdata/script, and run `make generate` to update docs/reference/cli.md. The tests in

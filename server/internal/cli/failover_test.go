@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
@@ -44,13 +47,19 @@ func TestRemovalOutlastsElection(t *testing.T) {
 		case strings.HasSuffix(r.URL.Path, "/RemoveMember"):
 			time.Sleep(3 * time.Second) // longer than failover detection takes
 			w.Header().Set("Content-Type", "application/proto")
+		case strings.HasSuffix(r.URL.Path, "/GetStatus"):
+			status, _ := proto.Marshal(&holdfastv1.GetStatusResponse{
+				Members: []*holdfastv1.Member{{NodeId: "n1"}, {NodeId: "n2", Reachable: true}},
+			})
+			w.Header().Set("Content-Type", "application/proto")
+			_, _ = w.Write(status)
 		case r.Method != http.MethodHead:
 			<-r.Context().Done()
 		}
 	}))
 	defer leaving.Close()
 	var output strings.Builder
-	args := []string{"cluster", "remove", "n1", "--timeout", "1m", "--endpoints", leaving.URL + "," + holdfasttest.Start(t).URL()}
+	args := []string{"cluster", "remove", "n1", "--yes", "--timeout", "1m", "--endpoints", leaving.URL + "," + holdfasttest.Start(t).URL()}
 	if code := run(t.Context(), "test", args, nil, &output, &output); code != 0 {
 		t.Errorf("exit code %d: %s", code, output.String())
 	}

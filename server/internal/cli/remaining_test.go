@@ -94,7 +94,7 @@ func TestCrowdHidesNothingThatRemains(t *testing.T) {
 		}, "db has 1 tombstone that could not be listed"},
 		"tombstone-of-principal": {func(c crowd) string {
 			c.add(cmdutil.PageSize+1, "db", time.Hour)
-			return "revoke principal token:app"
+			return "revoke principal token:app --yes"
 		}, "db has 1 tombstone that could not be listed"},
 		"nested-grant": {func(c crowd) string {
 			parent := c.add(1, "db", 0)

@@ -21,20 +21,7 @@ func newClusterCommand(env *cmdutil.Env) *cobra.Command {
   holdfast cluster transfer`,
 	}
 	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env), &cobra.Command{
-		Use: "remove NODE", Short: "Remove a node by name or ID", Args: cobra.ExactArgs(1),
-		Example: `  holdfast cluster remove n4`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			res, err := cmdutil.Invoke(cmd.Context(), env, false, // not idempotent: a retry would not find the member
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RemoveMemberResponse, error) {
-					return n.Cluster().RemoveMember(ctx, &holdfastv1.RemoveMemberRequest{NodeId: args[0]})
-				})
-			if err != nil {
-				return err
-			}
-			return env.PrintResult(res, "removed %s from the cluster", output.Printable(args[0]))
-		},
-	}, &cobra.Command{
+	cmd.AddCommand(newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env), newRemoveCommand(env), &cobra.Command{
 		Use: "transfer [NODE]", Short: "Transfer leadership, optionally to the node with the given name or ID", Args: cobra.MaximumNArgs(1),
 		Example: `  holdfast cluster transfer
   holdfast cluster transfer n2`,

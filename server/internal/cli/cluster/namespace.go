@@ -12,7 +12,6 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 )
 
@@ -105,20 +104,18 @@ func printDirectory(env *cmdutil.Env, d *holdfastv1.GetDirectoryResponse) error 
 
 func newForgetClusterCommand(env *cmdutil.Env) *cobra.Command {
 	var grace time.Duration
-	var confirmed bool
 	cmd := &cobra.Command{
-		Use: "forget-cluster CLUSTER --grace DURATION --yes", Short: "Take over the namespaces of a cluster that is lost for good", Args: cobra.ExactArgs(1),
+		Use: "forget-cluster CLUSTER --grace DURATION", Short: "Take over the namespaces of a cluster that is lost for good", Args: cobra.ExactArgs(1),
 		Long: `Give the namespaces of a permanently lost cluster to the directory cluster, which serves
 them after --grace. To replace a lost directory cluster, start an empty one with the same
 settings, and give this command its name.
 
 If the lost cluster is in fact running, two clusters can grant the same lock. Restore it
 from a backup instead if you can, which also brings back its roles and quotas.`,
-		Example: `  holdfast namespace forget-cluster west --grace 5m --yes`,
+		Example: `  holdfast namespace forget-cluster west --grace 5m`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !confirmed {
-				return exit.Usagef("make sure that its nodes can never start again, and add --yes",
-					"if cluster %s is still running, two clusters can grant the same lock", args[0])
+			if err := confirmForget(cmd.Context(), env, args[0], grace); err != nil {
+				return err
 			}
 			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ForgetClusterResponse, error) {
 				return n.Shards().ForgetCluster(ctx, &holdfastv1.ForgetClusterRequest{Cluster: args[0], Grace: durationpb.New(grace)})
@@ -135,24 +132,43 @@ from a backup instead if you can, which also brings back its roles and quotas.`,
 	}
 	cmd.Flags().DurationVar(&grace, "grace", 0, "time without grants; use the longest session TTL plus lock delay (required)")
 	_ = cmd.MarkFlagRequired("grace") // fails only for an unknown flag
-	cmd.Flags().BoolVar(&confirmed, "yes", false, "confirm that the cluster is stopped and will never start again")
+	env.AddYesFlag(cmd)
 	return cmd
 }
 
+func confirmForget(ctx context.Context, env *cmdutil.Env, name string, grace time.Duration) error {
+	directory, err := cmdutil.Invoke(ctx, env, true, cmdutil.GetDirectory)
+	if err != nil {
+		return err
+	}
+	var consequences []string
+	for _, e := range directory.GetNamespaces() {
+		if e.GetCluster() == name {
+			consequences = append(consequences, "namespace "+e.GetNamespace()+" loses its locks, roles, quotas and freezes")
+		}
+	}
+	if name == directory.GetDirectory() {
+		consequences = append(consequences, "the namespaces of the lost directory cluster lose their locks, roles, quotas and freezes")
+	}
+	return env.Confirm(ctx, "forget cluster "+name, append(consequences,
+		fmt.Sprintf("the directory cluster serves its namespaces after %s", grace),
+		"if a node of "+name+" is still running or starts again, two clusters can grant the same lock")...)
+}
+
 func newForceReconcileCommand(env *cmdutil.Env) *cobra.Command {
-	var confirmed bool
 	cmd := &cobra.Command{
-		Use: "force-reconcile CLUSTER --yes", Short: "Make a recovered cluster serve without consulting the others", Args: cobra.ExactArgs(1),
+		Use: "force-reconcile CLUSTER", Short: "Make a recovered cluster serve without consulting the others", Args: cobra.ExactArgs(1),
 		Long: `After a restore, forced recovery or promotion, a sharded cluster grants nothing until it
 has confirmed with the other clusters which namespaces it owns. If they are unreachable,
 this command makes it trust its own state. --endpoints must be those of CLUSTER.
 
 If a namespace has left the cluster since the backup, two clusters can grant the same lock.`,
-		Example: `  holdfast namespace force-reconcile west --endpoints https://west.example.com:7480 --yes`,
+		Example: `  holdfast namespace force-reconcile west --endpoints https://west.example.com:7480`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !confirmed {
-				return exit.Usagef("make sure that none has, and add --yes",
-					"if a namespace has left cluster %s since the backup, two clusters can grant the same lock", args[0])
+			err := env.Confirm(cmd.Context(), "make cluster "+args[0]+" serve the namespaces in its own state",
+				"if a namespace has left it since the backup, two clusters can grant the same lock")
+			if err != nil {
+				return err
 			}
 			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ForceReconcileResponse, error) {
 				return n.Shards().ForceReconcile(ctx, &holdfastv1.ForceReconcileRequest{Cluster: args[0]})
@@ -163,6 +179,6 @@ If a namespace has left the cluster since the backup, two clusters can grant the
 			return env.PrintResult(res, "cluster %s serves the namespaces in its own state", args[0])
 		},
 	}
-	cmd.Flags().BoolVar(&confirmed, "yes", false, "confirm that no namespace has left the cluster since the backup")
+	env.AddYesFlag(cmd)
 	return cmd
 }

@@ -41,7 +41,7 @@ type remaining struct {
 func (r *remaining) add(hint, format string, args ...any) {
 	r.total++
 	if r.total <= maxRemainingLines {
-		r.lines = append(r.lines, "  "+fmt.Sprintf(format, args...))
+		r.lines = append(r.lines, fmt.Sprintf(format, args...))
 	}
 	if !slices.Contains(r.hints, hint) {
 		r.hints = append(r.hints, hint)
@@ -79,15 +79,20 @@ func (r *remaining) addTombstones(locks []*holdfastv1.Lock, where string, matche
 	}
 }
 
+// list returns the first lines, and the number of the others.
+func (r *remaining) list() []string {
+	if r.total > len(r.lines) {
+		return append(r.lines, fmt.Sprintf("and %d more", r.total-len(r.lines)))
+	}
+	return r.lines
+}
+
 // err returns nil if nothing remains.
 func (r *remaining) err(summary string) error {
 	if r.total == 0 {
 		return nil
 	}
-	message := summary + ":\n" + strings.Join(r.lines, "\n")
-	if r.total > len(r.lines) {
-		message += fmt.Sprintf("\n  and %d more", r.total-len(r.lines))
-	}
+	message := summary + ":\n  " + strings.Join(r.list(), "\n  ")
 	return &exit.Error{Code: exit.Failed, Multiline: true, Message: message, Hint: strings.Join(r.hints, "; ")}
 }
 

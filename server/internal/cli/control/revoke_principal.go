@@ -21,8 +21,8 @@ func newRevokePrincipalCommand(env *cmdutil.Env, reason *string) *cobra.Command 
 	cmd := &cobra.Command{
 		Use:   "principal PRINCIPAL",
 		Short: "Revoke all sessions of a principal",
-		Long: `List the principal's sessions and revoke them one by one. Revoke its tokens or remove
-its roles first, or its clients will open new sessions.
+		Long: `List the principal's sessions, ask for confirmation, and revoke them one by one. Revoke its
+tokens or remove its roles first, or its clients will open new sessions.
 
 If the principal still has a session, a minimum hold or a lock delay afterwards, the
 command lists them and exits with 1.`,
@@ -38,6 +38,7 @@ command lists them and exits with 1.`,
 		},
 	}
 	cmdutil.AddAllNamespacesFlag(cmd, &all)
+	env.AddYesFlag(cmd)
 	return cmd
 }
 
@@ -71,6 +72,9 @@ func revokePrincipal(ctx context.Context, env *cmdutil.Env, principal string, al
 	if env.Format == output.Text {
 		fmt.Fprintf(env.Stderr, "%s has %s in %s\n", output.Printable(principal), output.Pluralize(len(sessions), "session"), scope)
 	}
+	if err := confirmSessions(ctx, env, principal, sessions); err != nil {
+		return err
+	}
 	if err := revokeSessions(ctx, env, sessions, reason); err != nil {
 		return err
 	}
@@ -82,6 +86,18 @@ func revokePrincipal(ctx context.Context, env *cmdutil.Env, principal string, al
 		}
 	}
 	return left.err(output.Printable(principal) + " still blocks locks")
+}
+
+func confirmSessions(ctx context.Context, env *cmdutil.Env, principal string, sessions []*holdfastv1.SessionInfo) error {
+	if len(sessions) == 0 {
+		return nil
+	}
+	var lost remaining
+	for _, s := range sessions {
+		lost.add("", "session %d in namespace %s, with %s and %s [%s]", s.GetSessionId(), s.GetNamespace(),
+			output.Pluralize(int(s.GetGrants()), "grant"), output.Pluralize(int(s.GetWaiting()), "waiting request"), s.GetMetadata())
+	}
+	return env.Confirm(ctx, "revoke the sessions of "+principal, lost.list()...)
 }
 
 // allNamespaces returns the namespaces that are in use, including those in the other clusters of a sharded deployment.

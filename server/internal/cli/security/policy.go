@@ -2,12 +2,9 @@ package security
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -103,6 +100,9 @@ func newPolicyApplyCommand(env *cmdutil.Env) *cobra.Command {
 		Long: `Atomically replace the whole policy and print the difference. Anything that the file
 omits is removed. Clients that lose access keep the locks that they hold.
 
+Removing a role, a quota or a rule, or taking a subject or an action from a role, needs
+confirmation. If the policy changes in the meantime, the command fails.
+
 To avoid overwriting someone else's change, pass the revision that 'get' or --dry-run
 printed to --expected-revision.`,
 		Example: `  holdfast policy apply -f policy.yaml --dry-run
@@ -121,62 +121,12 @@ printed to --expected-revision.`,
 				return exit.Errorf(exit.Failed, "review the current policy with: holdfast policy get",
 					"the policy is at revision %d, not %d", current.GetRevision(), revision)
 			}
-			return applyPolicy(cmd.Context(), env, current, desired, dryRun)
+			return applyPolicy(cmd.Context(), env, current, &holdfastv1.SetPolicyRequest{Policy: desired}, dryRun)
 		},
 	}
 	file.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the difference, but change nothing")
 	cmd.Flags().Uint64Var(&revision, "expected-revision", 0, "fail unless this is the current revision")
+	env.AddYesFlag(cmd)
 	return cmd
-}
-
-// policyChange is the result of `policy apply`.
-type policyChange struct {
-	Revision uint64 `json:"revision,string"`
-	Applied  bool   `json:"applied"`
-	Diff     string `json:"diff"`
-}
-
-// applyPolicy makes the write conditional on the revision of current. The printed difference is
-// therefore exact, and a retry cannot undo a later change.
-func applyPolicy(ctx context.Context, env *cmdutil.Env, current *holdfastv1.GetPolicyResponse, desired *holdfastv1.Policy, dryRun bool) error {
-	difference, err := policyfile.Diff(current.GetPolicy(), desired)
-	if err != nil {
-		return err
-	}
-	change, status := policyChange{Revision: current.GetRevision(), Diff: difference}, "unchanged"
-	if dryRun {
-		status = "not applied (dry run)"
-	} else {
-		request := &holdfastv1.SetPolicyRequest{Policy: desired, ExpectedRevision: proto.Uint64(current.GetRevision())}
-		res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.SetPolicyResponse, error) {
-			return n.Auth().SetPolicy(ctx, request)
-		})
-		if err != nil {
-			return err
-		}
-		if res.GetRevision() != change.Revision {
-			change.Revision, change.Applied, status = res.GetRevision(), true, "applied"
-			noteNewMaxHolds(env, current.GetPolicy(), desired)
-		}
-	}
-	if env.Format == output.JSON {
-		return json.NewEncoder(env.Stdout).Encode(change)
-	}
-	_, err = fmt.Fprintf(env.Stdout, "%s%s revision=%d\n", change.Diff, status, change.Revision)
-	return err
-}
-
-// noteNewMaxHolds points out the limits that current holders escape, because they rely on their deadlines (HF-28.5).
-func noteNewMaxHolds(env *cmdutil.Env, before, after *holdfastv1.Policy) {
-	for _, l := range after.GetLocks() {
-		known := slices.ContainsFunc(before.GetLocks(), func(old *holdfastv1.LockPolicy) bool {
-			return old.GetNamespace() == l.GetNamespace() && old.GetPrefix() == l.GetPrefix() &&
-				old.GetMaxHold() != nil && old.GetMaxHold().AsDuration() <= l.GetMaxHold().AsDuration()
-		})
-		if l.GetMaxHold() != nil && !known && env.Format == output.Text {
-			fmt.Fprintf(env.Stderr, "note: the new max_hold of %s does not apply to current holders; limit them with: holdfast request-release --revoke-after %s\n",
-				output.Prefix(l.GetPrefix()), output.Duration(l.GetMaxHold()))
-		}
-	}
 }

@@ -109,7 +109,7 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 	c.acquire("third")
 	check(t, s3.Process.Signal(syscall.SIGCONT))
 	beforeMistake := time.Now().UTC().Format(time.RFC3339Nano)
-	c.succeeds("", "policy", "apply", "-f", writeFile(t, []byte("roles: []")), "--allow-empty")
+	c.succeeds("", "policy", "apply", "-f", writeFile(t, []byte("roles: []")), "--allow-empty", "--yes")
 	last := c.acquire("fourth")
 	c.awaitArchived(last)
 

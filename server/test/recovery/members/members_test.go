@@ -75,7 +75,7 @@ func TestSevenVotersSurviveThreeFailures(t *testing.T) {
 	for _, n := range c.nodes[:3] {
 		n.stop(syscall.SIGKILL)
 	}
-	c.awaitOutput("cluster remove n3", 64, "would lose quorum")
+	c.awaitOutput("cluster remove n3 --yes", 64, "would lose quorum")
 	c.start(c.nodes[7], c.nodes[1], c.nodes[2])
 	c.awaitMembers("n0:learner n1 n2 n3 n4 n5 n6 n7")
 

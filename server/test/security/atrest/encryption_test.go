@@ -119,7 +119,7 @@ func TestMigrateByReplacingNodes(t *testing.T) {
 	c.startNode(2)
 	for i, n := range c.Nodes {
 		c.wantMetric(i, "holdfast_encryption_data_keys 0")
-		c.succeeds("removed", "cluster", "remove", n.Name)
+		c.succeeds("removed", "cluster", "remove", n.Name, "--yes")
 		eventually(t, "the removed node exits", func() bool { return n.PID() == 0 })
 		noError(t, os.RemoveAll(n.Dir))
 		c.generateKey(i)

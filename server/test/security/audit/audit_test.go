@@ -123,8 +123,8 @@ func TestActionsAndDenialsAreAttributed(t *testing.T) {
 	check(t, err)
 	c.run(0, "revoke", "grant", h.Ref().String(), "--reason=stuck")
 	c.run(0, "cluster", "transfer")
-	c.run(64, "cluster", "remove", "absent")
-	c.run(0, "cluster", "remove", c.Nodes[2].Name)
+	c.run(64, "cluster", "transfer", "absent")
+	c.run(0, "cluster", "remove", c.Nodes[2].Name, "--yes")
 	c.runAs(c.token, 77, "acquire", "payroll")
 	c.runAs(c.token, 77, "audit", "list")
 	c.runAs("forged-credential", 77, "ls")
@@ -134,7 +134,7 @@ func TestActionsAndDenialsAreAttributed(t *testing.T) {
 		`system:admin +token.create +done .*"billing"`,
 		`system:admin +lock.revoke +done +default +payments/1 X +token:billing .*"stuck"`,
 		`system:admin +leader.transfer +done .*\n.* leader.transfer +started`,
-		`system:admin +member.remove +failed .*absent`,
+		`system:admin +leader.transfer +failed .*absent`,
 		`system:admin +member.remove +done .*\n.* cluster.membership .*\n.* member.remove +started`)
 	wantMatches(t, c.run(0, "audit", "list", "denials", "--since=1h"),
 		`token:billing +lock.acquire +permission_denied +default +payroll`,

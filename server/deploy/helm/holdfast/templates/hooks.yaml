@@ -64,6 +64,7 @@ spec:
             {{- if .Values.policy }}
             - apply
             - --file=/etc/holdfast/setup/policy.yaml
+            - --yes
             {{- else }}
             - get
             {{- end }}

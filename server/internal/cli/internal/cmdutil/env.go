@@ -30,6 +30,7 @@ type Env struct {
 	Format    output.Format
 	Timeout   time.Duration
 	Namespace string // empty for the default namespace
+	Yes       bool   // see Confirm
 
 	Stdin  io.Reader
 	Stdout io.Writer
