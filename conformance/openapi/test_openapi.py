@@ -311,6 +311,7 @@ def move_namespace(api):
 
 
 def change_members(api):
+    assert {"check": "quorum", "severity": "FINDING_SEVERITY_OK"} in api.call("Diagnose")["findings"]
     status = api.call("GetStatus")
     in_use = (status["nodeId"], status["leaderId"])
     regular = [m for m in status["members"] if m["kind"] == "MEMBER_KIND_REGULAR"]

@@ -1426,6 +1426,37 @@ components:
 
          A request fails with DECLARATION_VIOLATED if it exceeds the claims, if the ID is active with other
          claims, or if its owner or one of its parents is part of another declaration.
+    holdfast.v1.DiagnoseRequest:
+      type: object
+      title: DiagnoseRequest
+      additionalProperties: false
+      description: DiagnoseRequest has no parameters.
+    holdfast.v1.DiagnoseResponse:
+      type: object
+      properties:
+        cluster:
+          title: cluster
+          description: Identity and epoch of the cluster that produced this message.
+          $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        nodeId:
+          type: string
+          title: node_id
+          description: ID of the responding node.
+        healthy:
+          type: boolean
+          title: healthy
+          description: True if the cluster can commit commands, as in GetStatusResponse.
+        findings:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Finding'
+          title: findings
+          description: |-
+            Findings in the order FAILURE, WARNING, UNKNOWN, NOTE, OK. A check that passed has exactly one
+             finding, which is OK. A check that does not apply to this cluster has none.
+      title: DiagnoseResponse
+      additionalProperties: false
+      description: DiagnoseResponse is one node's diagnosis of the cluster.
     holdfast.v1.DirectoryCluster:
       type: object
       properties:
@@ -1835,6 +1866,41 @@ components:
       additionalProperties: false
       description: ExplainWaitResponse describes the chain of blockers of a request.
       required: [stamp, cluster]
+    holdfast.v1.Finding:
+      type: object
+      properties:
+        check:
+          type: string
+          title: check
+          description: Name of the check, such as `quorum` or `backups`.
+        severity:
+          title: severity
+          description: How urgent the finding is.
+          $ref: '#/components/schemas/holdfast.v1.FindingSeverity'
+        message:
+          type: string
+          title: message
+          description: What was found; empty if the check passed.
+        remedy:
+          type: string
+          title: remedy
+          description: What to do about it; empty if the check passed. Commands are enclosed in backquotes.
+      title: Finding
+      additionalProperties: false
+      description: Finding is one result of a check.
+    holdfast.v1.FindingSeverity:
+      type: string
+      title: FindingSeverity
+      enum:
+        - FINDING_SEVERITY_UNSPECIFIED
+        - FINDING_SEVERITY_OK
+        - FINDING_SEVERITY_NOTE
+        - FINDING_SEVERITY_WARNING
+        - FINDING_SEVERITY_FAILURE
+        - FINDING_SEVERITY_UNKNOWN
+      description: |-
+        FindingSeverity says how urgent a finding is. WARNING, FAILURE and UNKNOWN make
+         `holdfast cluster doctor` fail.
     holdfast.v1.ForceReconcileRequest:
       type: object
       properties:
@@ -6751,6 +6817,45 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.AwaitLeaderResponse'
+  /holdfast.v1.ClusterService/Diagnose:
+    post:
+      tags:
+        - ClusterService
+      summary: Diagnose
+      description: |-
+        Diagnose runs the checks of `holdfast cluster doctor` on all members (HF-26.9). It requires the
+         `monitor` action, but no quorum. Every member dials every other and tests the backup store, so a
+         call can take a few seconds, and is not meant for frequent polling.
+      operationId: ClusterService_Diagnose
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.DiagnoseRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.DiagnoseResponse'
   /holdfast.v1.ClusterService/GetStatus:
     post:
       tags:

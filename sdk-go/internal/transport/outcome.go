@@ -12,7 +12,7 @@ import (
 )
 
 // readOnlyMethod matches the names of the RPCs that change no state.
-var readOnlyMethod = regexp.MustCompile(`^(Await|Check|Events|Explain|Get|List|Preview|SaveBackup|Search|Watch|WhoAmI)`)
+var readOnlyMethod = regexp.MustCompile(`^(Await|Check|Diagnose|Events|Explain|Get|List|Preview|SaveBackup|Search|Watch|WhoAmI)`)
 
 // outcome records whether any attempt of a call may have changed state without reporting it (HF-11.7).
 type outcome struct {

@@ -23,6 +23,14 @@ import (
 // proxies.
 const awaitLeaderTimeout = 10 * time.Second
 
+// Doctor diagnoses the cluster (HF-26.9).
+type Doctor interface {
+	// Diagnose examines all members. The findings name API tokens and tenants only if withNames is set.
+	Diagnose(ctx context.Context, withNames bool) (*v1.DiagnoseResponse, error)
+	// Examine tests this node for another node's Diagnose.
+	Examine(context.Context, *peerv1.ExamineRequest) (*peerv1.ExamineResponse, error)
+}
+
 // clusterService implements holdfast.v1.ClusterService. The methods are documented in
 // cluster.proto.
 type clusterService struct{ *Services }
@@ -37,6 +45,15 @@ func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (
 	if err != nil {
 		return nil, apierror.ToConnect(err)
 	}
+	resp := s.Status(ctx)
+	if !access.AllowsCluster(policy.Monitor) {
+		return redact.Status(resp), nil
+	}
+	return resp, nil
+}
+
+// Status polls the members and returns this node's view of the cluster. It authorizes nothing.
+func (s *Services) Status(ctx context.Context) *v1.GetStatusResponse {
 	resp := &v1.GetStatusResponse{Cluster: s.router.ClusterRef()}
 	s.Node.View(func(t *locktable.Table) {
 		status := t.Status()
@@ -51,10 +68,20 @@ func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (
 		}
 	})
 	s.Members.Status(ctx, resp)
-	if !access.AllowsCluster(policy.Monitor) {
-		return redact.Status(resp), nil
+	return resp
+}
+
+// Diagnose uses this node's copy of the policy, so that it works without a quorum (HF-15.9).
+func (s clusterService) Diagnose(ctx context.Context, _ *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
+	need := guard.Requirement{Action: policy.Monitor}
+	if err := s.admitRead(ctx, need); err != nil {
+		return nil, apierror.ToConnect(err)
 	}
-	return resp, nil
+	access, err := s.Guard.Authorize(ctx, need)
+	if err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	return s.Doctor.Diagnose(ctx, access.AllowsCluster(policy.Audit))
 }
 
 func (s clusterService) AddMember(ctx context.Context, req *v1.AddMemberRequest) (*v1.AddMemberResponse, error) {

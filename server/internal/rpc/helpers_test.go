@@ -53,6 +53,7 @@ func testConfig(node testNode) Config {
 		Cluster:  func() (string, uint32) { return "c", 1 },
 		Ready:    func() bool { return true },
 
+		Doctor:      fakeDoctor{},
 		Encryption:  fakeEncryption{},
 		WriteBackup: func(context.Context, io.Writer, func(float64)) error { return nil },
 	}
@@ -225,4 +226,10 @@ func exhaust(t *testing.T, limiter *admission.Limiter) {
 			t.Fatal(err)
 		}
 	}
+}
+
+type fakeDoctor struct{ Doctor }
+
+func (fakeDoctor) Diagnose(context.Context, bool) (*v1.DiagnoseResponse, error) {
+	return &v1.DiagnoseResponse{}, nil
 }

@@ -32,6 +32,11 @@ func (s namespaceService) GetDirectory(ctx context.Context, req *v1.GetDirectory
 	return callDirectory[*v1.GetDirectoryResponse](ctx, s.Services, req, nil)
 }
 
+// ReadDirectory returns the leader's view of sharding. It authorizes nothing.
+func (s *Services) ReadDirectory(ctx context.Context) (*v1.GetDirectoryResponse, error) {
+	return namespaceService{s}.GetDirectory(ctx, &v1.GetDirectoryRequest{})
+}
+
 func (s namespaceService) MoveNamespace(ctx context.Context, req *v1.MoveNamespaceRequest) (*v1.MoveNamespaceResponse, error) {
 	return callDirectory[*v1.MoveNamespaceResponse](ctx, s.Services, req, protoconv.NormalizeMove(req))
 }

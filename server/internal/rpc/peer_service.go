@@ -41,6 +41,10 @@ func (s peerService) ReadIndex(ctx context.Context, _ *peerv1.ReadIndexRequest) 
 	return &peerv1.ReadIndexResponse{Index: index}, nil
 }
 
+func (s peerService) Examine(ctx context.Context, req *peerv1.ExamineRequest) (*peerv1.ExamineResponse, error) {
+	return s.Doctor.Examine(ctx, req)
+}
+
 // Removed reports whether a node has been removed from the cluster. A removed node shuts down
 // permanently, so only a confirmed leader with an up-to-date configuration may respond.
 func (s peerService) Removed(ctx context.Context, req *peerv1.RemovedRequest) (*peerv1.RemovedResponse, error) {

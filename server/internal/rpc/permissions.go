@@ -75,6 +75,7 @@ var permissions = map[string]permission{
 	api.BrowseServiceListQuotaUsageProcedure: {action: policy.Audit},
 
 	api.ClusterServiceGetStatusProcedure:          {local: true}, // redacted without policy.Monitor
+	api.ClusterServiceDiagnoseProcedure:           {local: true}, // the handler requires policy.Monitor
 	api.ClusterServiceAwaitLeaderProcedure:        {local: true},
 	api.ClusterServiceAddMemberProcedure:          {action: policy.Operate},
 	api.ClusterServicePromoteMemberProcedure:      {action: policy.Operate},

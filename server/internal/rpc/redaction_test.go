@@ -25,6 +25,7 @@ var unredactedFields = map[string][]string{
 		"Member.node_id", "Member.client_url", "EventsResponse.cursor", "WatchLocksResponse.cursor",
 		"Member.name", "OidcSignIn.provider", "OidcSignIn.issuer", "OidcSignIn.client_id", "OidcSignIn.scopes",
 	},
+	"the handler requires the monitor action": {"DiagnoseResponse.node_id", "Finding.check", "Finding.message", "Finding.remedy"},
 	"it identifies no lock or owner": {
 		"GetHistoryResponse.node_id", "GetHistoryResponse.next_page_token", "HistoryInterval.result",
 	},

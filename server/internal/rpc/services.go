@@ -91,6 +91,8 @@ type Config struct {
 	Ready func() bool
 	// Encryption manages the keys for encryption at rest.
 	Encryption Encryption
+	// Doctor diagnoses the cluster.
+	Doctor Doctor
 	// Directory executes the requests that concern sharding.
 	Directory Directory
 	// Standby is nil unless this node is a standby.

@@ -260,6 +260,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Ready:    s.Ready,
 
 		Encryption: s.rotator,
+		Doctor:     newDiagnosis(s),
 		Directory:  s.sharding,
 		Locate:     s.sharding.Locate,
 		Standby:    s.openStandby(),

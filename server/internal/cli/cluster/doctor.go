@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
@@ -36,28 +38,29 @@ cluster cannot commit writes.`,
 }
 
 func runDoctor(ctx context.Context, env *cmdutil.Env) error {
-	status, err := statusFromLeader(ctx, env)
+	node, status, err := findLeader(ctx, env)
 	if err != nil {
 		return err
 	}
 	if status.GetRedacted() {
 		return exit.Errorf(exit.Denied, "ask an administrator for a role with that action", "cluster doctor requires the monitor action")
 	}
-	var directory *holdfastv1.GetDirectoryResponse
-	if status.GetHealthy() {
-		if directory, err = cmdutil.Invoke(ctx, env, true, cmdutil.GetDirectory); err != nil {
-			fmt.Fprintln(env.Stderr, "cannot check sharding:", output.Printable(exit.From(err).Message))
-		}
+	diagnosis, err := cmdutil.CallWithin(ctx, env, env.Timeout, holdfast.CallOptions{Idempotent: true, Only: &node.Node},
+		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.DiagnoseResponse, error) {
+			return n.Cluster().Diagnose(ctx, &holdfastv1.DiagnoseRequest{})
+		})
+	if err != nil {
+		return err
 	}
-	report := doctor.Examine(status, directory, time.Now())
-	if err := printDoctorReport(env, status, report); err != nil {
+	report := doctor.FromProto(diagnosis)
+	if err := printDoctorReport(env, diagnosis.GetCluster().GetClusterId(), report); err != nil {
 		return err
 	}
 	if err := env.CheckOneCluster(ctx, cmdutil.ProbeTimeout); err != nil {
 		return err
 	}
 	switch {
-	case !status.GetHealthy():
+	case !diagnosis.GetHealthy():
 		return exit.With(exit.Unavailable)
 	case report.Problems() > 0:
 		return exit.With(exit.Failed)
@@ -65,19 +68,19 @@ func runDoctor(ctx context.Context, env *cmdutil.Env) error {
 	return nil
 }
 
-// statusFromLeader returns the leader's status if it is among the endpoints, and otherwise that of any
-// node. A partitioned follower would blame all the others.
-func statusFromLeader(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetStatusResponse, error) {
-	get := func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
+// findLeader returns the leader and its status if it is among the endpoints, and otherwise any node that
+// responds. A partitioned follower would blame all the others.
+func findLeader(ctx context.Context, env *cmdutil.Env) (node *cmdutil.Node, status *holdfastv1.GetStatusResponse, err error) {
+	status, err = cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
+		node = n
 		return n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-	}
-	status, err := cmdutil.Invoke(ctx, env, true, get)
+	})
 	if err != nil || status.GetLeaderId() == status.GetNodeId() {
-		return status, err
+		return node, status, err
 	}
 	nodes, err := env.Nodes()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout)
 	defer cancel()
@@ -85,26 +88,38 @@ func statusFromLeader(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetSta
 	var first sync.Once
 	for _, n := range nodes {
 		wg.Go(func() {
-			if other, err := get(ctx, n); err == nil && other.GetLeaderId() == other.GetNodeId() {
-				first.Do(func() { status = other })
+			if other, err := n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{}); err == nil && other.GetLeaderId() == other.GetNodeId() {
+				first.Do(func() { node, status = n, other })
 				cancel()
 			}
 		})
 	}
 	wg.Wait()
-	return status, nil
+	return node, status, nil
 }
 
-func printDoctorReport(env *cmdutil.Env, status *holdfastv1.GetStatusResponse, report doctor.Report) error {
+func printDoctorReport(env *cmdutil.Env, clusterID string, report doctor.Report) error {
 	if env.Format == output.JSON {
 		return json.NewEncoder(env.Stdout).Encode(report)
 	}
-	fmt.Fprintf(env.Stdout, "cluster %s, as seen by %s\n\n", status.GetCluster().GetClusterId(), report.NodeID)
-	for _, f := range report.Findings {
+	fmt.Fprintf(env.Stdout, "cluster %s, as seen by %s\n\n", clusterID, report.NodeID)
+	for _, f := range mergeChecks(report.Findings) {
 		fmt.Fprintf(env.Stdout, "%-9s %s: %s\n%9s fix: %s\n", f.Severity, f.Check, output.Printable(f.Problem), "", output.Printable(f.Remedy))
 	}
 	if len(report.Passed) > 0 {
 		fmt.Fprintf(env.Stdout, "%-9s %s\n", "ok", strings.Join(report.Passed, ", "))
 	}
 	return nil
+}
+
+// mergeChecks combines the findings that differ only in their check, such as those about an unreachable member.
+func mergeChecks(findings []doctor.Finding) (merged []doctor.Finding) {
+	for _, f := range findings {
+		if i := slices.IndexFunc(merged, func(m doctor.Finding) bool { m.Check = f.Check; return m == f }); i >= 0 {
+			merged[i].Check += ", " + f.Check
+		} else {
+			merged = append(merged, f)
+		}
+	}
+	return merged
 }

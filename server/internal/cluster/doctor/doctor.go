@@ -16,10 +16,11 @@ type Severity string
 const (
 	Critical Severity = "critical" // an outage or a loss of data has happened or is one step away
 	Warning  Severity = "warning"  // something needs attention
+	Unknown  Severity = "unknown"  // the check could not be evaluated
 	Note     Severity = "note"     // a choice or a passing state that is worth knowing about
 )
 
-var bySeverity = []Severity{Critical, Warning, Note}
+var bySeverity = []Severity{Critical, Warning, Unknown, Note}
 
 // Finding is one problem and its remedy.
 type Finding struct {

@@ -77,6 +77,7 @@ var methodCases = map[string]methodCase{
 	"BrowseService/ListQuotaUsage": {allowed: "audit"},
 
 	"ClusterService/GetStatus":          {allowed: anyone},
+	"ClusterService/Diagnose":           {allowed: "monitor operate"},
 	"ClusterService/AwaitLeader":        {allowed: anyone},
 	"ClusterService/AddMember":          {allowed: "operate", request: `{"nodeId":"$third","peerAddress":"$address"}`},
 	"ClusterService/PromoteMember":      {allowed: "operate", request: `{"nodeId":"$third"}`},

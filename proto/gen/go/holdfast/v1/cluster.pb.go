@@ -23,6 +23,72 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// FindingSeverity says how urgent a finding is. WARNING, FAILURE and UNKNOWN make
+// `holdfast cluster doctor` fail.
+type FindingSeverity int32
+
+const (
+	// Default value. Never sent.
+	FindingSeverity_FINDING_SEVERITY_UNSPECIFIED FindingSeverity = 0
+	// The check was evaluated completely and found nothing.
+	FindingSeverity_FINDING_SEVERITY_OK FindingSeverity = 1
+	// A choice or a passing state that is worth knowing about.
+	FindingSeverity_FINDING_SEVERITY_NOTE FindingSeverity = 2
+	// Something needs attention.
+	FindingSeverity_FINDING_SEVERITY_WARNING FindingSeverity = 3
+	// An outage or a loss of data has happened or is one step away. The CLI prints `critical`.
+	FindingSeverity_FINDING_SEVERITY_FAILURE FindingSeverity = 4
+	// The check could not be evaluated, usually because a member is unreachable.
+	FindingSeverity_FINDING_SEVERITY_UNKNOWN FindingSeverity = 5
+)
+
+// Enum value maps for FindingSeverity.
+var (
+	FindingSeverity_name = map[int32]string{
+		0: "FINDING_SEVERITY_UNSPECIFIED",
+		1: "FINDING_SEVERITY_OK",
+		2: "FINDING_SEVERITY_NOTE",
+		3: "FINDING_SEVERITY_WARNING",
+		4: "FINDING_SEVERITY_FAILURE",
+		5: "FINDING_SEVERITY_UNKNOWN",
+	}
+	FindingSeverity_value = map[string]int32{
+		"FINDING_SEVERITY_UNSPECIFIED": 0,
+		"FINDING_SEVERITY_OK":          1,
+		"FINDING_SEVERITY_NOTE":        2,
+		"FINDING_SEVERITY_WARNING":     3,
+		"FINDING_SEVERITY_FAILURE":     4,
+		"FINDING_SEVERITY_UNKNOWN":     5,
+	}
+)
+
+func (x FindingSeverity) Enum() *FindingSeverity {
+	p := new(FindingSeverity)
+	*p = x
+	return p
+}
+
+func (x FindingSeverity) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (FindingSeverity) Descriptor() protoreflect.EnumDescriptor {
+	return file_holdfast_v1_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (FindingSeverity) Type() protoreflect.EnumType {
+	return &file_holdfast_v1_cluster_proto_enumTypes[0]
+}
+
+func (x FindingSeverity) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use FindingSeverity.Descriptor instead.
+func (FindingSeverity) EnumDescriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{0}
+}
+
 // MemberRole is the Raft role of a member.
 type MemberRole int32
 
@@ -64,11 +130,11 @@ func (x MemberRole) String() string {
 }
 
 func (MemberRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_holdfast_v1_cluster_proto_enumTypes[0].Descriptor()
+	return file_holdfast_v1_cluster_proto_enumTypes[1].Descriptor()
 }
 
 func (MemberRole) Type() protoreflect.EnumType {
-	return &file_holdfast_v1_cluster_proto_enumTypes[0]
+	return &file_holdfast_v1_cluster_proto_enumTypes[1]
 }
 
 func (x MemberRole) Number() protoreflect.EnumNumber {
@@ -77,7 +143,7 @@ func (x MemberRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MemberRole.Descriptor instead.
 func (MemberRole) EnumDescriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{0}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{1}
 }
 
 // MemberKind is the purpose of a member. It is fixed when the node's data directory is created
@@ -122,11 +188,11 @@ func (x MemberKind) String() string {
 }
 
 func (MemberKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_holdfast_v1_cluster_proto_enumTypes[1].Descriptor()
+	return file_holdfast_v1_cluster_proto_enumTypes[2].Descriptor()
 }
 
 func (MemberKind) Type() protoreflect.EnumType {
-	return &file_holdfast_v1_cluster_proto_enumTypes[1]
+	return &file_holdfast_v1_cluster_proto_enumTypes[2]
 }
 
 func (x MemberKind) Number() protoreflect.EnumNumber {
@@ -135,7 +201,7 @@ func (x MemberKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MemberKind.Descriptor instead.
 func (MemberKind) EnumDescriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 // GetStatusRequest has no parameters.
@@ -518,6 +584,190 @@ func (x *BackupStatus) GetError() string {
 	return ""
 }
 
+// DiagnoseRequest has no parameters.
+type DiagnoseRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseRequest) Reset() {
+	*x = DiagnoseRequest{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseRequest) ProtoMessage() {}
+
+func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
+func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+// DiagnoseResponse is one node's diagnosis of the cluster.
+type DiagnoseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identity and epoch of the cluster that produced this message.
+	Cluster *ClusterRef `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// ID of the responding node.
+	NodeId string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// True if the cluster can commit commands, as in GetStatusResponse.
+	Healthy bool `protobuf:"varint,3,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	// Findings in the order FAILURE, WARNING, UNKNOWN, NOTE, OK. A check that passed has exactly one
+	// finding, which is OK. A check that does not apply to this cluster has none.
+	Findings      []*Finding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseResponse) Reset() {
+	*x = DiagnoseResponse{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseResponse) ProtoMessage() {}
+
+func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
+func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DiagnoseResponse) GetCluster() *ClusterRef {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+func (x *DiagnoseResponse) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *DiagnoseResponse) GetHealthy() bool {
+	if x != nil {
+		return x.Healthy
+	}
+	return false
+}
+
+func (x *DiagnoseResponse) GetFindings() []*Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+// Finding is one result of a check.
+type Finding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the check, such as `quorum` or `backups`.
+	Check string `protobuf:"bytes,1,opt,name=check,proto3" json:"check,omitempty"`
+	// How urgent the finding is.
+	Severity FindingSeverity `protobuf:"varint,2,opt,name=severity,proto3,enum=holdfast.v1.FindingSeverity" json:"severity,omitempty"`
+	// What was found; empty if the check passed.
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// What to do about it; empty if the check passed. Commands are enclosed in backquotes.
+	Remedy        string `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Finding) Reset() {
+	*x = Finding{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Finding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Finding) ProtoMessage() {}
+
+func (x *Finding) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Finding.ProtoReflect.Descriptor instead.
+func (*Finding) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Finding) GetCheck() string {
+	if x != nil {
+		return x.Check
+	}
+	return ""
+}
+
+func (x *Finding) GetSeverity() FindingSeverity {
+	if x != nil {
+		return x.Severity
+	}
+	return FindingSeverity_FINDING_SEVERITY_UNSPECIFIED
+}
+
+func (x *Finding) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Finding) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
 // AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
 type AwaitLeaderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -529,7 +779,7 @@ type AwaitLeaderRequest struct {
 
 func (x *AwaitLeaderRequest) Reset() {
 	*x = AwaitLeaderRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +791,7 @@ func (x *AwaitLeaderRequest) String() string {
 func (*AwaitLeaderRequest) ProtoMessage() {}
 
 func (x *AwaitLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +804,7 @@ func (x *AwaitLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitLeaderRequest.ProtoReflect.Descriptor instead.
 func (*AwaitLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AwaitLeaderRequest) GetAfterTerm() uint64 {
@@ -575,7 +825,7 @@ type AwaitLeaderResponse struct {
 
 func (x *AwaitLeaderResponse) Reset() {
 	*x = AwaitLeaderResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +837,7 @@ func (x *AwaitLeaderResponse) String() string {
 func (*AwaitLeaderResponse) ProtoMessage() {}
 
 func (x *AwaitLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +850,7 @@ func (x *AwaitLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitLeaderResponse.ProtoReflect.Descriptor instead.
 func (*AwaitLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AwaitLeaderResponse) GetCluster() *ClusterRef {
@@ -650,7 +900,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +912,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +925,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Member) GetNodeId() string {
@@ -803,7 +1053,7 @@ type MemberHealth struct {
 
 func (x *MemberHealth) Reset() {
 	*x = MemberHealth{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +1065,7 @@ func (x *MemberHealth) String() string {
 func (*MemberHealth) ProtoMessage() {}
 
 func (x *MemberHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +1078,7 @@ func (x *MemberHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberHealth.ProtoReflect.Descriptor instead.
 func (*MemberHealth) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemberHealth) GetUptime() *durationpb.Duration {
@@ -907,7 +1157,7 @@ type AddMemberRequest struct {
 
 func (x *AddMemberRequest) Reset() {
 	*x = AddMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1169,7 @@ func (x *AddMemberRequest) String() string {
 func (*AddMemberRequest) ProtoMessage() {}
 
 func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1182,7 @@ func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberRequest.ProtoReflect.Descriptor instead.
 func (*AddMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AddMemberRequest) GetNodeId() string {
@@ -960,7 +1210,7 @@ type AddMemberResponse struct {
 
 func (x *AddMemberResponse) Reset() {
 	*x = AddMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1222,7 @@ func (x *AddMemberResponse) String() string {
 func (*AddMemberResponse) ProtoMessage() {}
 
 func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1235,7 @@ func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberResponse.ProtoReflect.Descriptor instead.
 func (*AddMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AddMemberResponse) GetCluster() *ClusterRef {
@@ -1006,7 +1256,7 @@ type PromoteMemberRequest struct {
 
 func (x *PromoteMemberRequest) Reset() {
 	*x = PromoteMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1268,7 @@ func (x *PromoteMemberRequest) String() string {
 func (*PromoteMemberRequest) ProtoMessage() {}
 
 func (x *PromoteMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1281,7 @@ func (x *PromoteMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMemberRequest.ProtoReflect.Descriptor instead.
 func (*PromoteMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PromoteMemberRequest) GetNodeId() string {
@@ -1050,7 +1300,7 @@ type PromoteMemberResponse struct {
 
 func (x *PromoteMemberResponse) Reset() {
 	*x = PromoteMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1312,7 @@ func (x *PromoteMemberResponse) String() string {
 func (*PromoteMemberResponse) ProtoMessage() {}
 
 func (x *PromoteMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1325,7 @@ func (x *PromoteMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMemberResponse.ProtoReflect.Descriptor instead.
 func (*PromoteMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 // RemoveMemberRequest identifies the member to remove.
@@ -1089,7 +1339,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1351,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1364,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveMemberRequest) GetNodeId() string {
@@ -1133,7 +1383,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1395,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1408,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 // TransferLeadershipRequest selects the next leader.
@@ -1172,7 +1422,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1434,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1447,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransferLeadershipRequest) GetNodeId() string {
@@ -1218,7 +1468,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1480,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1493,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -1269,7 +1519,7 @@ type StandbyStatus struct {
 
 func (x *StandbyStatus) Reset() {
 	*x = StandbyStatus{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1531,7 @@ func (x *StandbyStatus) String() string {
 func (*StandbyStatus) ProtoMessage() {}
 
 func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1544,7 @@ func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyStatus.ProtoReflect.Descriptor instead.
 func (*StandbyStatus) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StandbyStatus) GetLag() *durationpb.Duration {
@@ -1337,7 +1587,7 @@ type PromoteStandbyRequest struct {
 
 func (x *PromoteStandbyRequest) Reset() {
 	*x = PromoteStandbyRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1599,7 @@ func (x *PromoteStandbyRequest) String() string {
 func (*PromoteStandbyRequest) ProtoMessage() {}
 
 func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1612,7 @@ func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyRequest.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PromoteStandbyRequest) GetGrace() *durationpb.Duration {
@@ -1421,7 +1671,7 @@ type PromoteStandbyResponse struct {
 
 func (x *PromoteStandbyResponse) Reset() {
 	*x = PromoteStandbyResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1683,7 @@ func (x *PromoteStandbyResponse) String() string {
 func (*PromoteStandbyResponse) ProtoMessage() {}
 
 func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1696,7 @@ func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyResponse.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PromoteStandbyResponse) GetNodeId() string {
@@ -1531,7 +1781,18 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x0earchived_index\x18\a \x01(\x04R\rarchivedIndex\x12:\n" +
 	"\varchive_lag\x18\b \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"archiveLag\x12\x14\n" +
-	"\x05error\x18\t \x01(\tR\x05error\"3\n" +
+	"\x05error\x18\t \x01(\tR\x05error\"\x11\n" +
+	"\x0fDiagnoseRequest\"\xaa\x01\n" +
+	"\x10DiagnoseResponse\x121\n" +
+	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n" +
+	"\ahealthy\x18\x03 \x01(\bR\ahealthy\x120\n" +
+	"\bfindings\x18\x04 \x03(\v2\x14.holdfast.v1.FindingR\bfindings\"\x8b\x01\n" +
+	"\aFinding\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\tR\x05check\x128\n" +
+	"\bseverity\x18\x02 \x01(\x0e2\x1c.holdfast.v1.FindingSeverityR\bseverity\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x16\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"3\n" +
 	"\x12AwaitLeaderRequest\x12\x1d\n" +
 	"\n" +
 	"after_term\x18\x01 \x01(\x04R\tafterTerm\"H\n" +
@@ -1597,7 +1858,14 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\vlongest_ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"longestTtl\x12\x1f\n" +
 	"\vstandby_ids\x18\x06 \x03(\tR\n" +
-	"standbyIds*t\n" +
+	"standbyIds*\xc1\x01\n" +
+	"\x0fFindingSeverity\x12 \n" +
+	"\x1cFINDING_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13FINDING_SEVERITY_OK\x10\x01\x12\x19\n" +
+	"\x15FINDING_SEVERITY_NOTE\x10\x02\x12\x1c\n" +
+	"\x18FINDING_SEVERITY_WARNING\x10\x03\x12\x1c\n" +
+	"\x18FINDING_SEVERITY_FAILURE\x10\x04\x12\x1c\n" +
+	"\x18FINDING_SEVERITY_UNKNOWN\x10\x05*t\n" +
 	"\n" +
 	"MemberRole\x12\x1b\n" +
 	"\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -1609,9 +1877,10 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n" +
 	"\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_KIND_STANDBY\x10\x032\xe9\x04\n" +
+	"\x13MEMBER_KIND_STANDBY\x10\x032\xb2\x05\n" +
 	"\x0eClusterService\x12J\n" +
-	"\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12P\n" +
+	"\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n" +
+	"\bDiagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n" +
 	"\vAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n" +
 	"\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n" +
 	"\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a\".holdfast.v1.PromoteMemberResponse\x12S\n" +
@@ -1631,78 +1900,87 @@ func file_holdfast_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_holdfast_v1_cluster_proto_rawDescData
 }
 
-var file_holdfast_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_holdfast_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_holdfast_v1_cluster_proto_goTypes = []any{
-	(MemberRole)(0),                    // 0: holdfast.v1.MemberRole
-	(MemberKind)(0),                    // 1: holdfast.v1.MemberKind
-	(*GetStatusRequest)(nil),           // 2: holdfast.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),          // 3: holdfast.v1.GetStatusResponse
-	(*BackupStatus)(nil),               // 4: holdfast.v1.BackupStatus
-	(*AwaitLeaderRequest)(nil),         // 5: holdfast.v1.AwaitLeaderRequest
-	(*AwaitLeaderResponse)(nil),        // 6: holdfast.v1.AwaitLeaderResponse
-	(*Member)(nil),                     // 7: holdfast.v1.Member
-	(*MemberHealth)(nil),               // 8: holdfast.v1.MemberHealth
-	(*AddMemberRequest)(nil),           // 9: holdfast.v1.AddMemberRequest
-	(*AddMemberResponse)(nil),          // 10: holdfast.v1.AddMemberResponse
-	(*PromoteMemberRequest)(nil),       // 11: holdfast.v1.PromoteMemberRequest
-	(*PromoteMemberResponse)(nil),      // 12: holdfast.v1.PromoteMemberResponse
-	(*RemoveMemberRequest)(nil),        // 13: holdfast.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 14: holdfast.v1.RemoveMemberResponse
-	(*TransferLeadershipRequest)(nil),  // 15: holdfast.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 16: holdfast.v1.TransferLeadershipResponse
-	(*StandbyStatus)(nil),              // 17: holdfast.v1.StandbyStatus
-	(*PromoteStandbyRequest)(nil),      // 18: holdfast.v1.PromoteStandbyRequest
-	(*PromoteStandbyResponse)(nil),     // 19: holdfast.v1.PromoteStandbyResponse
-	(*ClusterRef)(nil),                 // 20: holdfast.v1.ClusterRef
-	(*Stamp)(nil),                      // 21: holdfast.v1.Stamp
-	(*durationpb.Duration)(nil),        // 22: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),      // 23: google.protobuf.Timestamp
+	(FindingSeverity)(0),               // 0: holdfast.v1.FindingSeverity
+	(MemberRole)(0),                    // 1: holdfast.v1.MemberRole
+	(MemberKind)(0),                    // 2: holdfast.v1.MemberKind
+	(*GetStatusRequest)(nil),           // 3: holdfast.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),          // 4: holdfast.v1.GetStatusResponse
+	(*BackupStatus)(nil),               // 5: holdfast.v1.BackupStatus
+	(*DiagnoseRequest)(nil),            // 6: holdfast.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),           // 7: holdfast.v1.DiagnoseResponse
+	(*Finding)(nil),                    // 8: holdfast.v1.Finding
+	(*AwaitLeaderRequest)(nil),         // 9: holdfast.v1.AwaitLeaderRequest
+	(*AwaitLeaderResponse)(nil),        // 10: holdfast.v1.AwaitLeaderResponse
+	(*Member)(nil),                     // 11: holdfast.v1.Member
+	(*MemberHealth)(nil),               // 12: holdfast.v1.MemberHealth
+	(*AddMemberRequest)(nil),           // 13: holdfast.v1.AddMemberRequest
+	(*AddMemberResponse)(nil),          // 14: holdfast.v1.AddMemberResponse
+	(*PromoteMemberRequest)(nil),       // 15: holdfast.v1.PromoteMemberRequest
+	(*PromoteMemberResponse)(nil),      // 16: holdfast.v1.PromoteMemberResponse
+	(*RemoveMemberRequest)(nil),        // 17: holdfast.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 18: holdfast.v1.RemoveMemberResponse
+	(*TransferLeadershipRequest)(nil),  // 19: holdfast.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 20: holdfast.v1.TransferLeadershipResponse
+	(*StandbyStatus)(nil),              // 21: holdfast.v1.StandbyStatus
+	(*PromoteStandbyRequest)(nil),      // 22: holdfast.v1.PromoteStandbyRequest
+	(*PromoteStandbyResponse)(nil),     // 23: holdfast.v1.PromoteStandbyResponse
+	(*ClusterRef)(nil),                 // 24: holdfast.v1.ClusterRef
+	(*Stamp)(nil),                      // 25: holdfast.v1.Stamp
+	(*durationpb.Duration)(nil),        // 26: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),      // 27: google.protobuf.Timestamp
 }
 var file_holdfast_v1_cluster_proto_depIdxs = []int32{
-	20, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	7,  // 1: holdfast.v1.GetStatusResponse.members:type_name -> holdfast.v1.Member
-	21, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
-	22, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
-	22, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
-	4,  // 5: holdfast.v1.GetStatusResponse.backup:type_name -> holdfast.v1.BackupStatus
-	22, // 6: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
-	23, // 7: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
-	22, // 8: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
-	22, // 9: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
-	20, // 10: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	0,  // 11: holdfast.v1.Member.role:type_name -> holdfast.v1.MemberRole
-	17, // 12: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
-	1,  // 13: holdfast.v1.Member.kind:type_name -> holdfast.v1.MemberKind
-	8,  // 14: holdfast.v1.Member.health:type_name -> holdfast.v1.MemberHealth
-	22, // 15: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
-	22, // 16: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
-	23, // 17: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	23, // 18: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
-	20, // 19: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	22, // 20: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
-	22, // 21: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
-	22, // 22: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
-	22, // 23: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
-	2,  // 24: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
-	5,  // 25: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
-	9,  // 26: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
-	11, // 27: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
-	13, // 28: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
-	15, // 29: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
-	18, // 30: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
-	3,  // 31: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
-	6,  // 32: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
-	10, // 33: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
-	12, // 34: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
-	14, // 35: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
-	16, // 36: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
-	19, // 37: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
-	31, // [31:38] is the sub-list for method output_type
-	24, // [24:31] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	24, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	11, // 1: holdfast.v1.GetStatusResponse.members:type_name -> holdfast.v1.Member
+	25, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
+	26, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
+	26, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
+	5,  // 5: holdfast.v1.GetStatusResponse.backup:type_name -> holdfast.v1.BackupStatus
+	26, // 6: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
+	27, // 7: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
+	26, // 8: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
+	26, // 9: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
+	24, // 10: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	8,  // 11: holdfast.v1.DiagnoseResponse.findings:type_name -> holdfast.v1.Finding
+	0,  // 12: holdfast.v1.Finding.severity:type_name -> holdfast.v1.FindingSeverity
+	24, // 13: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	1,  // 14: holdfast.v1.Member.role:type_name -> holdfast.v1.MemberRole
+	21, // 15: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
+	2,  // 16: holdfast.v1.Member.kind:type_name -> holdfast.v1.MemberKind
+	12, // 17: holdfast.v1.Member.health:type_name -> holdfast.v1.MemberHealth
+	26, // 18: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
+	26, // 19: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
+	27, // 20: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	27, // 21: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
+	24, // 22: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	26, // 23: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
+	26, // 24: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
+	26, // 25: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
+	26, // 26: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
+	3,  // 27: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
+	6,  // 28: holdfast.v1.ClusterService.Diagnose:input_type -> holdfast.v1.DiagnoseRequest
+	9,  // 29: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
+	13, // 30: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
+	15, // 31: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
+	17, // 32: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
+	19, // 33: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
+	22, // 34: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
+	4,  // 35: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
+	7,  // 36: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
+	10, // 37: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
+	14, // 38: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
+	16, // 39: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
+	18, // 40: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
+	20, // 41: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
+	23, // 42: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
+	35, // [35:43] is the sub-list for method output_type
+	27, // [27:35] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_cluster_proto_init() }
@@ -1716,8 +1994,8 @@ func file_holdfast_v1_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_cluster_proto_rawDesc), len(file_holdfast_v1_cluster_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   18,
+			NumEnums:      3,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

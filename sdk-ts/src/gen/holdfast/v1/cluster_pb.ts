@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/cluster.proto.
  */
 export const file_holdfast_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IpgEChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIEhAKCGluc2VjdXJlGBAgASgIEhAKCHByb21vdGVkGBkgASgIEhAKCHJlZGFjdGVkGBQgASgIEjIKD2dyYWNlX3JlbWFpbmluZxgXIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZiYWNrdXAYKCABKAsyGS5ob2xkZmFzdC52MS5CYWNrdXBTdGF0dXMiwQIKDEJhY2t1cFN0YXR1cxINCgVzdG9yZRgBIAEoCRIrCghpbnRlcnZhbBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhI0ChBsYXN0X2JhY2t1cF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg9sYXN0X2JhY2t1cF9hZ2UYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SGQoRbGFzdF9iYWNrdXBfaW5kZXgYBSABKAQSGQoRbGFzdF9iYWNrdXBfYnl0ZXMYBiABKAQSFgoOYXJjaGl2ZWRfaW5kZXgYByABKAQSLgoLYXJjaGl2ZV9sYWcYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFZXJyb3IYCSABKAkiKAoSQXdhaXRMZWFkZXJSZXF1ZXN0EhIKCmFmdGVyX3Rlcm0YASABKAQiPwoTQXdhaXRMZWFkZXJSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiLzAgoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSFAoMcGVlcl9hZGRyZXNzGAIgASgJEhIKCmNsaWVudF91cmwYAyABKAkSJQoEcm9sZRgEIAEoDjIXLmhvbGRmYXN0LnYxLk1lbWJlclJvbGUSEQoJcmVhY2hhYmxlGAUgASgIEhUKDWFwcGxpZWRfaW5kZXgYBiABKAQSDAoEbmFtZRgHIAEoCRILCgNsYWcYCCABKAQSKwoHc3RhbmRieRgZIAEoCzIaLmhvbGRmYXN0LnYxLlN0YW5kYnlTdGF0dXMSJQoEa2luZBgJIAEoDjIXLmhvbGRmYXN0LnYxLk1lbWJlcktpbmQSDAoEem9uZRgKIAEoCRIWCg5zZXJ2ZXJfdmVyc2lvbhgLIAEoCRIdChVtYXhfc2VtYW50aWNzX3ZlcnNpb24YDCABKA0SKQoGaGVhbHRoGA0gASgLMhkuaG9sZGZhc3QudjEuTWVtYmVySGVhbHRoItsCCgxNZW1iZXJIZWFsdGgSKQoGdXB0aW1lGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD2Rpc2tfc2l6ZV9ieXRlcxgCIAEoBBIcChRkaXNrX2F2YWlsYWJsZV9ieXRlcxgDIAEoBBI1ChJkaXNrX3dyaXRlX2xhdGVuY3kYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFAoMbWVtb3J5X3VzYWdlGAUgASgBEjsKF2NlcnRpZmljYXRlX2V4cGlyZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg5jYV9leHBpcmVfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGQoRdGxzX3JlbG9hZF9mYWlsZWQYCCABKAgSEAoIaW5zZWN1cmUYCSABKAgiOQoQQWRkTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCSI9ChFBZGRNZW1iZXJSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiInChRQcm9tb3RlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhcKFVByb21vdGVNZW1iZXJSZXNwb25zZSImChNSZW1vdmVNZW1iZXJSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiFgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2UiLAoZVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIi8KGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEhEKCWxlYWRlcl9pZBgBIAEoCSJjCg1TdGFuZGJ5U3RhdHVzEiYKA2xhZxgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIRCglwcm9tb3RpbmcYAiABKAgSFwoPcHJvbW90aW9uX2Vycm9yGAMgASgJIoEBChVQcm9tb3RlU3RhbmRieVJlcXVlc3QSKAoFZ3JhY2UYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFZm9yY2UYAiABKAgSDwoHZXhjbHVkZRgDIAMoCRINCgVlcG9jaBgEIAEoDRIPCgdkcnlfcnVuGAUgASgIIr0BChZQcm9tb3RlU3RhbmRieVJlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSFgoOcHJldmlvdXNfZXBvY2gYAiABKA0SDQoFaW5kZXgYAyABKAQSJgoDbGFnGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi4KC2xvbmdlc3RfdHRsGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhMKC3N0YW5kYnlfaWRzGAYgAygJKnQKCk1lbWJlclJvbGUSGwoXTUVNQkVSX1JPTEVfVU5TUEVDSUZJRUQQABIWChJNRU1CRVJfUk9MRV9MRUFERVIQARIYChRNRU1CRVJfUk9MRV9GT0xMT1dFUhACEhcKE01FTUJFUl9ST0xFX0xFQVJORVIQAyp0CgpNZW1iZXJLaW5kEhsKF01FTUJFUl9LSU5EX1VOU1BFQ0lGSUVEEAASFwoTTUVNQkVSX0tJTkRfUkVHVUxBUhABEhcKE01FTUJFUl9LSU5EX0dBVEVXQVkQAhIXChNNRU1CRVJfS0lORF9TVEFOREJZEAMy6QQKDkNsdXN0ZXJTZXJ2aWNlEkoKCUdldFN0YXR1cxIdLmhvbGRmYXN0LnYxLkdldFN0YXR1c1JlcXVlc3QaHi5ob2xkZmFzdC52MS5HZXRTdGF0dXNSZXNwb25zZRJQCgtBd2FpdExlYWRlchIfLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVxdWVzdBogLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVzcG9uc2USSgoJQWRkTWVtYmVyEh0uaG9sZGZhc3QudjEuQWRkTWVtYmVyUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlc3BvbnNlElYKDVByb21vdGVNZW1iZXISIS5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVxdWVzdBoiLmhvbGRmYXN0LnYxLlByb21vdGVNZW1iZXJSZXNwb25zZRJTCgxSZW1vdmVNZW1iZXISIC5ob2xkZmFzdC52MS5SZW1vdmVNZW1iZXJSZXF1ZXN0GiEuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVzcG9uc2USZQoSVHJhbnNmZXJMZWFkZXJzaGlwEiYuaG9sZGZhc3QudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBonLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlElkKDlByb21vdGVTdGFuZGJ5EiIuaG9sZGZhc3QudjEuUHJvbW90ZVN0YW5kYnlSZXF1ZXN0GiMuaG9sZGZhc3QudjEuUHJvbW90ZVN0YW5kYnlSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
+  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IpgEChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIEhAKCGluc2VjdXJlGBAgASgIEhAKCHByb21vdGVkGBkgASgIEhAKCHJlZGFjdGVkGBQgASgIEjIKD2dyYWNlX3JlbWFpbmluZxgXIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZiYWNrdXAYKCABKAsyGS5ob2xkZmFzdC52MS5CYWNrdXBTdGF0dXMiwQIKDEJhY2t1cFN0YXR1cxINCgVzdG9yZRgBIAEoCRIrCghpbnRlcnZhbBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhI0ChBsYXN0X2JhY2t1cF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg9sYXN0X2JhY2t1cF9hZ2UYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SGQoRbGFzdF9iYWNrdXBfaW5kZXgYBSABKAQSGQoRbGFzdF9iYWNrdXBfYnl0ZXMYBiABKAQSFgoOYXJjaGl2ZWRfaW5kZXgYByABKAQSLgoLYXJjaGl2ZV9sYWcYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFZXJyb3IYCSABKAkiEQoPRGlhZ25vc2VSZXF1ZXN0IoYBChBEaWFnbm9zZVJlc3BvbnNlEigKB2NsdXN0ZXIYASABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmEg8KB25vZGVfaWQYAiABKAkSDwoHaGVhbHRoeRgDIAEoCBImCghmaW5kaW5ncxgEIAMoCzIULmhvbGRmYXN0LnYxLkZpbmRpbmciaQoHRmluZGluZxINCgVjaGVjaxgBIAEoCRIuCghzZXZlcml0eRgCIAEoDjIcLmhvbGRmYXN0LnYxLkZpbmRpbmdTZXZlcml0eRIPCgdtZXNzYWdlGAMgASgJEg4KBnJlbWVkeRgEIAEoCSIoChJBd2FpdExlYWRlclJlcXVlc3QSEgoKYWZ0ZXJfdGVybRgBIAEoBCI/ChNBd2FpdExlYWRlclJlc3BvbnNlEigKB2NsdXN0ZXIYASABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIvMCCgZNZW1iZXISDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkSEgoKY2xpZW50X3VybBgDIAEoCRIlCgRyb2xlGAQgASgOMhcuaG9sZGZhc3QudjEuTWVtYmVyUm9sZRIRCglyZWFjaGFibGUYBSABKAgSFQoNYXBwbGllZF9pbmRleBgGIAEoBBIMCgRuYW1lGAcgASgJEgsKA2xhZxgIIAEoBBIrCgdzdGFuZGJ5GBkgASgLMhouaG9sZGZhc3QudjEuU3RhbmRieVN0YXR1cxIlCgRraW5kGAkgASgOMhcuaG9sZGZhc3QudjEuTWVtYmVyS2luZBIMCgR6b25lGAogASgJEhYKDnNlcnZlcl92ZXJzaW9uGAsgASgJEh0KFW1heF9zZW1hbnRpY3NfdmVyc2lvbhgMIAEoDRIpCgZoZWFsdGgYDSABKAsyGS5ob2xkZmFzdC52MS5NZW1iZXJIZWFsdGgi2wIKDE1lbWJlckhlYWx0aBIpCgZ1cHRpbWUYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPZGlza19zaXplX2J5dGVzGAIgASgEEhwKFGRpc2tfYXZhaWxhYmxlX2J5dGVzGAMgASgEEjUKEmRpc2tfd3JpdGVfbGF0ZW5jeRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxtZW1vcnlfdXNhZ2UYBSABKAESOwoXY2VydGlmaWNhdGVfZXhwaXJlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKDmNhX2V4cGlyZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIZChF0bHNfcmVsb2FkX2ZhaWxlZBgIIAEoCBIQCghpbnNlY3VyZRgJIAEoCCI5ChBBZGRNZW1iZXJSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSFAoMcGVlcl9hZGRyZXNzGAIgASgJIj0KEUFkZE1lbWJlclJlc3BvbnNlEigKB2NsdXN0ZXIYASABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIicKFFByb21vdGVNZW1iZXJSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiFwoVUHJvbW90ZU1lbWJlclJlc3BvbnNlIiYKE1JlbW92ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIWChRSZW1vdmVNZW1iZXJSZXNwb25zZSIsChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiLwoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USEQoJbGVhZGVyX2lkGAEgASgJImMKDVN0YW5kYnlTdGF0dXMSJgoDbGFnGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhEKCXByb21vdGluZxgCIAEoCBIXCg9wcm9tb3Rpb25fZXJyb3IYAyABKAkigQEKFVByb21vdGVTdGFuZGJ5UmVxdWVzdBIoCgVncmFjZRgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVmb3JjZRgCIAEoCBIPCgdleGNsdWRlGAMgAygJEg0KBWVwb2NoGAQgASgNEg8KB2RyeV9ydW4YBSABKAgivQEKFlByb21vdGVTdGFuZGJ5UmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRIWCg5wcmV2aW91c19lcG9jaBgCIAEoDRINCgVpbmRleBgDIAEoBBImCgNsYWcYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLgoLbG9uZ2VzdF90dGwYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEwoLc3RhbmRieV9pZHMYBiADKAkqwQEKD0ZpbmRpbmdTZXZlcml0eRIgChxGSU5ESU5HX1NFVkVSSVRZX1VOU1BFQ0lGSUVEEAASFwoTRklORElOR19TRVZFUklUWV9PSxABEhkKFUZJTkRJTkdfU0VWRVJJVFlfTk9URRACEhwKGEZJTkRJTkdfU0VWRVJJVFlfV0FSTklORxADEhwKGEZJTkRJTkdfU0VWRVJJVFlfRkFJTFVSRRAEEhwKGEZJTkRJTkdfU0VWRVJJVFlfVU5LTk9XThAFKnQKCk1lbWJlclJvbGUSGwoXTUVNQkVSX1JPTEVfVU5TUEVDSUZJRUQQABIWChJNRU1CRVJfUk9MRV9MRUFERVIQARIYChRNRU1CRVJfUk9MRV9GT0xMT1dFUhACEhcKE01FTUJFUl9ST0xFX0xFQVJORVIQAyp0CgpNZW1iZXJLaW5kEhsKF01FTUJFUl9LSU5EX1VOU1BFQ0lGSUVEEAASFwoTTUVNQkVSX0tJTkRfUkVHVUxBUhABEhcKE01FTUJFUl9LSU5EX0dBVEVXQVkQAhIXChNNRU1CRVJfS0lORF9TVEFOREJZEAMysgUKDkNsdXN0ZXJTZXJ2aWNlEkoKCUdldFN0YXR1cxIdLmhvbGRmYXN0LnYxLkdldFN0YXR1c1JlcXVlc3QaHi5ob2xkZmFzdC52MS5HZXRTdGF0dXNSZXNwb25zZRJHCghEaWFnbm9zZRIcLmhvbGRmYXN0LnYxLkRpYWdub3NlUmVxdWVzdBodLmhvbGRmYXN0LnYxLkRpYWdub3NlUmVzcG9uc2USUAoLQXdhaXRMZWFkZXISHy5ob2xkZmFzdC52MS5Bd2FpdExlYWRlclJlcXVlc3QaIC5ob2xkZmFzdC52MS5Bd2FpdExlYWRlclJlc3BvbnNlEkoKCUFkZE1lbWJlchIdLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlcXVlc3QaHi5ob2xkZmFzdC52MS5BZGRNZW1iZXJSZXNwb25zZRJWCg1Qcm9tb3RlTWVtYmVyEiEuaG9sZGZhc3QudjEuUHJvbW90ZU1lbWJlclJlcXVlc3QaIi5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVzcG9uc2USUwoMUmVtb3ZlTWVtYmVyEiAuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVxdWVzdBohLmhvbGRmYXN0LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEmUKElRyYW5zZmVyTGVhZGVyc2hpcBImLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJy5ob2xkZmFzdC52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRJZCg5Qcm9tb3RlU3RhbmRieRIiLmhvbGRmYXN0LnYxLlByb21vdGVTdGFuZGJ5UmVxdWVzdBojLmhvbGRmYXN0LnYxLlByb21vdGVTdGFuZGJ5UmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
 
 /**
  * GetStatusRequest has no parameters.
@@ -271,6 +271,106 @@ export const BackupStatusSchema: GenMessage<BackupStatus> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_cluster, 2);
 
 /**
+ * DiagnoseRequest has no parameters.
+ *
+ * @generated from message holdfast.v1.DiagnoseRequest
+ */
+export type DiagnoseRequest = Message<"holdfast.v1.DiagnoseRequest"> & {
+};
+
+/**
+ * Describes the message holdfast.v1.DiagnoseRequest.
+ * Use `create(DiagnoseRequestSchema)` to create a new message.
+ */
+export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 3);
+
+/**
+ * DiagnoseResponse is one node's diagnosis of the cluster.
+ *
+ * @generated from message holdfast.v1.DiagnoseResponse
+ */
+export type DiagnoseResponse = Message<"holdfast.v1.DiagnoseResponse"> & {
+  /**
+   * Identity and epoch of the cluster that produced this message.
+   *
+   * @generated from field: holdfast.v1.ClusterRef cluster = 1;
+   */
+  cluster?: ClusterRef | undefined;
+
+  /**
+   * ID of the responding node.
+   *
+   * @generated from field: string node_id = 2;
+   */
+  nodeId: string;
+
+  /**
+   * True if the cluster can commit commands, as in GetStatusResponse.
+   *
+   * @generated from field: bool healthy = 3;
+   */
+  healthy: boolean;
+
+  /**
+   * Findings in the order FAILURE, WARNING, UNKNOWN, NOTE, OK. A check that passed has exactly one
+   * finding, which is OK. A check that does not apply to this cluster has none.
+   *
+   * @generated from field: repeated holdfast.v1.Finding findings = 4;
+   */
+  findings: Finding[];
+};
+
+/**
+ * Describes the message holdfast.v1.DiagnoseResponse.
+ * Use `create(DiagnoseResponseSchema)` to create a new message.
+ */
+export const DiagnoseResponseSchema: GenMessage<DiagnoseResponse> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 4);
+
+/**
+ * Finding is one result of a check.
+ *
+ * @generated from message holdfast.v1.Finding
+ */
+export type Finding = Message<"holdfast.v1.Finding"> & {
+  /**
+   * Name of the check, such as `quorum` or `backups`.
+   *
+   * @generated from field: string check = 1;
+   */
+  check: string;
+
+  /**
+   * How urgent the finding is.
+   *
+   * @generated from field: holdfast.v1.FindingSeverity severity = 2;
+   */
+  severity: FindingSeverity;
+
+  /**
+   * What was found; empty if the check passed.
+   *
+   * @generated from field: string message = 3;
+   */
+  message: string;
+
+  /**
+   * What to do about it; empty if the check passed. Commands are enclosed in backquotes.
+   *
+   * @generated from field: string remedy = 4;
+   */
+  remedy: string;
+};
+
+/**
+ * Describes the message holdfast.v1.Finding.
+ * Use `create(FindingSchema)` to create a new message.
+ */
+export const FindingSchema: GenMessage<Finding> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 5);
+
+/**
  * AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
  *
  * @generated from message holdfast.v1.AwaitLeaderRequest
@@ -289,7 +389,7 @@ export type AwaitLeaderRequest = Message<"holdfast.v1.AwaitLeaderRequest"> & {
  * Use `create(AwaitLeaderRequestSchema)` to create a new message.
  */
 export const AwaitLeaderRequestSchema: GenMessage<AwaitLeaderRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 3);
+  messageDesc(file_holdfast_v1_cluster, 6);
 
 /**
  * AwaitLeaderResponse identifies the leader.
@@ -310,7 +410,7 @@ export type AwaitLeaderResponse = Message<"holdfast.v1.AwaitLeaderResponse"> & {
  * Use `create(AwaitLeaderResponseSchema)` to create a new message.
  */
 export const AwaitLeaderResponseSchema: GenMessage<AwaitLeaderResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 4);
+  messageDesc(file_holdfast_v1_cluster, 7);
 
 /**
  * Member describes one node of the cluster.
@@ -425,7 +525,7 @@ export type Member = Message<"holdfast.v1.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 5);
+  messageDesc(file_holdfast_v1_cluster, 8);
 
 /**
  * MemberHealth is a node's report on its own condition.
@@ -502,7 +602,7 @@ export type MemberHealth = Message<"holdfast.v1.MemberHealth"> & {
  * Use `create(MemberHealthSchema)` to create a new message.
  */
 export const MemberHealthSchema: GenMessage<MemberHealth> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 6);
+  messageDesc(file_holdfast_v1_cluster, 9);
 
 /**
  * AddMemberRequest identifies a running node that is waiting to join the cluster.
@@ -530,7 +630,7 @@ export type AddMemberRequest = Message<"holdfast.v1.AddMemberRequest"> & {
  * Use `create(AddMemberRequestSchema)` to create a new message.
  */
 export const AddMemberRequestSchema: GenMessage<AddMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 7);
+  messageDesc(file_holdfast_v1_cluster, 10);
 
 /**
  * AddMemberResponse confirms that the node was added.
@@ -551,7 +651,7 @@ export type AddMemberResponse = Message<"holdfast.v1.AddMemberResponse"> & {
  * Use `create(AddMemberResponseSchema)` to create a new message.
  */
 export const AddMemberResponseSchema: GenMessage<AddMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 8);
+  messageDesc(file_holdfast_v1_cluster, 11);
 
 /**
  * PromoteMemberRequest identifies the learner to promote.
@@ -572,7 +672,7 @@ export type PromoteMemberRequest = Message<"holdfast.v1.PromoteMemberRequest"> &
  * Use `create(PromoteMemberRequestSchema)` to create a new message.
  */
 export const PromoteMemberRequestSchema: GenMessage<PromoteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 9);
+  messageDesc(file_holdfast_v1_cluster, 12);
 
 /**
  * PromoteMemberResponse confirms that the node is a voter.
@@ -587,7 +687,7 @@ export type PromoteMemberResponse = Message<"holdfast.v1.PromoteMemberResponse">
  * Use `create(PromoteMemberResponseSchema)` to create a new message.
  */
 export const PromoteMemberResponseSchema: GenMessage<PromoteMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 10);
+  messageDesc(file_holdfast_v1_cluster, 13);
 
 /**
  * RemoveMemberRequest identifies the member to remove.
@@ -608,7 +708,7 @@ export type RemoveMemberRequest = Message<"holdfast.v1.RemoveMemberRequest"> & {
  * Use `create(RemoveMemberRequestSchema)` to create a new message.
  */
 export const RemoveMemberRequestSchema: GenMessage<RemoveMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 11);
+  messageDesc(file_holdfast_v1_cluster, 14);
 
 /**
  * RemoveMemberResponse confirms that the node is no longer a member.
@@ -623,7 +723,7 @@ export type RemoveMemberResponse = Message<"holdfast.v1.RemoveMemberResponse"> &
  * Use `create(RemoveMemberResponseSchema)` to create a new message.
  */
 export const RemoveMemberResponseSchema: GenMessage<RemoveMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 12);
+  messageDesc(file_holdfast_v1_cluster, 15);
 
 /**
  * TransferLeadershipRequest selects the next leader.
@@ -644,7 +744,7 @@ export type TransferLeadershipRequest = Message<"holdfast.v1.TransferLeadershipR
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 13);
+  messageDesc(file_holdfast_v1_cluster, 16);
 
 /**
  * TransferLeadershipResponse identifies the new leader.
@@ -665,7 +765,7 @@ export type TransferLeadershipResponse = Message<"holdfast.v1.TransferLeadership
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 14);
+  messageDesc(file_holdfast_v1_cluster, 17);
 
 /**
  * StandbyStatus is a standby's report on its own state.
@@ -701,7 +801,7 @@ export type StandbyStatus = Message<"holdfast.v1.StandbyStatus"> & {
  * Use `create(StandbyStatusSchema)` to create a new message.
  */
 export const StandbyStatusSchema: GenMessage<StandbyStatus> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 15);
+  messageDesc(file_holdfast_v1_cluster, 18);
 
 /**
  * PromoteStandbyRequest configures a promotion.
@@ -750,7 +850,7 @@ export type PromoteStandbyRequest = Message<"holdfast.v1.PromoteStandbyRequest">
  * Use `create(PromoteStandbyRequestSchema)` to create a new message.
  */
 export const PromoteStandbyRequestSchema: GenMessage<PromoteStandbyRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 16);
+  messageDesc(file_holdfast_v1_cluster, 19);
 
 /**
  * PromoteStandbyResponse describes the standby that was chosen.
@@ -806,7 +906,63 @@ export type PromoteStandbyResponse = Message<"holdfast.v1.PromoteStandbyResponse
  * Use `create(PromoteStandbyResponseSchema)` to create a new message.
  */
 export const PromoteStandbyResponseSchema: GenMessage<PromoteStandbyResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 17);
+  messageDesc(file_holdfast_v1_cluster, 20);
+
+/**
+ * FindingSeverity says how urgent a finding is. WARNING, FAILURE and UNKNOWN make
+ * `holdfast cluster doctor` fail.
+ *
+ * @generated from enum holdfast.v1.FindingSeverity
+ */
+export enum FindingSeverity {
+  /**
+   * Default value. Never sent.
+   *
+   * @generated from enum value: FINDING_SEVERITY_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * The check was evaluated completely and found nothing.
+   *
+   * @generated from enum value: FINDING_SEVERITY_OK = 1;
+   */
+  OK = 1,
+
+  /**
+   * A choice or a passing state that is worth knowing about.
+   *
+   * @generated from enum value: FINDING_SEVERITY_NOTE = 2;
+   */
+  NOTE = 2,
+
+  /**
+   * Something needs attention.
+   *
+   * @generated from enum value: FINDING_SEVERITY_WARNING = 3;
+   */
+  WARNING = 3,
+
+  /**
+   * An outage or a loss of data has happened or is one step away. The CLI prints `critical`.
+   *
+   * @generated from enum value: FINDING_SEVERITY_FAILURE = 4;
+   */
+  FAILURE = 4,
+
+  /**
+   * The check could not be evaluated, usually because a member is unreachable.
+   *
+   * @generated from enum value: FINDING_SEVERITY_UNKNOWN = 5;
+   */
+  UNKNOWN = 5,
+}
+
+/**
+ * Describes the enum holdfast.v1.FindingSeverity.
+ */
+export const FindingSeveritySchema: GenEnum<FindingSeverity> = /*@__PURE__*/
+  enumDesc(file_holdfast_v1_cluster, 0);
 
 /**
  * MemberRole is the Raft role of a member.
@@ -847,7 +1003,7 @@ export enum MemberRole {
  * Describes the enum holdfast.v1.MemberRole.
  */
 export const MemberRoleSchema: GenEnum<MemberRole> = /*@__PURE__*/
-  enumDesc(file_holdfast_v1_cluster, 0);
+  enumDesc(file_holdfast_v1_cluster, 1);
 
 /**
  * MemberKind is the purpose of a member. It is fixed when the node's data directory is created
@@ -889,7 +1045,7 @@ export enum MemberKind {
  * Describes the enum holdfast.v1.MemberKind.
  */
 export const MemberKindSchema: GenEnum<MemberKind> = /*@__PURE__*/
-  enumDesc(file_holdfast_v1_cluster, 1);
+  enumDesc(file_holdfast_v1_cluster, 2);
 
 /**
  * ClusterService reports cluster health and manages membership and leadership. If a change fails
@@ -907,6 +1063,18 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof GetStatusRequestSchema;
     output: typeof GetStatusResponseSchema;
+  },
+  /**
+   * Diagnose runs the checks of `holdfast cluster doctor` on all members (HF-26.9). It requires the
+   * `monitor` action, but no quorum. Every member dials every other and tests the backup store, so a
+   * call can take a few seconds, and is not meant for frequent polling.
+   *
+   * @generated from rpc holdfast.v1.ClusterService.Diagnose
+   */
+  diagnose: {
+    methodKind: "unary";
+    input: typeof DiagnoseRequestSchema;
+    output: typeof DiagnoseResponseSchema;
   },
   /**
    * AwaitLeader is a long poll for a leader election, served from the node's local Raft state

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -23,6 +24,63 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+// Placement says where a path is, relative to the node's data directory.
+type Placement int32
+
+const (
+	// The location is a URL, or there is none.
+	Placement_PLACEMENT_UNSPECIFIED Placement = 0
+	// The path is on another file system.
+	Placement_PLACEMENT_OTHER_FILE_SYSTEM Placement = 1
+	// The path is outside the data directory, but on its file system.
+	Placement_PLACEMENT_SAME_FILE_SYSTEM Placement = 2
+	// The path is inside the data directory.
+	Placement_PLACEMENT_DATA_DIRECTORY Placement = 3
+)
+
+// Enum value maps for Placement.
+var (
+	Placement_name = map[int32]string{
+		0: "PLACEMENT_UNSPECIFIED",
+		1: "PLACEMENT_OTHER_FILE_SYSTEM",
+		2: "PLACEMENT_SAME_FILE_SYSTEM",
+		3: "PLACEMENT_DATA_DIRECTORY",
+	}
+	Placement_value = map[string]int32{
+		"PLACEMENT_UNSPECIFIED":       0,
+		"PLACEMENT_OTHER_FILE_SYSTEM": 1,
+		"PLACEMENT_SAME_FILE_SYSTEM":  2,
+		"PLACEMENT_DATA_DIRECTORY":    3,
+	}
+)
+
+func (x Placement) Enum() *Placement {
+	p := new(Placement)
+	*p = x
+	return p
+}
+
+func (x Placement) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Placement) Descriptor() protoreflect.EnumDescriptor {
+	return file_holdfast_peer_v1_peer_proto_enumTypes[0].Descriptor()
+}
+
+func (Placement) Type() protoreflect.EnumType {
+	return &file_holdfast_peer_v1_peer_proto_enumTypes[0]
+}
+
+func (x Placement) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Placement.Descriptor instead.
+func (Placement) EnumDescriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
 
 // DescribeRequest identifies the calling node.
 type DescribeRequest struct {
@@ -2239,6 +2297,535 @@ func (x *EncryptionKeysResponse) GetMember() *v1.MemberEncryption {
 	return nil
 }
 
+// ExamineRequest addresses one member.
+type ExamineRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the member. Any other node rejects the request.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Last Raft index in the leader's newest base backup; 0 if it is unknown.
+	BackupIndex   uint64 `protobuf:"varint,2,opt,name=backup_index,json=backupIndex,proto3" json:"backup_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExamineRequest) Reset() {
+	*x = ExamineRequest{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExamineRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExamineRequest) ProtoMessage() {}
+
+func (x *ExamineRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExamineRequest.ProtoReflect.Descriptor instead.
+func (*ExamineRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ExamineRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *ExamineRequest) GetBackupIndex() uint64 {
+	if x != nil {
+		return x.BackupIndex
+	}
+	return 0
+}
+
+// ExamineResponse contains what is too expensive to report in every DescribeResponse.
+type ExamineResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of voters that the node's settings expect; 0 on a gateway or standby.
+	ExpectedVoters uint32 `protobuf:"varint,1,opt,name=expected_voters,json=expectedVoters,proto3" json:"expected_voters,omitempty"`
+	// Results of new connections to the other members.
+	Dials []*DialResult `protobuf:"bytes,2,rep,name=dials,proto3" json:"dials,omitempty"`
+	// State of the files that the node reads when it starts. Unset if the file system did not respond.
+	Files *FileReport `protobuf:"bytes,3,opt,name=files,proto3" json:"files,omitempty"`
+	// Result of testing the backup store. Unset if the node has none.
+	Store *StoreReport `protobuf:"bytes,4,opt,name=store,proto3" json:"store,omitempty"`
+	// The advertised host, if the certificate on the client port is not valid for it.
+	UncoveredHost string `protobuf:"bytes,5,opt,name=uncovered_host,json=uncoveredHost,proto3" json:"uncovered_host,omitempty"`
+	// The node's memory limit; 0 if it has none.
+	MemoryLimitBytes uint64 `protobuf:"varint,6,opt,name=memory_limit_bytes,json=memoryLimitBytes,proto3" json:"memory_limit_bytes,omitempty"`
+	// The file systems that the node writes to.
+	Disks []*DiskReport `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	// The node's own resources whose usage is rising steadily.
+	Forecasts []*Forecast `protobuf:"bytes,8,rep,name=forecasts,proto3" json:"forecasts,omitempty"`
+	// How long the node has been recording that usage.
+	ForecastHistory *durationpb.Duration `protobuf:"bytes,9,opt,name=forecast_history,json=forecastHistory,proto3" json:"forecast_history,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ExamineResponse) Reset() {
+	*x = ExamineResponse{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExamineResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExamineResponse) ProtoMessage() {}
+
+func (x *ExamineResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExamineResponse.ProtoReflect.Descriptor instead.
+func (*ExamineResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ExamineResponse) GetExpectedVoters() uint32 {
+	if x != nil {
+		return x.ExpectedVoters
+	}
+	return 0
+}
+
+func (x *ExamineResponse) GetDials() []*DialResult {
+	if x != nil {
+		return x.Dials
+	}
+	return nil
+}
+
+func (x *ExamineResponse) GetFiles() *FileReport {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ExamineResponse) GetStore() *StoreReport {
+	if x != nil {
+		return x.Store
+	}
+	return nil
+}
+
+func (x *ExamineResponse) GetUncoveredHost() string {
+	if x != nil {
+		return x.UncoveredHost
+	}
+	return ""
+}
+
+func (x *ExamineResponse) GetMemoryLimitBytes() uint64 {
+	if x != nil {
+		return x.MemoryLimitBytes
+	}
+	return 0
+}
+
+func (x *ExamineResponse) GetDisks() []*DiskReport {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *ExamineResponse) GetForecasts() []*Forecast {
+	if x != nil {
+		return x.Forecasts
+	}
+	return nil
+}
+
+func (x *ExamineResponse) GetForecastHistory() *durationpb.Duration {
+	if x != nil {
+		return x.ForecastHistory
+	}
+	return nil
+}
+
+// DialResult is the result of a new connection to a member, including both handshakes.
+type DialResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the dialed member.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Why the connection failed; empty if it succeeded.
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// True if the address responded, but one side refused the other in a handshake.
+	Rejected      bool `protobuf:"varint,3,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DialResult) Reset() {
+	*x = DialResult{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DialResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DialResult) ProtoMessage() {}
+
+func (x *DialResult) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DialResult.ProtoReflect.Descriptor instead.
+func (*DialResult) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DialResult) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *DialResult) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *DialResult) GetRejected() bool {
+	if x != nil {
+		return x.Rejected
+	}
+	return false
+}
+
+// FileReport describes the files that a node reads when it starts.
+type FileReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reasons why the node could not start with the files as they are now.
+	Errors []string `protobuf:"bytes,1,rep,name=errors,proto3" json:"errors,omitempty"`
+	// True if the TLS files are valid, but differ from those in use.
+	TlsChanged bool `protobuf:"varint,2,opt,name=tls_changed,json=tlsChanged,proto3" json:"tls_changed,omitempty"`
+	// IDs of the configured wrapping keys, in order; empty without encryption at rest.
+	WrappingKeys []string `protobuf:"bytes,3,rep,name=wrapping_keys,json=wrappingKeys,proto3" json:"wrapping_keys,omitempty"`
+	// Where the key file is.
+	KeyPlacement Placement `protobuf:"varint,4,opt,name=key_placement,json=keyPlacement,proto3,enum=holdfast.peer.v1.Placement" json:"key_placement,omitempty"`
+	// True if the node encrypts its data.
+	Encrypted     bool `protobuf:"varint,5,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileReport) Reset() {
+	*x = FileReport{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileReport) ProtoMessage() {}
+
+func (x *FileReport) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileReport.ProtoReflect.Descriptor instead.
+func (*FileReport) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *FileReport) GetErrors() []string {
+	if x != nil {
+		return x.Errors
+	}
+	return nil
+}
+
+func (x *FileReport) GetTlsChanged() bool {
+	if x != nil {
+		return x.TlsChanged
+	}
+	return false
+}
+
+func (x *FileReport) GetWrappingKeys() []string {
+	if x != nil {
+		return x.WrappingKeys
+	}
+	return nil
+}
+
+func (x *FileReport) GetKeyPlacement() Placement {
+	if x != nil {
+		return x.KeyPlacement
+	}
+	return Placement_PLACEMENT_UNSPECIFIED
+}
+
+func (x *FileReport) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
+// StoreReport is the result of testing a backup store.
+type StoreReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Directory or URL of the store, without its query.
+	Store string `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
+	// Where the store is.
+	Placement Placement `protobuf:"varint,2,opt,name=placement,proto3,enum=holdfast.peer.v1.Placement" json:"placement,omitempty"`
+	// Why the node cannot write to the store or list it; empty if it can.
+	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// True if the node found a base backup that reaches the request's `backup_index`.
+	HasBackup     bool `protobuf:"varint,4,opt,name=has_backup,json=hasBackup,proto3" json:"has_backup,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreReport) Reset() {
+	*x = StoreReport{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreReport) ProtoMessage() {}
+
+func (x *StoreReport) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreReport.ProtoReflect.Descriptor instead.
+func (*StoreReport) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *StoreReport) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *StoreReport) GetPlacement() Placement {
+	if x != nil {
+		return x.Placement
+	}
+	return Placement_PLACEMENT_UNSPECIFIED
+}
+
+func (x *StoreReport) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *StoreReport) GetHasBackup() bool {
+	if x != nil {
+		return x.HasBackup
+	}
+	return false
+}
+
+// DiskReport describes the file system of one directory.
+type DiskReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name for messages: `disk`, or `audit disk` if the audit log has its own directory.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Size of the file system.
+	SizeBytes uint64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// Space available on it.
+	AvailableBytes uint64 `protobuf:"varint,3,opt,name=available_bytes,json=availableBytes,proto3" json:"available_bytes,omitempty"`
+	// Why the file system could not be measured; empty if it was.
+	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskReport) Reset() {
+	*x = DiskReport{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskReport) ProtoMessage() {}
+
+func (x *DiskReport) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
+func (*DiskReport) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *DiskReport) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DiskReport) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DiskReport) GetAvailableBytes() uint64 {
+	if x != nil {
+		return x.AvailableBytes
+	}
+	return 0
+}
+
+func (x *DiskReport) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// Forecast says when a resource will run out.
+type Forecast struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the resource: `memory`, or that of a DiskReport.
+	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
+	// Time until it runs out at the current rate.
+	Remaining *durationpb.Duration `protobuf:"bytes,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	// Period over which the rate was measured.
+	Window        *durationpb.Duration `protobuf:"bytes,3,opt,name=window,proto3" json:"window,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Forecast) Reset() {
+	*x = Forecast{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Forecast) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Forecast) ProtoMessage() {}
+
+func (x *Forecast) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
+func (*Forecast) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Forecast) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *Forecast) GetRemaining() *durationpb.Duration {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
+func (x *Forecast) GetWindow() *durationpb.Duration {
+	if x != nil {
+		return x.Window
+	}
+	return nil
+}
+
 // RemovedRequest identifies the node whose membership is checked.
 type RemovedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2250,7 +2837,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2849,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2862,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -2297,7 +2884,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2896,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2909,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -2349,7 +2936,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2948,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2961,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -2414,7 +3001,7 @@ type ActionRecorded struct {
 
 func (x *ActionRecorded) Reset() {
 	*x = ActionRecorded{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2426,7 +3013,7 @@ func (x *ActionRecorded) String() string {
 func (*ActionRecorded) ProtoMessage() {}
 
 func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,14 +3026,14 @@ func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionRecorded.ProtoReflect.Descriptor instead.
 func (*ActionRecorded) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
+	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xab\x06\n" +
@@ -2592,7 +3179,50 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
 	"\x06rotate\x18\x02 \x01(\bR\x06rotate\"O\n" +
 	"\x16EncryptionKeysResponse\x125\n" +
-	"\x06member\x18\x01 \x01(\v2\x1d.holdfast.v1.MemberEncryptionR\x06member\")\n" +
+	"\x06member\x18\x01 \x01(\v2\x1d.holdfast.v1.MemberEncryptionR\x06member\"L\n" +
+	"\x0eExamineRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
+	"\fbackup_index\x18\x02 \x01(\x04R\vbackupIndex\"\xe0\x03\n" +
+	"\x0fExamineResponse\x12'\n" +
+	"\x0fexpected_voters\x18\x01 \x01(\rR\x0eexpectedVoters\x122\n" +
+	"\x05dials\x18\x02 \x03(\v2\x1c.holdfast.peer.v1.DialResultR\x05dials\x122\n" +
+	"\x05files\x18\x03 \x01(\v2\x1c.holdfast.peer.v1.FileReportR\x05files\x123\n" +
+	"\x05store\x18\x04 \x01(\v2\x1d.holdfast.peer.v1.StoreReportR\x05store\x12%\n" +
+	"\x0euncovered_host\x18\x05 \x01(\tR\runcoveredHost\x12,\n" +
+	"\x12memory_limit_bytes\x18\x06 \x01(\x04R\x10memoryLimitBytes\x122\n" +
+	"\x05disks\x18\a \x03(\v2\x1c.holdfast.peer.v1.DiskReportR\x05disks\x128\n" +
+	"\tforecasts\x18\b \x03(\v2\x1a.holdfast.peer.v1.ForecastR\tforecasts\x12D\n" +
+	"\x10forecast_history\x18\t \x01(\v2\x19.google.protobuf.DurationR\x0fforecastHistory\"W\n" +
+	"\n" +
+	"DialResult\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
+	"\brejected\x18\x03 \x01(\bR\brejected\"\xca\x01\n" +
+	"\n" +
+	"FileReport\x12\x16\n" +
+	"\x06errors\x18\x01 \x03(\tR\x06errors\x12\x1f\n" +
+	"\vtls_changed\x18\x02 \x01(\bR\n" +
+	"tlsChanged\x12#\n" +
+	"\rwrapping_keys\x18\x03 \x03(\tR\fwrappingKeys\x12@\n" +
+	"\rkey_placement\x18\x04 \x01(\x0e2\x1b.holdfast.peer.v1.PlacementR\fkeyPlacement\x12\x1c\n" +
+	"\tencrypted\x18\x05 \x01(\bR\tencrypted\"\x93\x01\n" +
+	"\vStoreReport\x12\x14\n" +
+	"\x05store\x18\x01 \x01(\tR\x05store\x129\n" +
+	"\tplacement\x18\x02 \x01(\x0e2\x1b.holdfast.peer.v1.PlacementR\tplacement\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"has_backup\x18\x04 \x01(\bR\thasBackup\"~\n" +
+	"\n" +
+	"DiskReport\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12'\n" +
+	"\x0favailable_bytes\x18\x03 \x01(\x04R\x0eavailableBytes\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"\x92\x01\n" +
+	"\bForecast\x12\x1a\n" +
+	"\bresource\x18\x01 \x01(\tR\bresource\x127\n" +
+	"\tremaining\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\tremaining\x121\n" +
+	"\x06window\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06window\")\n" +
 	"\x0eRemovedRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"+\n" +
 	"\x0fRemovedResponse\x12\x18\n" +
@@ -2602,7 +3232,12 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\tR\x06result\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x10\n" +
-	"\x0eActionRecorded2\xa5\x05\n" +
+	"\x0eActionRecorded*\x85\x01\n" +
+	"\tPlacement\x12\x19\n" +
+	"\x15PLACEMENT_UNSPECIFIED\x10\x00\x12\x1f\n" +
+	"\x1bPLACEMENT_OTHER_FILE_SYSTEM\x10\x01\x12\x1e\n" +
+	"\x1aPLACEMENT_SAME_FILE_SYSTEM\x10\x02\x12\x1c\n" +
+	"\x18PLACEMENT_DATA_DIRECTORY\x10\x032\xf5\x05\n" +
 	"\vPeerService\x12Q\n" +
 	"\bDescribe\x12!.holdfast.peer.v1.DescribeRequest\x1a\".holdfast.peer.v1.DescribeResponse\x12N\n" +
 	"\aForward\x12 .holdfast.peer.v1.ForwardRequest\x1a!.holdfast.peer.v1.ForwardResponse\x12H\n" +
@@ -2611,7 +3246,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\tStateHash\x12\".holdfast.peer.v1.StateHashRequest\x1a#.holdfast.peer.v1.StateHashResponse\x12T\n" +
 	"\tReadIndex\x12\".holdfast.peer.v1.ReadIndexRequest\x1a#.holdfast.peer.v1.ReadIndexResponse\x12N\n" +
 	"\aRemoved\x12 .holdfast.peer.v1.RemovedRequest\x1a!.holdfast.peer.v1.RemovedResponse\x12c\n" +
-	"\x0eEncryptionKeys\x12'.holdfast.peer.v1.EncryptionKeysRequest\x1a(.holdfast.peer.v1.EncryptionKeysResponseBGZEgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1;peerv1b\x06proto3"
+	"\x0eEncryptionKeys\x12'.holdfast.peer.v1.EncryptionKeysRequest\x1a(.holdfast.peer.v1.EncryptionKeysResponse\x12N\n" +
+	"\aExamine\x12 .holdfast.peer.v1.ExamineRequest\x1a!.holdfast.peer.v1.ExamineResponseBGZEgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_holdfast_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -2625,162 +3261,184 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_holdfast_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
-	(*DescribeRequest)(nil),               // 0: holdfast.peer.v1.DescribeRequest
-	(*DescribeResponse)(nil),              // 1: holdfast.peer.v1.DescribeResponse
-	(*Founder)(nil),                       // 2: holdfast.peer.v1.Founder
-	(*Identity)(nil),                      // 3: holdfast.peer.v1.Identity
-	(*Call)(nil),                          // 4: holdfast.peer.v1.Call
-	(*TraceContext)(nil),                  // 5: holdfast.peer.v1.TraceContext
-	(*CreateToken)(nil),                   // 6: holdfast.peer.v1.CreateToken
-	(*Abandon)(nil),                       // 7: holdfast.peer.v1.Abandon
-	(*Reply)(nil),                         // 8: holdfast.peer.v1.Reply
-	(*ForwardRequest)(nil),                // 9: holdfast.peer.v1.ForwardRequest
-	(*ForwardResponse)(nil),               // 10: holdfast.peer.v1.ForwardResponse
-	(*AwaitRequest)(nil),                  // 11: holdfast.peer.v1.AwaitRequest
-	(*AwaitResponse)(nil),                 // 12: holdfast.peer.v1.AwaitResponse
-	(*AdminRequest)(nil),                  // 13: holdfast.peer.v1.AdminRequest
-	(*AdminResponse)(nil),                 // 14: holdfast.peer.v1.AdminResponse
-	(*StateHashRequest)(nil),              // 15: holdfast.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil),             // 16: holdfast.peer.v1.StateHashResponse
-	(*Checkpoint)(nil),                    // 17: holdfast.peer.v1.Checkpoint
-	(*ReadIndexRequest)(nil),              // 18: holdfast.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),             // 19: holdfast.peer.v1.ReadIndexResponse
-	(*EncryptionKeysRequest)(nil),         // 20: holdfast.peer.v1.EncryptionKeysRequest
-	(*EncryptionKeysResponse)(nil),        // 21: holdfast.peer.v1.EncryptionKeysResponse
-	(*RemovedRequest)(nil),                // 22: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 23: holdfast.peer.v1.RemovedResponse
-	(*RecordAction)(nil),                  // 24: holdfast.peer.v1.RecordAction
-	(*ActionRecorded)(nil),                // 25: holdfast.peer.v1.ActionRecorded
-	(*v1.StandbyStatus)(nil),              // 26: holdfast.v1.StandbyStatus
-	(*v1.MemberHealth)(nil),               // 27: holdfast.v1.MemberHealth
-	(*v1.BackupStatus)(nil),               // 28: holdfast.v1.BackupStatus
-	(*v1.ExecuteRequest)(nil),             // 29: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 30: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 31: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 32: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 33: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 34: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 35: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 36: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 37: holdfast.v1.RevokeTokenRequest
-	(*v1.RequestReleaseRequest)(nil),      // 38: holdfast.v1.RequestReleaseRequest
-	(*v1.ClearTombstoneRequest)(nil),      // 39: holdfast.v1.ClearTombstoneRequest
-	(*v1.FreezeRequest)(nil),              // 40: holdfast.v1.FreezeRequest
-	(*v1.ThawRequest)(nil),                // 41: holdfast.v1.ThawRequest
-	(*v1.Error)(nil),                      // 42: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 43: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 44: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 45: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 46: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 47: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 48: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 49: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 50: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 51: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 52: holdfast.v1.RevokeTokenResponse
-	(*v1.RequestReleaseResponse)(nil),     // 53: holdfast.v1.RequestReleaseResponse
-	(*v1.ClearTombstoneResponse)(nil),     // 54: holdfast.v1.ClearTombstoneResponse
-	(*v1.FreezeResponse)(nil),             // 55: holdfast.v1.FreezeResponse
-	(*v1.ThawResponse)(nil),               // 56: holdfast.v1.ThawResponse
-	(*v1.AcquireRequest)(nil),             // 57: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 58: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 59: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 60: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 61: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 62: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 63: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 64: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 65: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 66: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 67: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 68: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 69: holdfast.v1.MemberEncryption
+	(Placement)(0),                        // 0: holdfast.peer.v1.Placement
+	(*DescribeRequest)(nil),               // 1: holdfast.peer.v1.DescribeRequest
+	(*DescribeResponse)(nil),              // 2: holdfast.peer.v1.DescribeResponse
+	(*Founder)(nil),                       // 3: holdfast.peer.v1.Founder
+	(*Identity)(nil),                      // 4: holdfast.peer.v1.Identity
+	(*Call)(nil),                          // 5: holdfast.peer.v1.Call
+	(*TraceContext)(nil),                  // 6: holdfast.peer.v1.TraceContext
+	(*CreateToken)(nil),                   // 7: holdfast.peer.v1.CreateToken
+	(*Abandon)(nil),                       // 8: holdfast.peer.v1.Abandon
+	(*Reply)(nil),                         // 9: holdfast.peer.v1.Reply
+	(*ForwardRequest)(nil),                // 10: holdfast.peer.v1.ForwardRequest
+	(*ForwardResponse)(nil),               // 11: holdfast.peer.v1.ForwardResponse
+	(*AwaitRequest)(nil),                  // 12: holdfast.peer.v1.AwaitRequest
+	(*AwaitResponse)(nil),                 // 13: holdfast.peer.v1.AwaitResponse
+	(*AdminRequest)(nil),                  // 14: holdfast.peer.v1.AdminRequest
+	(*AdminResponse)(nil),                 // 15: holdfast.peer.v1.AdminResponse
+	(*StateHashRequest)(nil),              // 16: holdfast.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil),             // 17: holdfast.peer.v1.StateHashResponse
+	(*Checkpoint)(nil),                    // 18: holdfast.peer.v1.Checkpoint
+	(*ReadIndexRequest)(nil),              // 19: holdfast.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),             // 20: holdfast.peer.v1.ReadIndexResponse
+	(*EncryptionKeysRequest)(nil),         // 21: holdfast.peer.v1.EncryptionKeysRequest
+	(*EncryptionKeysResponse)(nil),        // 22: holdfast.peer.v1.EncryptionKeysResponse
+	(*ExamineRequest)(nil),                // 23: holdfast.peer.v1.ExamineRequest
+	(*ExamineResponse)(nil),               // 24: holdfast.peer.v1.ExamineResponse
+	(*DialResult)(nil),                    // 25: holdfast.peer.v1.DialResult
+	(*FileReport)(nil),                    // 26: holdfast.peer.v1.FileReport
+	(*StoreReport)(nil),                   // 27: holdfast.peer.v1.StoreReport
+	(*DiskReport)(nil),                    // 28: holdfast.peer.v1.DiskReport
+	(*Forecast)(nil),                      // 29: holdfast.peer.v1.Forecast
+	(*RemovedRequest)(nil),                // 30: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 31: holdfast.peer.v1.RemovedResponse
+	(*RecordAction)(nil),                  // 32: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 33: holdfast.peer.v1.ActionRecorded
+	(*v1.StandbyStatus)(nil),              // 34: holdfast.v1.StandbyStatus
+	(*v1.MemberHealth)(nil),               // 35: holdfast.v1.MemberHealth
+	(*v1.BackupStatus)(nil),               // 36: holdfast.v1.BackupStatus
+	(*v1.ExecuteRequest)(nil),             // 37: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 38: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 39: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 40: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 41: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 42: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 43: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 44: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 45: holdfast.v1.RevokeTokenRequest
+	(*v1.RequestReleaseRequest)(nil),      // 46: holdfast.v1.RequestReleaseRequest
+	(*v1.ClearTombstoneRequest)(nil),      // 47: holdfast.v1.ClearTombstoneRequest
+	(*v1.FreezeRequest)(nil),              // 48: holdfast.v1.FreezeRequest
+	(*v1.ThawRequest)(nil),                // 49: holdfast.v1.ThawRequest
+	(*v1.Error)(nil),                      // 50: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 51: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 52: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 53: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 54: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 55: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 56: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 57: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 58: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 59: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 60: holdfast.v1.RevokeTokenResponse
+	(*v1.RequestReleaseResponse)(nil),     // 61: holdfast.v1.RequestReleaseResponse
+	(*v1.ClearTombstoneResponse)(nil),     // 62: holdfast.v1.ClearTombstoneResponse
+	(*v1.FreezeResponse)(nil),             // 63: holdfast.v1.FreezeResponse
+	(*v1.ThawResponse)(nil),               // 64: holdfast.v1.ThawResponse
+	(*v1.AcquireRequest)(nil),             // 65: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 66: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 67: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 68: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 69: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 70: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 71: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 72: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 73: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 74: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 75: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 76: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 77: holdfast.v1.MemberEncryption
+	(*durationpb.Duration)(nil),           // 78: google.protobuf.Duration
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
-	26, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
-	2,  // 1: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
-	27, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
-	28, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
-	3,  // 4: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	29, // 5: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	30, // 6: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	31, // 7: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	32, // 8: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	33, // 9: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	34, // 10: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	35, // 11: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
-	7,  // 12: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	36, // 13: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
-	6,  // 14: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	37, // 15: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	24, // 16: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
-	38, // 17: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
-	39, // 18: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
-	40, // 19: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
-	41, // 20: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
-	5,  // 21: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
-	42, // 22: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	43, // 23: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	44, // 24: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	45, // 25: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	46, // 26: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	47, // 27: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	48, // 28: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	49, // 29: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	50, // 30: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	51, // 31: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	52, // 32: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	25, // 33: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
-	53, // 34: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
-	54, // 35: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
-	55, // 36: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
-	56, // 37: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
-	4,  // 38: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	8,  // 39: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	3,  // 40: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	57, // 41: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	58, // 42: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	5,  // 43: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
-	42, // 44: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	59, // 45: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	60, // 46: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	3,  // 47: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	61, // 48: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	62, // 49: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	63, // 50: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	64, // 51: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	61, // 52: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	42, // 53: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	65, // 54: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	66, // 55: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	67, // 56: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	68, // 57: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	17, // 58: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	17, // 59: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	69, // 60: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	0,  // 61: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	9,  // 62: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	11, // 63: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	13, // 64: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	15, // 65: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	18, // 66: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	22, // 67: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	20, // 68: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	1,  // 69: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	10, // 70: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	12, // 71: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	14, // 72: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	16, // 73: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	19, // 74: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	23, // 75: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	21, // 76: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	69, // [69:77] is the sub-list for method output_type
-	61, // [61:69] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	34, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
+	3,  // 1: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
+	35, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
+	36, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
+	4,  // 4: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
+	37, // 5: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	38, // 6: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	39, // 7: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	40, // 8: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	41, // 9: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	42, // 10: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	43, // 11: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	8,  // 12: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
+	44, // 13: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	7,  // 14: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
+	45, // 15: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	32, // 16: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	46, // 17: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
+	47, // 18: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
+	48, // 19: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
+	49, // 20: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
+	6,  // 21: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
+	50, // 22: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	51, // 23: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	52, // 24: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	53, // 25: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	54, // 26: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	55, // 27: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	56, // 28: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	57, // 29: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	58, // 30: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	59, // 31: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	60, // 32: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	33, // 33: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	61, // 34: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
+	62, // 35: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
+	63, // 36: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
+	64, // 37: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
+	5,  // 38: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	9,  // 39: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	4,  // 40: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	65, // 41: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	66, // 42: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	6,  // 43: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
+	50, // 44: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	67, // 45: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	68, // 46: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	4,  // 47: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	69, // 48: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	70, // 49: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	71, // 50: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	72, // 51: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	69, // 52: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	50, // 53: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	73, // 54: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	74, // 55: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	75, // 56: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	76, // 57: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	18, // 58: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	18, // 59: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	77, // 60: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	25, // 61: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	26, // 62: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	27, // 63: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	28, // 64: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	29, // 65: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	78, // 66: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	0,  // 67: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
+	0,  // 68: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
+	78, // 69: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	78, // 70: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	1,  // 71: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	10, // 72: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	12, // 73: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	14, // 74: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	16, // 75: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	19, // 76: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	30, // 77: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	21, // 78: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	23, // 79: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
+	2,  // 80: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	11, // 81: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	13, // 82: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	15, // 83: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	17, // 84: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	20, // 85: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	31, // 86: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	22, // 87: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	24, // 88: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	80, // [80:89] is the sub-list for method output_type
+	71, // [71:80] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -2852,13 +3510,14 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   26,
+			NumEnums:      1,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_holdfast_peer_v1_peer_proto_goTypes,
 		DependencyIndexes: file_holdfast_peer_v1_peer_proto_depIdxs,
+		EnumInfos:         file_holdfast_peer_v1_peer_proto_enumTypes,
 		MessageInfos:      file_holdfast_peer_v1_peer_proto_msgTypes,
 	}.Build()
 	File_holdfast_peer_v1_peer_proto = out.File

@@ -36,6 +36,8 @@ const (
 	// ClusterServiceGetStatusProcedure is the fully-qualified name of the ClusterService's GetStatus
 	// RPC.
 	ClusterServiceGetStatusProcedure = "/holdfast.v1.ClusterService/GetStatus"
+	// ClusterServiceDiagnoseProcedure is the fully-qualified name of the ClusterService's Diagnose RPC.
+	ClusterServiceDiagnoseProcedure = "/holdfast.v1.ClusterService/Diagnose"
 	// ClusterServiceAwaitLeaderProcedure is the fully-qualified name of the ClusterService's
 	// AwaitLeader RPC.
 	ClusterServiceAwaitLeaderProcedure = "/holdfast.v1.ClusterService/AwaitLeader"
@@ -60,6 +62,10 @@ const (
 type ClusterServiceClient interface {
 	// GetStatus returns the responding node's view of the cluster. It does not require a quorum.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error)
+	// Diagnose runs the checks of `holdfast cluster doctor` on all members (HF-26.9). It requires the
+	// `monitor` action, but no quorum. Every member dials every other and tests the backup store, so a
+	// call can take a few seconds, and is not meant for frequent polling.
+	Diagnose(context.Context, *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error)
 	// AwaitLeader is a long poll for a leader election, served from the node's local Raft state
 	// (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
 	// the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
@@ -96,6 +102,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceGetStatusProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("GetStatus")),
+			connect.WithClientOptions(opts...),
+		),
+		diagnose: connect.NewClient[v1.DiagnoseRequest, v1.DiagnoseResponse](
+			httpClient,
+			baseURL+ClusterServiceDiagnoseProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Diagnose")),
 			connect.WithClientOptions(opts...),
 		),
 		awaitLeader: connect.NewClient[v1.AwaitLeaderRequest, v1.AwaitLeaderResponse](
@@ -140,6 +152,7 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
 	getStatus          *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
+	diagnose           *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
 	awaitLeader        *connect.Client[v1.AwaitLeaderRequest, v1.AwaitLeaderResponse]
 	addMember          *connect.Client[v1.AddMemberRequest, v1.AddMemberResponse]
 	promoteMember      *connect.Client[v1.PromoteMemberRequest, v1.PromoteMemberResponse]
@@ -151,6 +164,15 @@ type clusterServiceClient struct {
 // GetStatus calls holdfast.v1.ClusterService.GetStatus.
 func (c *clusterServiceClient) GetStatus(ctx context.Context, req *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
 	response, err := c.getStatus.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Diagnose calls holdfast.v1.ClusterService.Diagnose.
+func (c *clusterServiceClient) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
+	response, err := c.diagnose.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -215,6 +237,10 @@ func (c *clusterServiceClient) PromoteStandby(ctx context.Context, req *v1.Promo
 type ClusterServiceHandler interface {
 	// GetStatus returns the responding node's view of the cluster. It does not require a quorum.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error)
+	// Diagnose runs the checks of `holdfast cluster doctor` on all members (HF-26.9). It requires the
+	// `monitor` action, but no quorum. Every member dials every other and tests the backup store, so a
+	// call can take a few seconds, and is not meant for frequent polling.
+	Diagnose(context.Context, *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error)
 	// AwaitLeader is a long poll for a leader election, served from the node's local Raft state
 	// (HF-10.3). It returns when the node knows the leader of a term above after_term, immediately if
 	// the node is the leader, and otherwise after 10 s, with NO_QUORUM if no leader is known then.
@@ -247,6 +273,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceGetStatusProcedure,
 		svc.GetStatus,
 		connect.WithSchema(clusterServiceMethods.ByName("GetStatus")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceDiagnoseHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceDiagnoseProcedure,
+		svc.Diagnose,
+		connect.WithSchema(clusterServiceMethods.ByName("Diagnose")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceAwaitLeaderHandler := connect.NewUnaryHandlerSimple(
@@ -289,6 +321,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		switch r.URL.Path {
 		case ClusterServiceGetStatusProcedure:
 			clusterServiceGetStatusHandler.ServeHTTP(w, r)
+		case ClusterServiceDiagnoseProcedure:
+			clusterServiceDiagnoseHandler.ServeHTTP(w, r)
 		case ClusterServiceAwaitLeaderProcedure:
 			clusterServiceAwaitLeaderHandler.ServeHTTP(w, r)
 		case ClusterServiceAddMemberProcedure:
@@ -312,6 +346,10 @@ type UnimplementedClusterServiceHandler struct{}
 
 func (UnimplementedClusterServiceHandler) GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.GetStatus is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Diagnose(context.Context, *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Diagnose is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {

@@ -333,6 +333,139 @@ class BackupStatus(Message[_BackupStatusFields]):
         archive_lag: Duration | None
         error: str
 
+_DiagnoseRequestFields: TypeAlias = NoReturn
+
+class DiagnoseRequest(Message[_DiagnoseRequestFields]):
+    """
+    DiagnoseRequest has no parameters.
+
+    ```proto
+    message holdfast.v1.DiagnoseRequest
+    ```
+    """
+
+    __slots__ = ()
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+        ) -> None:
+            pass
+
+_DiagnoseResponseFields: TypeAlias = Literal["cluster", "node_id", "healthy", "findings"]
+
+class DiagnoseResponse(Message[_DiagnoseResponseFields]):
+    """
+    DiagnoseResponse is one node's diagnosis of the cluster.
+
+    ```proto
+    message holdfast.v1.DiagnoseResponse
+    ```
+
+    Attributes:
+        cluster:
+            Identity and epoch of the cluster that produced this message.
+
+            ```proto
+            optional holdfast.v1.ClusterRef cluster = 1;
+            ```
+        node_id:
+            ID of the responding node.
+
+            ```proto
+            string node_id = 2;
+            ```
+        healthy:
+            True if the cluster can commit commands, as in GetStatusResponse.
+
+            ```proto
+            bool healthy = 3;
+            ```
+        findings:
+            Findings in the order FAILURE, WARNING, UNKNOWN, NOTE, OK. A check that passed has exactly one
+            finding, which is OK. A check that does not apply to this cluster has none.
+
+            ```proto
+            repeated holdfast.v1.Finding findings = 4;
+            ```
+    """
+
+    __slots__ = ("cluster", "node_id", "healthy", "findings")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            cluster: ClusterRef | None = None,
+            node_id: str = "",
+            healthy: bool = False,
+            findings: list[Finding] | None = None,
+        ) -> None:
+            pass
+
+        cluster: ClusterRef | None
+        node_id: str
+        healthy: bool
+        findings: list[Finding]
+
+_FindingFields: TypeAlias = Literal["check", "severity", "message", "remedy"]
+
+class Finding(Message[_FindingFields]):
+    """
+    Finding is one result of a check.
+
+    ```proto
+    message holdfast.v1.Finding
+    ```
+
+    Attributes:
+        check:
+            Name of the check, such as `quorum` or `backups`.
+
+            ```proto
+            string check = 1;
+            ```
+        severity:
+            How urgent the finding is.
+
+            ```proto
+            holdfast.v1.FindingSeverity severity = 2;
+            ```
+        message:
+            What was found; empty if the check passed.
+
+            ```proto
+            string message = 3;
+            ```
+        remedy:
+            What to do about it; empty if the check passed. Commands are enclosed in backquotes.
+
+            ```proto
+            string remedy = 4;
+            ```
+    """
+
+    __slots__ = ("check", "severity", "message", "remedy")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            check: str = "",
+            severity: FindingSeverity | None = None,
+            message: str = "",
+            remedy: str = "",
+        ) -> None:
+            pass
+
+        check: str
+        severity: FindingSeverity
+        message: str
+        remedy: str
+
 _AwaitLeaderRequestFields: TypeAlias = Literal["after_term"]
 
 class AwaitLeaderRequest(Message[_AwaitLeaderRequestFields]):
@@ -1057,6 +1190,61 @@ class PromoteStandbyResponse(Message[_PromoteStandbyResponseFields]):
         longest_ttl: Duration | None
         standby_ids: list[str]
 
+class FindingSeverity(Enum):
+    """
+    FindingSeverity says how urgent a finding is. WARNING, FAILURE and UNKNOWN make
+    `holdfast cluster doctor` fail.
+
+    ```proto
+    enum holdfast.v1.FindingSeverity
+    ```
+
+    Attributes:
+        UNSPECIFIED:
+            Default value. Never sent.
+
+            ```proto
+            FINDING_SEVERITY_UNSPECIFIED = 0
+            ```
+        OK:
+            The check was evaluated completely and found nothing.
+
+            ```proto
+            FINDING_SEVERITY_OK = 1
+            ```
+        NOTE:
+            A choice or a passing state that is worth knowing about.
+
+            ```proto
+            FINDING_SEVERITY_NOTE = 2
+            ```
+        WARNING:
+            Something needs attention.
+
+            ```proto
+            FINDING_SEVERITY_WARNING = 3
+            ```
+        FAILURE:
+            An outage or a loss of data has happened or is one step away. The CLI prints `critical`.
+
+            ```proto
+            FINDING_SEVERITY_FAILURE = 4
+            ```
+        UNKNOWN:
+            The check could not be evaluated, usually because a member is unreachable.
+
+            ```proto
+            FINDING_SEVERITY_UNKNOWN = 5
+            ```
+    """
+
+    UNSPECIFIED = 0
+    OK = 1
+    NOTE = 2
+    WARNING = 3
+    FAILURE = 4
+    UNKNOWN = 5
+
 class MemberRole(Enum):
     """
     MemberRole is the Raft role of a member.
@@ -1140,7 +1328,7 @@ class MemberKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xe3\x05\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08promoted\x18\x19 \x01(\x08R\x08promoted\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted\x12B\n\x0fgrace_remaining\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\x0egraceRemaining\x121\n\x06backup\x18( \x01(\x0b2\x19.holdfast.v1.BackupStatusR\x06backup"\xb5\x03\n\x0cBackupStatus\x12\x14\n\x05store\x18\x01 \x01(\tR\x05store\x125\n\x08interval\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x08interval\x12D\n\x10last_backup_time\x18\x03 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0elastBackupTime\x12A\n\x0flast_backup_age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\rlastBackupAge\x12*\n\x11last_backup_index\x18\x05 \x01(\x04R\x0flastBackupIndex\x12*\n\x11last_backup_bytes\x18\x06 \x01(\x04R\x0flastBackupBytes\x12%\n\x0earchived_index\x18\x07 \x01(\x04R\rarchivedIndex\x12:\n\x0barchive_lag\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\narchiveLag\x12\x14\n\x05error\x18\t \x01(\tR\x05error"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xfe\x03\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag\x124\n\x07standby\x18\x19 \x01(\x0b2\x1a.holdfast.v1.StandbyStatusR\x07standby\x12+\n\x04kind\x18\t \x01(\x0e2\x17.holdfast.v1.MemberKindR\x04kind\x12\x12\n\x04zone\x18\n \x01(\tR\x04zone\x12%\n\x0eserver_version\x18\x0b \x01(\tR\rserverVersion\x122\n\x15max_semantics_version\x18\x0c \x01(\rR\x13maxSemanticsVersion\x121\n\x06health\x18\r \x01(\x0b2\x19.holdfast.v1.MemberHealthR\x06health"\xe5\x03\n\x0cMemberHealth\x121\n\x06uptime\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12&\n\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n\x14disk_available_bytes\x18\x03 \x01(\x04R\x12diskAvailableBytes\x12G\n\x12disk_write_latency\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x10diskWriteLatency\x12!\n\x0cmemory_usage\x18\x05 \x01(\x01R\x0bmemoryUsage\x12R\n\x17certificate_expire_time\x18\x06 \x01(\x0b2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n\x0eca_expire_time\x18\x07 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0ccaExpireTime\x12*\n\x11tls_reload_failed\x18\x08 \x01(\x08R\x0ftlsReloadFailed\x12\x1a\n\x08insecure\x18\t \x01(\x08R\x08insecure"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId"\x83\x01\n\rStandbyStatus\x12+\n\x03lag\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12\x1c\n\tpromoting\x18\x02 \x01(\x08R\tpromoting\x12\'\n\x0fpromotion_error\x18\x03 \x01(\tR\x0epromotionError"\xa7\x01\n\x15PromoteStandbyRequest\x12/\n\x05grace\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x05grace\x12\x14\n\x05force\x18\x02 \x01(\x08R\x05force\x12\x18\n\x07exclude\x18\x03 \x03(\tR\x07exclude\x12\x14\n\x05epoch\x18\x04 \x01(\rR\x05epoch\x12\x17\n\x07dry_run\x18\x05 \x01(\x08R\x06dryRun"\xf8\x01\n\x16PromoteStandbyResponse\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12%\n\x0eprevious_epoch\x18\x02 \x01(\rR\rpreviousEpoch\x12\x14\n\x05index\x18\x03 \x01(\x04R\x05index\x12+\n\x03lag\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12:\n\x0blongest_ttl\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\nlongestTtl\x12\x1f\n\x0bstandby_ids\x18\x06 \x03(\tR\nstandbyIds*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x03*t\n\nMemberKind\x12\x1b\n\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n\x13MEMBER_KIND_STANDBY\x10\x032\xe9\x04\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponse\x12Y\n\x0ePromoteStandby\x12".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xe3\x05\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08promoted\x18\x19 \x01(\x08R\x08promoted\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted\x12B\n\x0fgrace_remaining\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\x0egraceRemaining\x121\n\x06backup\x18( \x01(\x0b2\x19.holdfast.v1.BackupStatusR\x06backup"\xb5\x03\n\x0cBackupStatus\x12\x14\n\x05store\x18\x01 \x01(\tR\x05store\x125\n\x08interval\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x08interval\x12D\n\x10last_backup_time\x18\x03 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0elastBackupTime\x12A\n\x0flast_backup_age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\rlastBackupAge\x12*\n\x11last_backup_index\x18\x05 \x01(\x04R\x0flastBackupIndex\x12*\n\x11last_backup_bytes\x18\x06 \x01(\x04R\x0flastBackupBytes\x12%\n\x0earchived_index\x18\x07 \x01(\x04R\rarchivedIndex\x12:\n\x0barchive_lag\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\narchiveLag\x12\x14\n\x05error\x18\t \x01(\tR\x05error"\x11\n\x0fDiagnoseRequest"\xaa\x01\n\x10DiagnoseResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07healthy\x18\x03 \x01(\x08R\x07healthy\x120\n\x08findings\x18\x04 \x03(\x0b2\x14.holdfast.v1.FindingR\x08findings"\x8b\x01\n\x07Finding\x12\x14\n\x05check\x18\x01 \x01(\tR\x05check\x128\n\x08severity\x18\x02 \x01(\x0e2\x1c.holdfast.v1.FindingSeverityR\x08severity\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xfe\x03\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag\x124\n\x07standby\x18\x19 \x01(\x0b2\x1a.holdfast.v1.StandbyStatusR\x07standby\x12+\n\x04kind\x18\t \x01(\x0e2\x17.holdfast.v1.MemberKindR\x04kind\x12\x12\n\x04zone\x18\n \x01(\tR\x04zone\x12%\n\x0eserver_version\x18\x0b \x01(\tR\rserverVersion\x122\n\x15max_semantics_version\x18\x0c \x01(\rR\x13maxSemanticsVersion\x121\n\x06health\x18\r \x01(\x0b2\x19.holdfast.v1.MemberHealthR\x06health"\xe5\x03\n\x0cMemberHealth\x121\n\x06uptime\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12&\n\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n\x14disk_available_bytes\x18\x03 \x01(\x04R\x12diskAvailableBytes\x12G\n\x12disk_write_latency\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x10diskWriteLatency\x12!\n\x0cmemory_usage\x18\x05 \x01(\x01R\x0bmemoryUsage\x12R\n\x17certificate_expire_time\x18\x06 \x01(\x0b2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n\x0eca_expire_time\x18\x07 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0ccaExpireTime\x12*\n\x11tls_reload_failed\x18\x08 \x01(\x08R\x0ftlsReloadFailed\x12\x1a\n\x08insecure\x18\t \x01(\x08R\x08insecure"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId"\x83\x01\n\rStandbyStatus\x12+\n\x03lag\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12\x1c\n\tpromoting\x18\x02 \x01(\x08R\tpromoting\x12\'\n\x0fpromotion_error\x18\x03 \x01(\tR\x0epromotionError"\xa7\x01\n\x15PromoteStandbyRequest\x12/\n\x05grace\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x05grace\x12\x14\n\x05force\x18\x02 \x01(\x08R\x05force\x12\x18\n\x07exclude\x18\x03 \x03(\tR\x07exclude\x12\x14\n\x05epoch\x18\x04 \x01(\rR\x05epoch\x12\x17\n\x07dry_run\x18\x05 \x01(\x08R\x06dryRun"\xf8\x01\n\x16PromoteStandbyResponse\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12%\n\x0eprevious_epoch\x18\x02 \x01(\rR\rpreviousEpoch\x12\x14\n\x05index\x18\x03 \x01(\x04R\x05index\x12+\n\x03lag\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12:\n\x0blongest_ttl\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\nlongestTtl\x12\x1f\n\x0bstandby_ids\x18\x06 \x03(\tR\nstandbyIds*\xc1\x01\n\x0fFindingSeverity\x12 \n\x1cFINDING_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n\x13FINDING_SEVERITY_OK\x10\x01\x12\x19\n\x15FINDING_SEVERITY_NOTE\x10\x02\x12\x1c\n\x18FINDING_SEVERITY_WARNING\x10\x03\x12\x1c\n\x18FINDING_SEVERITY_FAILURE\x10\x04\x12\x1c\n\x18FINDING_SEVERITY_UNKNOWN\x10\x05*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x03*t\n\nMemberKind\x12\x1b\n\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n\x13MEMBER_KIND_STANDBY\x10\x032\xb2\x05\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n\x08Diagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponse\x12Y\n\x0ePromoteStandby\x12".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         timestamp_pb.desc(),
@@ -1150,6 +1338,9 @@ _DESC = file_desc(
         "GetStatusRequest": GetStatusRequest,
         "GetStatusResponse": GetStatusResponse,
         "BackupStatus": BackupStatus,
+        "DiagnoseRequest": DiagnoseRequest,
+        "DiagnoseResponse": DiagnoseResponse,
+        "Finding": Finding,
         "AwaitLeaderRequest": AwaitLeaderRequest,
         "AwaitLeaderResponse": AwaitLeaderResponse,
         "Member": Member,
@@ -1165,6 +1356,7 @@ _DESC = file_desc(
         "StandbyStatus": StandbyStatus,
         "PromoteStandbyRequest": PromoteStandbyRequest,
         "PromoteStandbyResponse": PromoteStandbyResponse,
+        "FindingSeverity": FindingSeverity,
         "MemberRole": MemberRole,
         "MemberKind": MemberKind,
     },

@@ -51,6 +51,8 @@ const (
 	// PeerServiceEncryptionKeysProcedure is the fully-qualified name of the PeerService's
 	// EncryptionKeys RPC.
 	PeerServiceEncryptionKeysProcedure = "/holdfast.peer.v1.PeerService/EncryptionKeys"
+	// PeerServiceExamineProcedure is the fully-qualified name of the PeerService's Examine RPC.
+	PeerServiceExamineProcedure = "/holdfast.peer.v1.PeerService/Examine"
 )
 
 // PeerServiceClient is a client for the holdfast.peer.v1.PeerService service.
@@ -76,6 +78,9 @@ type PeerServiceClient interface {
 	Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error)
 	// EncryptionKeys reports the node's keys for encryption at rest, and optionally rotates them first.
 	EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error)
+	// Examine makes the node test its connections, files and backup store for ClusterService.Diagnose
+	// (HF-26.9).
+	Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error)
 }
 
 // NewPeerServiceClient constructs a client for the holdfast.peer.v1.PeerService service. By
@@ -137,6 +142,12 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("EncryptionKeys")),
 			connect.WithClientOptions(opts...),
 		),
+		examine: connect.NewClient[v1.ExamineRequest, v1.ExamineResponse](
+			httpClient,
+			baseURL+PeerServiceExamineProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("Examine")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -150,6 +161,7 @@ type peerServiceClient struct {
 	readIndex      *connect.Client[v1.ReadIndexRequest, v1.ReadIndexResponse]
 	removed        *connect.Client[v1.RemovedRequest, v1.RemovedResponse]
 	encryptionKeys *connect.Client[v1.EncryptionKeysRequest, v1.EncryptionKeysResponse]
+	examine        *connect.Client[v1.ExamineRequest, v1.ExamineResponse]
 }
 
 // Describe calls holdfast.peer.v1.PeerService.Describe.
@@ -224,6 +236,15 @@ func (c *peerServiceClient) EncryptionKeys(ctx context.Context, req *v1.Encrypti
 	return nil, err
 }
 
+// Examine calls holdfast.peer.v1.PeerService.Examine.
+func (c *peerServiceClient) Examine(ctx context.Context, req *v1.ExamineRequest) (*v1.ExamineResponse, error) {
+	response, err := c.examine.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // PeerServiceHandler is an implementation of the holdfast.peer.v1.PeerService service.
 type PeerServiceHandler interface {
 	// Describe returns the node's identity, addresses and replication progress. Nodes use it for
@@ -247,6 +268,9 @@ type PeerServiceHandler interface {
 	Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error)
 	// EncryptionKeys reports the node's keys for encryption at rest, and optionally rotates them first.
 	EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error)
+	// Examine makes the node test its connections, files and backup store for ClusterService.Diagnose
+	// (HF-26.9).
+	Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error)
 }
 
 // NewPeerServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -304,6 +328,12 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("EncryptionKeys")),
 		connect.WithHandlerOptions(opts...),
 	)
+	peerServiceExamineHandler := connect.NewUnaryHandlerSimple(
+		PeerServiceExamineProcedure,
+		svc.Examine,
+		connect.WithSchema(peerServiceMethods.ByName("Examine")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.peer.v1.PeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case PeerServiceDescribeProcedure:
@@ -322,6 +352,8 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceRemovedHandler.ServeHTTP(w, r)
 		case PeerServiceEncryptionKeysProcedure:
 			peerServiceEncryptionKeysHandler.ServeHTTP(w, r)
+		case PeerServiceExamineProcedure:
+			peerServiceExamineHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -361,4 +393,8 @@ func (UnimplementedPeerServiceHandler) Removed(context.Context, *v1.RemovedReque
 
 func (UnimplementedPeerServiceHandler) EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.EncryptionKeys is not implemented"))
+}
+
+func (UnimplementedPeerServiceHandler) Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Examine is not implemented"))
 }
