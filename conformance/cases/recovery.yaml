@@ -19,8 +19,10 @@ cases:
       - A: sees $leaders -> leader token=$b
       - A: acquire bills/2 -> granted $c
       - expect $b.session != $a.session
-      - expect $b.token > 9007199254740992
-      - expect $c.token > $b.token # a double cannot tell these two apart
+      - expect $a.token > 1000000000000000
+      - expect $b.token > $a.token
+      - expect $c.token > $b.token
+      - expect $c.token < 9007199254740992
       - A: read lock bills/2 -> 1 holder token=$c
       - A: fence ledger $c -> ok
       - A: fence ledger $b -> STALE

@@ -58,7 +58,7 @@ func validHistory() History {
 
 // HF-6.2
 func TestVerifyAfterRecovery(t *testing.T) {
-	const firstToken = 1<<31 + 1
+	const firstToken = 1767225601_000_001
 	h := newHistory(
 		model.Command{Kind: "Bootstrap", Name: "c"},
 		model.Command{Kind: "Recover", Number: 1},

@@ -112,7 +112,7 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 	switch c.Kind {
 	case "Bootstrap":
 		if t.Cluster == "" {
-			t.Cluster, t.SessionKey = c.Name, c.SessionKey
+			t.Cluster, t.SessionKey, t.Counter = c.Name, c.SessionKey, max(t.Counter, c.TokenFloor)
 		}
 		return nil, done, nil
 	case "SetLimits":

@@ -3,12 +3,13 @@ package model
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // recoverCluster starts the epoch c.Number with a grace period of c.Wait (HF-23.1 to HF-23.3).
 func (t *Table) recoverCluster(c Command) Result {
-	base := int64(c.Number) * (1 << 31)
-	if base <= t.Counter || c.Number >= 1<<31 {
+	base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(c.Number) * time.Second).UnixMicro()
+	if base <= t.Counter || c.Number == 0 || c.Number > 4e9 {
 		return rejected("INVALID_EPOCH")
 	}
 	if c.Wait > 0 {

@@ -60,7 +60,7 @@ type (
 		Wait, Lease, MaxHold, LockDelay, TTL                             Millis
 		Priority                                                         int32
 		ReleaseOwner, NoReentry, Abandon, Full                           bool
-		Grant                                                            int64
+		Grant, TokenFloor                                                int64
 		Mode                                                             Mode
 		Number                                                           uint32
 		Limits                                                           Limits

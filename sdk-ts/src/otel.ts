@@ -67,7 +67,7 @@ export function openTelemetry(
       return {
         trace: traceContext(span),
         hold(grantId) {
-          const attributes = { ...name, "holdfast.grant": integer(grantId) };
+          const attributes = { ...name, "holdfast.grant": Number(grantId) };
           return holdSpan(tracer.startSpan("holdfast hold", { attributes }, parent));
         },
         end(result) {
@@ -76,7 +76,7 @@ export function openTelemetry(
             outcome = result.error?.reason ?? "CANCELLED";
             span.setStatus({ code: SpanStatusCode.ERROR, message: outcome });
           } else {
-            span.setAttribute("holdfast.token", integer(result.token));
+            span.setAttribute("holdfast.token", Number(result.token));
           }
           const attributes = { "holdfast.outcome": outcome };
           acquires.add(1, attributes);
@@ -110,9 +110,4 @@ function traceContext(span: Span): TraceContext | undefined {
     traceparent: `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, "0")}`,
     tracestate: state.length <= MAX_TRACESTATE_BYTES ? state : "",
   };
-}
-
-/** An attribute cannot be a bigint, so a value that a number would round becomes a string. */
-function integer(value: bigint): number | string {
-  return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
 }

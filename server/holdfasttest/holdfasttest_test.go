@@ -2,10 +2,12 @@ package holdfasttest_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
@@ -41,6 +43,23 @@ func TestServerKeepsLocksAcrossRestart(t *testing.T) {
 	srv.Stop()
 	if !strings.Contains(log.String(), "became leader") || strings.Contains(log.String(), "level=DEBUG") {
 		t.Error(log.String())
+	}
+}
+
+// HF-6.2: a cluster that has lost all its data is a new one, and still continues above the old tokens.
+func TestTokensStartAtTheClock(t *testing.T) {
+	t.Parallel()
+	for range 2 {
+		before := time.Now().UnixMicro()
+		var response struct {
+			Grant struct {
+				Token int64 `json:",string"`
+			}
+		}
+		err := json.Unmarshal([]byte(acquire(t, holdfasttest.Start(t).URL(), "a")), &response)
+		if token, after := response.Grant.Token, time.Now().UnixMicro(); err != nil || token <= before || token > after {
+			t.Errorf("got token %d (%v), want one between %d and %d", token, err, before, after)
+		}
 	}
 }
 

@@ -6,7 +6,7 @@ POSTGRES_EXAMPLE   := examples/integrations/postgres
 FRAMEWORKS         := .cache/python-frameworks
 INTEGRATION_PYTEST := PYTHONPATH=$(ROOT)/$(FRAMEWORKS) $(VENV)/bin/python -m pytest -q
 
-# Requires `redis-server` on PATH, as Celery's broker.
+# Requires `redis-server` on PATH, as Celery's broker and for the fencing script.
 .PHONY: integrations-python
 integrations-python: build python-setup $(FRAMEWORKS)/ready
 	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS) --ignore $(INTEGRATION_TESTS)/test_postgres.py

@@ -1,10 +1,13 @@
 """Fixtures for `make integrations-python` and `make integrations-postgres`."""
 
 import atexit
+import gc
 import os
 import queue
 import random
 import re
+import secrets
+import shutil
 import signal
 import socket
 import subprocess
@@ -35,6 +38,18 @@ def client(url):
     c = Client(url)
     yield c
     c.close(release=True)
+
+
+@pytest.fixture(scope="module")
+def redis_url(tmp_path_factory):
+    """A real server, also as a broker: Celery's filesystem transport can read a message before it is written."""
+    assert shutil.which("redis-server"), "install Redis (Debian: redis-server)"
+    port, password = free_port(), secrets.token_hex()
+    flags = ["--bind", "127.0.0.1", "--port", str(port), "--requirepass", password, "--save", ""]
+    with Process("redis-server", *flags, cwd=tmp_path_factory.mktemp("redis")) as redis:
+        assert any("Ready to accept" in line for line in iter(redis.readline, None))
+        yield f"redis://:{password}@127.0.0.1:{port}"
+        gc.collect()  # The finalizer of an AsyncResult uses the connection.
 
 
 def eventually(condition):

@@ -1,29 +1,14 @@
 """Runs singleton tasks in a Celery worker with the prefork pool."""
 
-import gc
 import importlib
 import os
-import secrets
-import shutil
 import sys
 
 import pytest
 
-from conftest import EXAMPLES, TIMEOUT, Process, eventually, free_port
+from conftest import EXAMPLES, TIMEOUT, Process, eventually
 from holdfast import BusyError, LostError
 from holdfast.integrations.celery import current_handle, singleton
-
-
-@pytest.fixture(scope="module")
-def redis_url(tmp_path_factory):
-    """A real broker. Celery's filesystem transport can read a message before it is written."""
-    assert shutil.which("redis-server"), "install Redis (Debian: redis-server)"
-    port, password = free_port(), secrets.token_hex()
-    flags = ["--bind", "127.0.0.1", "--port", str(port), "--requirepass", password, "--save", ""]
-    with Process("redis-server", *flags, cwd=tmp_path_factory.mktemp("redis")) as redis:
-        assert any("Ready to accept" in line for line in iter(redis.readline, None))
-        yield f"redis://:{password}@127.0.0.1:{port}"
-        gc.collect()  # The finalizer of an AsyncResult uses the connection.
 
 
 @pytest.fixture(scope="module")

@@ -87,6 +87,7 @@ type (
 	Bootstrap struct {
 		ClusterID  string
 		SessionKey uint64 // see NthSessionID
+		TokenFloor uint64 // all tokens exceed it; see BootstrapFloor
 	}
 
 	// OpenSession opens a session. A retry with the same nonce returns the same session (HF-2.1, HF-7.4).

@@ -14,19 +14,6 @@ import "slices"
 //	holder of b, session TTL 60 s, lock delay 5 s   b is blocked for 65 s
 //	waiter for c, session TTL 5 m, max hold 2 m     c is blocked for 2 m
 
-const (
-	// epochShift leaves 2^31 tokens between epochs, which are one second apart (HF-6.3).
-	epochShift = 31
-	// MaxEpoch is the highest epoch. It leaves 2^62 tokens below the limit of an int64.
-	MaxEpoch = 1<<31 - 1
-)
-
-// FirstToken returns the lowest fencing token of an epoch.
-func FirstToken(epoch uint32) Token { return Token(epoch)<<epochShift + 1 }
-
-// MinNextEpoch returns the lowest epoch that is above the table's epoch and all of its tokens.
-func (t *Table) MinNextEpoch() uint32 { return uint32(t.globals.tokenCounter>>epochShift) + 1 }
-
 // recoverCluster starts a new epoch and ends all sessions (HF-23.1).
 func (t *Table) recoverCluster(c *Recover) {
 	if c.Epoch < t.MinNextEpoch() || c.Epoch > MaxEpoch {

@@ -76,7 +76,7 @@ type Sharding struct {
 func (s Sharding) Enabled() bool { return s.Name != "" }
 
 // maxTokenFloor leaves a later epoch for a recovery (HF-23.1).
-const maxTokenFloor = MaxEpoch<<epochShift - 1
+const maxTokenFloor = (EpochOrigin+MaxEpoch)*tokensPerEpoch - 1
 
 // Sharding returns the cluster's name, role and directory.
 func (t *Table) Sharding() Sharding { return t.globals.sharding }

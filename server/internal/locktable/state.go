@@ -18,7 +18,7 @@ type globals struct {
 	index          uint64 // Raft index of the last batch
 	time           Millis // cluster time; never decreases
 	epoch          uint32
-	tokenCounter   uint64 // the last token, and at least epoch << epochShift; never decreases
+	tokenCounter   uint64 // the last token, or a floor; never decreases
 	graceEnd       Millis // 0 unless a grace period is running (HF-23.3)
 	sessionsOpened uint64 // number of sessions ever opened
 	sessionKey     uint64 // see NthSessionID

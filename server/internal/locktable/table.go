@@ -237,19 +237,14 @@ func (t *Table) reject(reason Rejection) {
 	t.result.Outcome, t.result.Rejection = Rejected, reason
 }
 
-// bootstrap sets the cluster's identity. Later Bootstrap commands have no effect.
+// bootstrap sets the cluster's identity and its first token. Later Bootstrap commands have no effect.
 func (t *Table) bootstrap(c *Bootstrap) {
 	if t.globals.clusterID == "" {
 		t.globals.clusterID = strings.Clone(c.ClusterID)
 		t.globals.sessionKey = c.SessionKey
+		t.globals.tokenCounter = max(t.globals.tokenCounter, c.TokenFloor)
 	}
 	t.succeed()
-}
-
-// nextToken returns a token that is greater than all earlier ones (HF-6.1).
-func (t *Table) nextToken() Token {
-	t.globals.tokenCounter++
-	return Token(t.globals.tokenCounter)
 }
 
 func (t *Table) emit(e Event) {

@@ -312,11 +312,11 @@ func sessionDeadline(r locktable.Result) string {
 	return fmt.Sprintf(" [s%d until %s]", r.Session, formatMillis(r.SessionDeadline))
 }
 
-// formatToken formats a token as "epoch.counter", or as just the counter in epoch 0.
+// formatToken formats a token as "epoch.counter", or in full if it is below those of epoch 1.
 func formatToken(t int64) string {
-	epoch, counter := t>>31, t&(1<<31-1)
-	if epoch == 0 {
-		return fmt.Sprint(counter)
+	epoch, counter := t/1e6-locktable.EpochOrigin, t%1e6
+	if epoch <= 0 {
+		return fmt.Sprint(t)
 	}
 	return fmt.Sprintf("%d.%d", epoch, counter)
 }

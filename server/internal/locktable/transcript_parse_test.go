@@ -163,6 +163,8 @@ func (s *script) read(in *inputLine) locktable.Command {
 		return &locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: uint64(in.number("bytes", 0)), MinShare: uint64(in.number("min-share", 0))}}
 	case "semantics":
 		return &locktable.SetSemantics{Version: uint32(in.parseInt(in.next()))}
+	case "bootstrap":
+		return &locktable.Bootstrap{ClusterID: "second", TokenFloor: uint64(in.number("floor", 0))}
 	case "epoch":
 		return &locktable.Recover{Epoch: uint32(in.parseInt(in.next())), Grace: in.millis("grace")}
 	case "shard", "attach", "reconcile", "place":
@@ -250,9 +252,9 @@ func grant(in *inputLine) locktable.GrantID {
 	}
 	epoch, counter, both := strings.Cut(word, ".")
 	if !both {
-		epoch, counter = "0", word
+		return locktable.GrantID(in.parseInt(word))
 	}
-	return locktable.GrantID(in.parseInt(epoch)<<31 | in.parseInt(counter))
+	return locktable.GrantID((locktable.EpochOrigin+in.parseInt(epoch))*1e6 + in.parseInt(counter))
 }
 
 func (in *inputLine) parseInt(word string) int64 {

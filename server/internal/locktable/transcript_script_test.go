@@ -11,6 +11,8 @@ import (
 
 // script interprets one transcript.
 type script struct {
+	tokenFloor uint64 // 0 keeps the tokens of most transcripts short
+
 	mode    runMode
 	tuning  locktable.Tuning
 	table   *locktable.Table // nil until the first entry
@@ -159,6 +161,7 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 		if s.table != nil {
 			return nil, true, fmt.Errorf("tuning must precede the first entry")
 		}
+		s.tokenFloor = uint64(in.number("token-floor", 0))
 		s.tuning.BatchWork = int(in.number("batch-work", int64(s.tuning.BatchWork)))
 		s.tuning.Steps = int(in.number("steps", int64(s.tuning.Steps)))
 		s.tuning.QueueSize = int(in.number("queue-size", int64(s.tuning.QueueSize)))
@@ -211,7 +214,7 @@ func (s *script) stamp(in *inputLine) (locktable.Millis, error) {
 func (s *script) ensureTable() *locktable.Table {
 	if s.table == nil {
 		s.table, s.replica = s.mode.make(s.tuning), s.mode.make(s.tuning)
-		boot := []locktable.Command{&locktable.Bootstrap{ClusterID: "transcript"}}
+		boot := []locktable.Command{&locktable.Bootstrap{ClusterID: "transcript", TokenFloor: s.tokenFloor}}
 		if out, err := s.apply(0, boot); err != nil || len(out) != 1 || out[0] != "done" {
 			panic(fmt.Sprintf("bootstrap: %v, %v", out, err))
 		}

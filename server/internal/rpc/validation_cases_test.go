@@ -481,7 +481,7 @@ var validationCases = map[string]methodCases{
 		valid: []string{`{"grace":"0s","exclude":["n2"]}`},
 		bad: []badRequest{
 			{`{"grace":"-1s"}`, invalidArgument, "grace", "at least 0s"},
-			{`{"epoch":2147483648}`, invalidArgument, "epoch", "at most 2147483647"},
+			{`{"epoch":4000000001}`, invalidArgument, "epoch", "at most 4000000000"},
 			{`{"exclude":["/"]}`, invalidArgument, "exclude[0]", "letters, digits, - _ and ."},
 		},
 	},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -24,10 +25,10 @@ type epoch struct {
 	healthy, firstGrant time.Duration
 
 	// The remaining fields are set when the epoch ends.
-	log         []check.Entry
-	firstIndex  uint64
-	sessionKey  uint64
-	tokenOffset uint32
+	log        []check.Entry
+	firstIndex uint64
+	sessionKey uint64
+	recoveryID uint32
 }
 
 // source is the state from which an epoch was recovered.
@@ -81,7 +82,7 @@ func (r *round) readEpoch() error {
 	e.firstIndex = slices.Min(slices.Collect(maps.Keys(r.archive)))
 	// The key is in no log entry, and the table has no accessor for it because it is a secret.
 	e.sessionKey = reflect.ValueOf(state.Table).Elem().FieldByName("globals").FieldByName("sessionKey").Uint()
-	_, err = fmt.Sscanf(state.Incarnation.RecoveryID, "%x", &e.tokenOffset)
+	_, err = fmt.Sscanf(state.Incarnation.RecoveryID, "%x", &e.recoveryID)
 	return err
 }
 
@@ -100,7 +101,7 @@ func (e *epoch) base(grace time.Duration) []model.Batch {
 		}
 	}
 	return append(batches, model.Batch{Index: e.firstIndex - 1, Commands: []model.Command{
-		{Kind: "Recover", Number: e.number, SessionKey: e.sessionKey, TokenOffset: e.tokenOffset, Wait: grace.Milliseconds()},
+		{Kind: "Recover", Number: e.number, SessionKey: e.sessionKey, TokenOffset: recovery.TokenOffset(e.recoveryID), Wait: grace.Milliseconds()},
 	}})
 }
 

@@ -18,7 +18,7 @@ func ToModel(command locktable.Command) model.Command {
 func arguments(command locktable.Command) model.Command {
 	switch c := command.(type) {
 	case *locktable.Bootstrap:
-		return model.Command{Kind: "Bootstrap", Name: c.ClusterID, SessionKey: c.SessionKey}
+		return model.Command{Kind: "Bootstrap", Name: c.ClusterID, SessionKey: c.SessionKey, TokenFloor: int64(c.TokenFloor)}
 	case *locktable.OpenSession:
 		return model.Command{Kind: "OpenSession", Namespace: c.Namespace,
 			TTL: c.TTL, Metadata: c.Metadata, Nonce: c.Nonce}

@@ -119,7 +119,9 @@ func (g *generator) batch() locktable.Batch {
 		b.Stamp -= 500 // cluster time must not move backwards
 	}
 	if g.index == 1 {
-		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "model", SessionKey: uint64(g.IntN(10))},
+		key := uint64(g.IntN(10))
+		floor := key % 2 * uint64(locktable.FirstToken(1)-20) // soon passes the first epoch that a recovery tries
+		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "model", SessionKey: key, TokenFloor: floor},
 			&locktable.SetPolicy{Policy: permissivePolicy})
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
@@ -279,7 +281,7 @@ func (g *generator) command() locktable.Command {
 			g.epoch += 1 + uint32(g.IntN(3))
 		}
 		return &locktable.Recover{
-			Epoch: pick(g, []uint32{g.epoch, g.epoch, 0, 1 << 31}), Grace: pick(g, []locktable.Millis{0, 200, 1000, 5000}),
+			Epoch: pick(g, []uint32{g.epoch, g.epoch, 0, locktable.MaxEpoch + 1}), Grace: pick(g, []locktable.Millis{0, 200, 1000, 5000}),
 			SessionKey: 10 + uint64(g.epoch), TokenOffset: g.epoch % 3 * 1000,
 		}
 	}

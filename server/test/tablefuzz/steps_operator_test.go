@@ -132,7 +132,7 @@ func (w *world) administer(s step) {
 		w.propose(&locktable.SetSemantics{Version: uint32(s.at(1) % (locktable.MaxSemanticsVersion + 1))})
 		return
 	case 4:
-		w.propose(&locktable.Bootstrap{ClusterID: "second", SessionKey: 2})
+		w.propose(&locktable.Bootstrap{ClusterID: "second", SessionKey: 2, TokenFloor: uint64(locktable.FirstToken(9))})
 		return
 	}
 	w.call(call)

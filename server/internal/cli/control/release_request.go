@@ -29,7 +29,7 @@ Run 'holdfast freeze' first to keep new holders out. With --revoke-after, the co
 lists what would still block PREFIX after the deadline, and then exits with 1. With
 --wait, it exits with 0 only once PREFIX is free, including its lock delays.`,
 		Example: `  holdfast request-release db --reason "schema migration" --revoke-after 2m --wait
-  holdfast request-release --grant 35-7301948265530412877`,
+  holdfast request-release --grant 1799049600250035-7301948265530412877`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("revoke-after") && revokeAfter == 0 {

@@ -27,14 +27,14 @@ have writes in flight, which only a fencing token check can reject.
 
 If the client still holds the same names through other grants, such as nested ones, the
 command lists them and exits with 1.`,
-		Example: `  holdfast revoke grant 35-7301948265530412877 --reason "stuck since noon"
+		Example: `  holdfast revoke grant 1799049600250035-7301948265530412877 --reason "stuck since noon"
   holdfast revoke session 7301948265530412877`,
 	}
 	cmdutil.HelpOnly(cmd)
 	cmd.PersistentFlags().StringVar(&reason, "reason", "", "explanation sent to the holder")
 	cmd.AddCommand(&cobra.Command{
 		Use: "grant GRANT", Short: "Revoke a grant by the reference that 'get' shows", Args: cobra.ExactArgs(1),
-		Example: `  holdfast revoke grant 35-7301948265530412877`,
+		Example: `  holdfast revoke grant 1799049600250035-7301948265530412877`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grant, err := cmdutil.ParseGrant(args[0])
 			if err != nil {

@@ -21,7 +21,7 @@ func newRenewCommand(env *cmdutil.Env) *cobra.Command {
 		Short: "Renew a grant for another TTL",
 		Long: `Renew a grant, identified by the reference that 'acquire' printed. This resets its
 TTL and its lease, if it has one. Prints the time remaining until it expires.`,
-		Example: `  holdfast renew 35-7301948265530412877`,
+		Example: `  holdfast renew 1799049600250035-7301948265530412877`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grant, err := cmdutil.ParseGrant(args[0])
@@ -60,7 +60,7 @@ func newReleaseCommand(env *cmdutil.Env) *cobra.Command {
 		Long: `Release a grant by the reference that 'acquire' printed. The command fails and changes
 nothing if the reference is mistyped, the grant has ended, or --namespace names another
 namespace. To take a lock away from another client, use 'revoke'.`,
-		Example: `  holdfast release 35-7301948265530412877`,
+		Example: `  holdfast release 1799049600250035-7301948265530412877`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grant, err := cmdutil.ParseGrant(args[0])

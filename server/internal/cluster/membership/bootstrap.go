@@ -9,7 +9,7 @@ import (
 )
 
 // Nodes that have all lost their data look like a new installation. A cluster that they bootstrapped
-// would grant held locks at once, with tokens from 1. They therefore look for what the old cluster has
+// would grant held locks at once, and lack the policy. They therefore look for what the old cluster has
 // left: members that are not in --join, such as standbys, and backups (HF-10.9).
 
 // bootstrapGuard notes whether a cluster dials this node during discovery. It never forgets one, because a

@@ -13,15 +13,13 @@ import (
 // clock: an epoch is a number of seconds since 2026-01-01 UTC (HF-23.4, ADR 55).
 
 const (
-	epochOriginUnix = 1767225600
+	epochOriginUnix = locktable.EpochOrigin
 	// A clock is plausible from maxClockSkew before the source's time until maxSourceAge after it.
 	maxClockSkew = time.Minute
 	maxSourceAge = 366 * 24 * time.Hour
 	// maxClockWait limits the wait for the clock to pass the chosen epoch.
 	maxClockWait    = 5 * time.Second
 	maxReservations = 100
-	// tokenOffsets is the number of tokens at which an epoch can start. It is half of the epoch's range.
-	tokenOffsets = 1 << 30
 )
 
 const clockAdvice = "correct the clock, or set --epoch to the true number of seconds since 2026-01-01 UTC, " +
@@ -38,6 +36,11 @@ func EpochAt(t time.Time) (uint32, error) {
 	return uint32(epoch), nil
 }
 
+// TokenOffset returns the number of tokens that a recovery skips. It preserves the order of recovery IDs (HF-23.6).
+func TokenOffset(recoveryID uint32) uint32 {
+	return uint32(uint64(recoveryID) * locktable.MaxTokenOffset >> 32)
+}
+
 // epochEnd returns the time from which the clock yields a higher epoch.
 func epochEnd(epoch uint32) time.Time { return time.Unix(epochOriginUnix+int64(epoch)+1, 0).UTC() }
 
@@ -47,19 +50,20 @@ func chooseEpoch(now time.Time, src Source, opts Options) (epoch uint32, warning
 	latest := now // that the true time can plausibly be
 	switch problem := clockProblem(now, src.Time); {
 	case problem == "":
-		chosen = max(chosen, epochAt(now))
+		chosen = max(chosen, epochAt(now), epochAboveLostTokens(now, src, opts))
 	case opts.Epoch == 0:
 		return 0, nil, &Error{"cannot choose an epoch: " + problem, clockAdvice}
 	case int64(opts.Epoch) < lowest:
 		return 0, nil, &Error{fmt.Sprintf("--epoch is %d, but must be at least %d", opts.Epoch, lowest), clockAdvice}
 	default:
+		chosen = max(chosen, earliestTrueEpoch(now, src))
 		if limit := src.Time.Add(maxSourceAge); limit.After(now) {
 			latest = limit
 		}
 		warnings = append(warnings, "Fencing depends on --epoch being above that of every earlier recovery, because "+problem+".")
 	}
 	if chosen > locktable.MaxEpoch {
-		return 0, nil, &Error{fmt.Sprintf("epoch %d exceeds the limit of %d", chosen, locktable.MaxEpoch), "check --epoch and the clock"}
+		return 0, nil, &Error{fmt.Sprintf("epoch %d exceeds the limit of %d", chosen, uint32(locktable.MaxEpoch)), "check --epoch and the clock"}
 	}
 	if err := CheckFutureEpoch(latest, uint32(lowest), opts); err != nil {
 		return 0, nil, err
@@ -69,6 +73,30 @@ func chooseEpoch(now time.Time, src Source, opts Options) (epoch uint32, warning
 			chosen, end.Format(time.RFC3339)))
 	}
 	return uint32(chosen), warnings, nil
+}
+
+// epochAboveLostTokens matters for a source whose tokens are ahead of the clock, which then says nothing about
+// those issued since. It returns an epoch that they cannot have reached, or 0 without --allow-future-epoch.
+func epochAboveLostTokens(now time.Time, src Source, opts Options) int64 {
+	if !opts.AllowFutureEpoch || src.Time.IsZero() {
+		return 0
+	}
+	const epochAtMaxRate = 2 * time.Second // see locktable.MaxTokenRate
+	return int64(src.Table.MinNextEpoch()) + int64((now.Sub(src.Time)+epochAtMaxRate-1)/epochAtMaxRate)
+}
+
+// earliestTrueEpoch bounds the true time from below when the clock and the source's time disagree, so that an
+// --epoch just above the source's tokens does not repeat later ones. Either time may be the right one, but a
+// clock that is behind those tokens is of no use. It returns 0 if there is no bound.
+func earliestTrueEpoch(now time.Time, src Source) int64 {
+	earliest := epochAt(src.Time)
+	if epochAt(now) >= int64(src.Table.MinNextEpoch()) {
+		earliest = min(earliest, epochAt(now))
+	}
+	if earliest > locktable.MaxEpoch {
+		return 0
+	}
+	return earliest
 }
 
 // CheckFutureEpoch returns an error if a recovery would use an epoch that is ahead of now, unless the operator
@@ -99,7 +127,7 @@ func clockProblem(now, saved time.Time) string {
 	reads, state := "the clock reads "+now.UTC().Format(time.RFC3339), saved.UTC().Format(time.RFC3339)
 	switch {
 	case epochAt(now) <= 0 || epochAt(now) > locktable.MaxEpoch:
-		return reads + ", which is not between 2026 and 2094"
+		return reads + ", which is not between 2026 and 2152"
 	case saved.IsZero():
 	case saved.Sub(now) > maxClockSkew:
 		return reads + ", which is before the state was saved (" + state + ")"

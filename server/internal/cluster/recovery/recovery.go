@@ -197,7 +197,8 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	before, longestTTL := table.Status(), duration(table.LongestTTL())
 	var random [12]byte
 	_, _ = rand.Read(random[:]) // never fails
-	key, offset := binary.BigEndian.Uint64(random[:])|1, binary.BigEndian.Uint32(random[8:])%tokenOffsets
+	key, recoveryID := binary.BigEndian.Uint64(random[:])|1, binary.BigEndian.Uint32(random[8:])
+	offset := TokenOffset(recoveryID)
 	index := before.Index + 1
 	if src.Discarded != nil { // so that repeating the recovery cannot discard entries of the new epoch
 		index = src.Discarded.Last + 1
@@ -210,7 +211,7 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	}
 	effects, err := raftnode.ApplyEntry(table, index, entry, true)
 	if err == nil && effects.Results[0].Outcome != locktable.Done {
-		return nil, fmt.Errorf("epoch %d is not from %d to %d", epoch, table.MinNextEpoch(), locktable.MaxEpoch)
+		return nil, fmt.Errorf("epoch %d is not from %d to %d", epoch, table.MinNextEpoch(), uint32(locktable.MaxEpoch))
 	}
 	entry.Commands = nil
 	for err == nil && effects.Backlog {
@@ -224,7 +225,7 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	}
 	blocked, blockedFor := table.BlockedAfterGrace()
 	report := &Report{
-		Incarnation: datadir.NewIncarnation(before.ClusterID, epoch, offset), PreviousEpoch: before.Epoch, Index: before.Index,
+		Incarnation: datadir.NewIncarnation(before.ClusterID, epoch, recoveryID), PreviousEpoch: before.Epoch, Index: before.Index,
 		FirstToken: int64(locktable.FirstToken(epoch)) + int64(offset), Sessions: before.Sessions, Grants: before.Grants, Waiters: before.Waiting,
 		Grace: duration(table.GraceRemaining()), Blocked: blocked, BlockedFor: duration(blockedFor),
 	}

@@ -73,7 +73,7 @@ func TestConsecutiveRecoveriesDiffer(t *testing.T) {
 	t.Parallel()
 	a, b := newSource(1), newSource(1)
 	first, second := mustRun(t, a, Options{Dir: t.TempDir()}), mustRun(t, b, Options{Dir: t.TempDir()})
-	if second.Epoch <= first.Epoch || second.FirstToken-first.FirstToken < 1<<30 {
+	if second.Epoch <= first.Epoch || second.FirstToken-first.FirstToken < locktable.MaxTokenRate+locktable.MaxTokenBurst {
 		t.Errorf("first tokens are %d and %d", first.FirstToken, second.FirstToken)
 	}
 	if id := a.Table.NthSessionID(2); id == b.Table.NthSessionID(2) {
@@ -81,7 +81,8 @@ func TestConsecutiveRecoveriesDiffer(t *testing.T) {
 	}
 }
 
-// HF-23.4, HF-23.6: of two simultaneous recoveries, the one that survives has the higher tokens.
+// HF-23.4, HF-23.6: of two simultaneous recoveries, the one that survives does not have lower tokens.
+// HF-6.3: even the highest epoch has tokens of 16 digits, and room for a century of them below 2^53.
 func TestRecoveriesToOneEpochDiffer(t *testing.T) {
 	run := func() *Report {
 		src := newSource(1)
@@ -93,12 +94,26 @@ func TestRecoveriesToOneEpochDiffer(t *testing.T) {
 		if got := int64(effects.Results[1].Grant.Token); got != report.FirstToken {
 			t.Fatalf("got token %d, but the report says %d", got, report.FirstToken)
 		}
+		if century := int64(100 * 366 * 24 * 3600 * locktable.MaxTokenRate); report.FirstToken < 1e15 || report.FirstToken+century >= 1<<53 {
+			t.Fatalf("the first token is %d", report.FirstToken)
+		}
 		return report
 	}
+	equal := 0
 	for range 20 {
-		if a, b := run(), run(); a.FirstToken == b.FirstToken || a.Supersedes(b.Incarnation) != (a.FirstToken > b.FirstToken) {
+		a, b := run(), run()
+		if b.Supersedes(a.Incarnation) {
+			a, b = b, a
+		}
+		if !a.Supersedes(b.Incarnation) || a.FirstToken < b.FirstToken {
 			t.Fatalf("%v starts at token %d, and %v at %d", a.Incarnation, a.FirstToken, b.Incarnation, b.FirstToken)
 		}
+		if a.FirstToken == b.FirstToken {
+			equal++
+		}
+	}
+	if equal > 1 {
+		t.Errorf("%d of 20 pairs of recoveries start at the same token", equal)
 	}
 }
 
@@ -159,11 +174,21 @@ func TestChooseEpoch(t *testing.T) {
 		"flag with a slow clock":  {now: 10, saved: 900, opts: Options{Epoch: 1000}, want: 1000, message: "depends on --epoch"},
 		"flag behind":             {now: 1000, saved: 900, opts: Options{Epoch: 5}, want: 1000},
 		"clock before the state":  {now: 1000, saved: 2000, message: "before the state was saved"},
-		"clock not set":           {now: -epochOriginUnix, saved: 900, message: "not between 2026 and 2094"},
+		"clock not set":           {now: -epochOriginUnix, saved: 900, message: "not between 2026 and 2152"},
 		"clock far ahead":         {now: 1e9, saved: 900, message: "more than a year"},
 		"flag replaces the clock": {now: 1e9, saved: 900, opts: Options{Epoch: 1000}, want: 1000, message: "depends on --epoch"},
 		"flag below the source":   {now: 1e9, saved: 900, source: 800, opts: Options{Epoch: 800}, message: "at least 801"},
-		"flag too large":          {now: 1000, saved: 900, opts: Options{Epoch: 1 << 31}, message: "exceeds the limit"},
+		"flag too large":          {now: 1000, saved: 900, opts: Options{Epoch: locktable.MaxEpoch + 1}, message: "exceeds the limit"},
+		"after a century":         {now: 3.2e9, saved: 3.2e9, want: 3.2e9},
+		"clock beyond the range":  {now: 1e10, saved: 1e10, message: "not between 2026 and 2152"},
+
+		// The lowest --epoch that the source accepts would repeat the tokens that were issued after it was saved.
+		"lowest flag, source ahead": {
+			now: 1000, saved: 900, source: 5000, opts: Options{Epoch: 5001, AllowFutureEpoch: true}, want: 5051, message: "is ahead",
+		},
+		"lowest flag, no clock":    {now: -epochOriginUnix, saved: 900, source: 100, opts: Options{Epoch: 101}, want: 900, message: "depends on --epoch"},
+		"lowest flag, fast clock":  {now: 1e9, saved: 900, source: 100, opts: Options{Epoch: 101}, want: 900, message: "depends on --epoch"},
+		"lowest flag, fast source": {now: 1000, saved: 1e9, source: 100, opts: Options{Epoch: 101}, want: 1000, message: "depends on --epoch"},
 	} {
 		table := locktable.New()
 		table.Apply(locktable.Batch{Index: 1, Commands: []locktable.Command{&locktable.Recover{Epoch: c.source}}})

@@ -173,11 +173,15 @@ func (p *Proposer) nextEntry(now time.Time) (*entry, time.Duration) {
 	if !urgent && !forced && wait > 0 {
 		return nil, wait
 	}
+	if delay := p.tokens.delay(now); delay > 0 {
+		return nil, delay
+	}
 	p.lastProposalID++
 	e := &entry{proposedAt: now, maxBytes: p.cfg.MaxEntryBytes, maxCommands: p.cfg.MaxEntryCommands}
 	e.Proposal, e.Version = p.lastProposalID, p.version
 	e.Commands = make([]locktable.Command, 0, min(p.queue.commands, e.maxCommands))
 	p.queue.fill(e)
+	p.tokens.charge(now, e.Commands)
 	p.inFlight = append(p.inFlight, e)
 	if len(p.inFlight) == 1 {
 		p.resetStallTimer(now)

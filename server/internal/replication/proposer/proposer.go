@@ -125,6 +125,7 @@ type Proposer struct {
 	forceEntry     bool             // propose an entry now, even an empty one
 	idle           bool             // ticks are suspended; see checkIdle
 	lastProposedAt time.Time
+	tokens         tokenPacer
 
 	stats Stats
 }

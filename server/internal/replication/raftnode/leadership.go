@@ -92,7 +92,12 @@ func (n *Node) ensureBootstrapped() bool {
 	if bootstrapped {
 		return true
 	}
-	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey()}
+	now := time.Now()
+	floor, ok := locktable.BootstrapFloor(now)
+	if !ok {
+		n.log.Warn("the clock is wrong, so fencing tokens start at their minimum and may be below those of an earlier cluster", "clock", now)
+	}
+	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey(), TokenFloor: floor}
 	err := n.Propose(logcodec.Entry{Version: first.MinVersion(), Commands: []locktable.Command{first}}).Err()
 	if err != nil {
 		n.log.Warn("failed to commit the bootstrap command", "error", err)

@@ -101,7 +101,7 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 	case locktable.PermissionDenied:
 		return apierror.New(apierror.PermissionDenied, ForeignSessionMessage(subject.Session))
 	case locktable.InvalidEpoch:
-		return apierror.Invalid("epoch", "must be greater than the current epoch", "from 1 to 2147483647")
+		return apierror.Invalid("epoch", "must be greater than the current epoch", fmt.Sprintf("from 1 to %d", uint32(locktable.MaxEpoch)))
 	case locktable.InvalidVersion:
 		return apierror.Invalid("version", "unsupported semantics version", "")
 	case locktable.AccessDenied:

@@ -14,7 +14,7 @@ const maxExcludedStandbys = 64
 func CheckPromotion(req *v1.PromoteStandbyRequest) *v1.Error {
 	switch {
 	case req.GetEpoch() > locktable.MaxEpoch:
-		return apierror.Invalid("epoch", "too large", fmt.Sprintf("at most %d", locktable.MaxEpoch))
+		return apierror.Invalid("epoch", "too large", fmt.Sprintf("at most %d", uint32(locktable.MaxEpoch)))
 	case len(req.GetExclude()) > maxExcludedStandbys:
 		return apierror.Invalid("exclude", "too many nodes", fmt.Sprintf("at most %d", maxExcludedStandbys))
 	}

@@ -235,7 +235,7 @@ func (l *lifecycle) loseAllInstances() {
 	l.wantLockKept()
 }
 
-// HF-10.9: empty nodes wait for a restore instead of issuing tokens from 1 again.
+// HF-10.9: empty nodes wait for a restore instead of creating a new cluster.
 func (l *lifecycle) loseAllVolumes() {
 	for node, i := range l.instances {
 		i.crash()

@@ -31,10 +31,13 @@ func TestCLIUsesTheLatestEpoch(t *testing.T) {
 		return string(out)
 	}
 
-	var acquired struct{ Grant struct{ Token string } }
+	var acquired struct {
+		Grant   struct{ Token string }
+		Cluster struct{ Epoch uint32 }
+	}
 	check(t, json.Unmarshal([]byte(run("acquire", "b", "-o", "json")), &acquired))
 	token, _ := strconv.ParseInt(acquired.Grant.Token, 10, 64)
-	if token <= 1<<53 {
+	if acquired.Cluster.Epoch == 0 {
 		t.Fatalf("got token %d, want one of the new epoch", token)
 	}
 	expectText(t, run("lock", "c", "--", "sh", "-c", "echo $HOLDFAST_TOKEN"), fmt.Sprintln(token+1))

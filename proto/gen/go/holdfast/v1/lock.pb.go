@@ -1979,7 +1979,7 @@ func (x *GetLockRequest) GetStale() bool {
 // GetLockResponse contains the state of one lock.
 type GetLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The lock. If it has no holders, waiters or tombstones, only its name is set.
+	// The lock. A name that is not in use has only `name`, `freeze` and `covered_by`.
 	Lock *Lock `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
 	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
@@ -2223,7 +2223,12 @@ type Lock struct {
 	// Total number of holders and tombstones in the mode S, SIX or X, which covers every name below this one.
 	SubtreeLocksTotal uint32 `protobuf:"varint,9,opt,name=subtree_locks_total,json=subtreeLocksTotal,proto3" json:"subtree_locks_total,omitempty"`
 	// The freeze that would stop an exclusive request for this name, if any (HF-28.7).
-	Freeze        *Freeze `protobuf:"bytes,7,opt,name=freeze,proto3" json:"freeze,omitempty"`
+	Freeze *Freeze `protobuf:"bytes,7,opt,name=freeze,proto3" json:"freeze,omitempty"`
+	// What keeps this name from being granted although it is not a claim on the name itself: the grace
+	// period of a recovery, and the holders, tombstones and waiters of its ancestors in the mode S, SIX
+	// or X. One in S or SIX still admits readers. Only `GetLock` sets this field, and lists the first 16
+	// (HF-9.1).
+	CoveredBy     []*WaitStep `protobuf:"bytes,10,rep,name=covered_by,json=coveredBy,proto3" json:"covered_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2331,6 +2336,13 @@ func (x *Lock) GetSubtreeLocksTotal() uint32 {
 func (x *Lock) GetFreeze() *Freeze {
 	if x != nil {
 		return x.Freeze
+	}
+	return nil
+}
+
+func (x *Lock) GetCoveredBy() []*WaitStep {
+	if x != nil {
+		return x.CoveredBy
 	}
 	return nil
 }
@@ -3474,7 +3486,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05locks\x18\x01 \x03(\v2\x11.holdfast.v1.LockR\x05locks\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xc1\x03\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xf7\x03\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\aholders\x18\x02 \x03(\v2\x13.holdfast.v1.HolderR\aholders\x12#\n" +
@@ -3488,7 +3500,10 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"tombstones\x12)\n" +
 	"\x10tombstones_total\x18\b \x01(\rR\x0ftombstonesTotal\x12.\n" +
 	"\x13subtree_locks_total\x18\t \x01(\rR\x11subtreeLocksTotal\x12+\n" +
-	"\x06freeze\x18\a \x01(\v2\x13.holdfast.v1.FreezeR\x06freeze\"\xa3\x03\n" +
+	"\x06freeze\x18\a \x01(\v2\x13.holdfast.v1.FreezeR\x06freeze\x124\n" +
+	"\n" +
+	"covered_by\x18\n" +
+	" \x03(\v2\x15.holdfast.v1.WaitStepR\tcoveredBy\"\xa3\x03\n" +
 	"\x06Holder\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -3739,57 +3754,58 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	23,  // 66: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
 	24,  // 67: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
 	43,  // 68: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
-	33,  // 69: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
-	38,  // 70: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
-	35,  // 71: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
-	35,  // 72: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
-	33,  // 73: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
-	34,  // 74: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
-	35,  // 75: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
-	35,  // 76: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	33,  // 77: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
-	35,  // 78: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
-	0,   // 79: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
-	34,  // 80: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
-	37,  // 81: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
-	41,  // 82: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
-	40,  // 83: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
-	42,  // 84: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 85: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	23,  // 86: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
-	29,  // 87: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
-	42,  // 88: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 89: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	39,  // 90: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
-	35,  // 91: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
-	35,  // 92: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	34,  // 93: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
-	35,  // 94: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
-	1,   // 95: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,   // 96: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	9,   // 97: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	11,  // 98: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	13,  // 99: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	15,  // 100: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	17,  // 101: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	19,  // 102: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	25,  // 103: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	27,  // 104: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,   // 105: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	8,   // 106: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	10,  // 107: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	12,  // 108: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	14,  // 109: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	16,  // 110: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	18,  // 111: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	20,  // 112: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	26,  // 113: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	28,  // 114: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	105, // [105:115] is the sub-list for method output_type
-	95,  // [95:105] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	29,  // 69: holdfast.v1.Lock.covered_by:type_name -> holdfast.v1.WaitStep
+	33,  // 70: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
+	38,  // 71: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
+	35,  // 72: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
+	35,  // 73: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
+	33,  // 74: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
+	34,  // 75: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
+	35,  // 76: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
+	35,  // 77: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
+	33,  // 78: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
+	35,  // 79: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
+	0,   // 80: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
+	34,  // 81: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
+	37,  // 82: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
+	41,  // 83: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
+	40,  // 84: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
+	42,  // 85: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 86: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	23,  // 87: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
+	29,  // 88: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
+	42,  // 89: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 90: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	39,  // 91: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
+	35,  // 92: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
+	35,  // 93: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
+	34,  // 94: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
+	35,  // 95: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
+	1,   // 96: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,   // 97: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	9,   // 98: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	11,  // 99: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	13,  // 100: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	15,  // 101: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	17,  // 102: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	19,  // 103: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	25,  // 104: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	27,  // 105: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,   // 106: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	8,   // 107: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	10,  // 108: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	12,  // 109: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	14,  // 110: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	16,  // 111: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	18,  // 112: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	20,  // 113: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	26,  // 114: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	28,  // 115: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	106, // [106:116] is the sub-list for method output_type
+	96,  // [96:106] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }

@@ -592,7 +592,7 @@ type ClusterRef struct {
 	// Cluster ID, generated at bootstrap.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Epoch of the cluster. It starts at 0, and every restore, forced recovery or promotion raises
-	// it, usually to the number of seconds since 2026. It is below 2^31. Terms, indexes and cluster
+	// it, usually to the number of seconds since 2026. Terms, indexes and cluster
 	// times of different epochs are not comparable (HF-6.2).
 	Epoch uint32 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
@@ -732,9 +732,9 @@ type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the grant. It comes from the fencing token counter and never changes.
 	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Current fencing token, a positive number. Send it with every access to the protected resource
-	// (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
-	// the existing token (HF-6.1).
+	// Current fencing token, a number of 16 digits below 2^53 (HF-6.3). Send it with every access to the
+	// protected resource (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones;
+	// re-entry keeps the existing token (HF-6.1).
 	Token int64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
 	// Requested names and their modes. Implied claims on ancestors are not listed.
 	Claims []*Claim `protobuf:"bytes,3,rep,name=claims,proto3" json:"claims,omitempty"`

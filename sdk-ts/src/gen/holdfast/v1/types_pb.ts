@@ -119,7 +119,7 @@ export type ClusterRef = Message<"holdfast.v1.ClusterRef"> & {
 
   /**
    * Epoch of the cluster. It starts at 0, and every restore, forced recovery or promotion raises
-   * it, usually to the number of seconds since 2026. It is below 2^31. Terms, indexes and cluster
+   * it, usually to the number of seconds since 2026. Terms, indexes and cluster
    * times of different epochs are not comparable (HF-6.2).
    *
    * @generated from field: uint32 epoch = 2;
@@ -199,9 +199,9 @@ export type Grant = Message<"holdfast.v1.Grant"> & {
   id: bigint;
 
   /**
-   * Current fencing token, a positive number. Send it with every access to the protected resource
-   * (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
-   * the existing token (HF-6.1).
+   * Current fencing token, a number of 16 digits below 2^53 (HF-6.3). Send it with every access to the
+   * protected resource (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones;
+   * re-entry keeps the existing token (HF-6.1).
    *
    * @generated from field: int64 token = 2;
    */

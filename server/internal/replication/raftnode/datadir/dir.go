@@ -241,7 +241,7 @@ func (d *Dir) checkLog() error {
 }
 
 func (d *Dir) create(ctx context.Context, opts Options) error {
-	if d.has(stageWriting) { // a new cluster here would issue tokens from 1
+	if d.has(stageWriting) { // a new cluster here would grant held locks without a grace period
 		return &StartError{Failure: InstallAborted, Dir: d.path, Problem: "is the target of a restore or recovery that did not finish"}
 	}
 	d.id = identity{Format: nodeFormat, NodeID: newNodeID(opts.Name) + opts.Kind.suffix()}

@@ -22,10 +22,10 @@ type Incarnation struct {
 	RecoveryID string
 }
 
-// NewIncarnation returns the incarnation that a recovery starts. Its RecoveryID is the recovery's random
-// token offset, so that the later of two incarnations in one epoch also starts with the higher token.
-func NewIncarnation(clusterID string, epoch, tokenOffset uint32) Incarnation {
-	return Incarnation{ClusterID: clusterID, Epoch: epoch, RecoveryID: fmt.Sprintf("%08x", tokenOffset)}
+// NewIncarnation returns the incarnation that a recovery starts. The recovery derives its token offset from
+// the same random number, so that the later of two incarnations in one epoch does not start with a lower token.
+func NewIncarnation(clusterID string, epoch, random uint32) Incarnation {
+	return Incarnation{ClusterID: clusterID, Epoch: epoch, RecoveryID: fmt.Sprintf("%08x", random)}
 }
 
 // String returns the form that peers exchange: the cluster ID in epoch 0, and otherwise, for example,

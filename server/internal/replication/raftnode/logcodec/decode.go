@@ -53,6 +53,7 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		return &locktable.Bootstrap{
 			ClusterID:  d.str(m.ClusterId),
 			SessionKey: m.SessionKey,
+			TokenFloor: m.TokenFloor,
 		}
 	case *logv1.Command_OpenSession:
 		m := c.OpenSession

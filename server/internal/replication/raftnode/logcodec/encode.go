@@ -47,6 +47,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		m.Command = &logv1.Command_Bootstrap{Bootstrap: &logv1.Bootstrap{
 			ClusterId:  e.str(c.ClusterID),
 			SessionKey: c.SessionKey,
+			TokenFloor: c.TokenFloor,
 		}}
 	case *locktable.OpenSession:
 		m.Command = &logv1.Command_OpenSession{OpenSession: &logv1.OpenSession{

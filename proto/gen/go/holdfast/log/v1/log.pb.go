@@ -686,7 +686,9 @@ type Bootstrap struct {
 	// ID of the new cluster.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Random key from which session IDs are derived.
-	SessionKey    uint64 `protobuf:"varint,2,opt,name=session_key,json=sessionKey,proto3" json:"session_key,omitempty"`
+	SessionKey uint64 `protobuf:"varint,2,opt,name=session_key,json=sessionKey,proto3" json:"session_key,omitempty"`
+	// All fencing tokens exceed this value, which is the leader's Unix time in microseconds (HF-6.2).
+	TokenFloor    uint64 `protobuf:"varint,3,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,6 +733,13 @@ func (x *Bootstrap) GetClusterId() string {
 func (x *Bootstrap) GetSessionKey() uint64 {
 	if x != nil {
 		return x.SessionKey
+	}
+	return 0
+}
+
+func (x *Bootstrap) GetTokenFloor() uint64 {
+	if x != nil {
+		return x.TokenFloor
 	}
 	return 0
 }
@@ -3240,12 +3249,14 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"syncTokensB\t\n" +
 	"\acommandB\f\n" +
 	"\n" +
-	"_principal\"K\n" +
+	"_principal\"l\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
 	"\vsession_key\x18\x02 \x01(\x04R\n" +
-	"sessionKey\"]\n" +
+	"sessionKey\x12\x1f\n" +
+	"\vtoken_floor\x18\x03 \x01(\x04R\n" +
+	"tokenFloor\"]\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x18\n" +

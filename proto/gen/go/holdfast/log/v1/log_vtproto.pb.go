@@ -772,6 +772,11 @@ func (m *Bootstrap) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TokenFloor != 0 {
+		i = encodeVarint(dAtA, i, uint64(m.TokenFloor))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.SessionKey != 0 {
 		i = encodeVarint(dAtA, i, uint64(m.SessionKey))
 		i--
@@ -3223,6 +3228,9 @@ func (m *Bootstrap) SizeVT() (n int) {
 	if m.SessionKey != 0 {
 		n += 1 + sov(uint64(m.SessionKey))
 	}
+	if m.TokenFloor != 0 {
+		n += 1 + sov(uint64(m.TokenFloor))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -5596,6 +5604,25 @@ func (m *Bootstrap) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.SessionKey |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field TokenFloor", wireType)
+			}
+			m.TokenFloor = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.TokenFloor |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

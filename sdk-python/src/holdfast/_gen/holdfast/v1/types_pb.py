@@ -152,7 +152,7 @@ class ClusterRef(Message[_ClusterRefFields]):
             ```
         epoch:
             Epoch of the cluster. It starts at 0, and every restore, forced recovery or promotion raises
-            it, usually to the number of seconds since 2026. It is below 2^31. Terms, indexes and cluster
+            it, usually to the number of seconds since 2026. Terms, indexes and cluster
             times of different epochs are not comparable (HF-6.2).
 
             ```proto
@@ -259,9 +259,9 @@ class Grant(Message[_GrantFields]):
             int64 id = 1;
             ```
         token:
-            Current fencing token, a positive number. Send it with every access to the protected resource
-            (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones; re-entry keeps
-            the existing token (HF-6.1).
+            Current fencing token, a number of 16 digits below 2^53 (HF-6.3). Send it with every access to the
+            protected resource (HF-6.4). A new grant or an upgrade gets a token greater than all earlier ones;
+            re-entry keeps the existing token (HF-6.1).
 
             ```proto
             int64 token = 2;

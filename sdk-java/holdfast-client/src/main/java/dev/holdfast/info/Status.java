@@ -24,7 +24,7 @@ import java.time.Duration;
  */
 public record Status(
     String clusterId,
-    int epoch,
+    long epoch,
     String nodeId,
     String leaderId,
     long term,

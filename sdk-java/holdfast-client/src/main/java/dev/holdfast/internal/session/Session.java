@@ -353,12 +353,12 @@ public final class Session {
 
   /** Ends the session if the cluster was restored since it was opened (HF-6.2). */
   public void checkEpoch(ClusterRef ref) {
-    if (ref.getClusterId().isEmpty() || ref.getEpoch() <= epoch) {
+    if (ref.getClusterId().isEmpty() || Integer.compareUnsigned(ref.getEpoch(), epoch) <= 0) {
       return;
     }
     lock();
     try {
-      lose(LostReason.FORKED, "epoch " + ref.getEpoch() + " began", false);
+      lose(LostReason.FORKED, "epoch " + Integer.toUnsignedString(ref.getEpoch()) + " began", false);
     } finally {
       unlock();
     }

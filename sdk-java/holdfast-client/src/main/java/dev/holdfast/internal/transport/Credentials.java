@@ -178,9 +178,9 @@ public final class Credentials {
     if (!value.isEmpty()) {
       headers.put(AUTHORIZATION, "Bearer " + value);
     }
-    int epoch = incarnation.epoch();
+    long epoch = incarnation.epoch();
     if (epoch > 0) {
-      headers.put(MIN_EPOCH, Integer.toString(epoch));
+      headers.put(MIN_EPOCH, Long.toString(epoch));
     }
     return headers;
   }

@@ -12,8 +12,13 @@ import java.util.function.Consumer;
 public final class Incarnation {
   private final AtomicReference<String> clusterId = new AtomicReference<>("");
   /** By cluster ID, because probes may reach other clusters. */
-  private final Map<String, Integer> epochs = new ConcurrentHashMap<>();
+  private final Map<String, Long> epochs = new ConcurrentHashMap<>();
   private final List<Consumer<ClusterRef>> listeners = new CopyOnWriteArrayList<>();
+
+  /** Returns the epoch of a response, which is an unsigned number. */
+  public static long epochOf(ClusterRef ref) {
+    return Integer.toUnsignedLong(ref.getEpoch());
+  }
 
   /** Registers a listener that is called, at least once and with no lock held, when a response raises the epoch. */
   public void onRaised(Consumer<ClusterRef> listener) {
@@ -31,20 +36,20 @@ public final class Incarnation {
   }
 
   /** Returns the epoch of the pinned cluster, or else of the only one that has responded. */
-  int epoch() {
+  long epoch() {
     String id = clusterId.get();
-    return id.isEmpty() && epochs.size() == 1 ? epochs.values().iterator().next() : epochs.getOrDefault(id, 0);
+    return id.isEmpty() && epochs.size() == 1 ? epochs.values().iterator().next() : epochs.getOrDefault(id, 0L);
   }
 
   /** Records the epoch of a response, and reports whether it is from the current incarnation. */
   boolean observe(ClusterRef ref) {
-    int before = epoch();
+    long before = epoch();
     if (!ref.getClusterId().isEmpty()) {
-      epochs.merge(ref.getClusterId(), ref.getEpoch(), Math::max);
+      epochs.merge(ref.getClusterId(), epochOf(ref), Math::max);
     }
     String id = clusterId.get();
-    boolean current = (id.isEmpty() || id.equals(ref.getClusterId())) && ref.getEpoch() >= epoch();
-    if (current && ref.getEpoch() > before) {
+    boolean current = (id.isEmpty() || id.equals(ref.getClusterId())) && epochOf(ref) >= epoch();
+    if (current && epochOf(ref) > before) {
       listeners.forEach(listener -> listener.accept(ref));
     }
     return current;

@@ -126,9 +126,10 @@ public final class Router implements RpcClient {
       created.credentials.incarnation.onRaised(onEpoch);
       return created;
     });
-    int epoch = transports.values().stream().map(t -> t.credentials.incarnation) // it may have had other endpoints
-        .filter(known -> known.clusterId().equals(id)).mapToInt(Incarnation::epoch).reduce(home.getEpoch(), Math::max);
-    next.credentials.incarnation.observe(ClusterRef.newBuilder().setClusterId(id).setEpoch(epoch).build());
+    long epoch = transports.values().stream().map(t -> t.credentials.incarnation) // it may have had other endpoints
+        .filter(known -> known.clusterId().equals(id)).mapToLong(Incarnation::epoch)
+        .reduce(Integer.toUnsignedLong(home.getEpoch()), Math::max);
+    next.credentials.incarnation.observe(ClusterRef.newBuilder().setClusterId(id).setEpoch((int) epoch).build());
     select(previous, next, home.getGeneration());
     return null;
   }

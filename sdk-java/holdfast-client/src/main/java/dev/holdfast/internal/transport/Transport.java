@@ -273,7 +273,7 @@ public final class Transport implements RpcClient {
     }
     String clusterId = credentials.incarnation.pin(ref.getClusterId());
     credentials.incarnation.observe(ref);
-    int epoch = credentials.incarnation.epoch();
+    long epoch = credentials.incarnation.epoch();
     lock.lock();
     try {
       if (!ref.getClusterId().equals(clusterId)) {
@@ -281,9 +281,9 @@ public final class Transport implements RpcClient {
             .message(from.endpoint + " is in cluster " + ref.getClusterId() + ", not " + clusterId)
             .hint("check that all endpoints belong to the same cluster")));
       }
-      if (ref.getEpoch() < epoch) {
+      if (Incarnation.epochOf(ref) < epoch) {
         return Failure.of(Reason.FORKED.exception(new Details()
-            .message("received a response from epoch " + ref.getEpoch() + ", after one from epoch " + epoch)
+            .message("received a response from epoch " + Incarnation.epochOf(ref) + ", after one from epoch " + epoch)
             .hint("stop nodes that still serve data from before the restore")));
       }
       lastError = null;

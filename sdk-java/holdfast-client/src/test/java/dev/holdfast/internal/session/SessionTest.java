@@ -173,7 +173,7 @@ class SessionTest {
     SessionFixture other = new SessionFixture();
     other.session.checkEpoch(CLUSTER);
     assertNull(other.session.ended);
-    other.session.checkEpoch(CLUSTER.toBuilder().setEpoch(2).build());
+    other.session.checkEpoch(CLUSTER.toBuilder().setEpoch((int) 3_000_000_000L).build());
     assertNotNull(other.session.ended);
   }
 
