@@ -201,7 +201,7 @@ func grantFromProto(g *v1.Grant) GrantInfo {
 }
 
 func lockFromProto(l *v1.Lock) LockInfo {
-	out := LockInfo{Name: l.GetName(), HoldersTotal: int(l.GetHoldersTotal()),
+	out := LockInfo{Name: l.GetName(), HoldersTotal: int(l.GetHoldersTotal()), CoveredBy: stepsFromProto(l.GetCoveredBy()),
 		WaitersTotal: int(l.GetWaitersTotal()), Permits: int(l.GetPermits()), PermitsTaken: int(l.GetPermitsTaken())}
 	if l.GetFreeze() != nil {
 		out.Freeze = new(freezeFromProto(l.GetFreeze()))
@@ -254,10 +254,13 @@ func lockEventFromProto(e *v1.WatchLocksResponse) LockEvent {
 }
 
 func explanationFromProto(r *v1.ExplainWaitResponse) *Explanation {
-	out := &Explanation{Waiting: r.GetWaiting(), Waiter: waiterFromProto(r.GetWaiter()),
-		Stamp: stampFromProto(r.GetStamp())}
-	for _, s := range r.GetSteps() {
-		out.Steps = append(out.Steps, WaitStep{Distance: int(s.GetDistance()),
+	return &Explanation{Waiting: r.GetWaiting(), Waiter: waiterFromProto(r.GetWaiter()),
+		Steps: stepsFromProto(r.GetSteps()), Stamp: stampFromProto(r.GetStamp())}
+}
+
+func stepsFromProto(steps []*v1.WaitStep) (out []WaitStep) {
+	for _, s := range steps {
+		out = append(out, WaitStep{Distance: int(s.GetDistance()),
 			Blocker: blockerFromProto(s.GetBlocker()), Age: s.GetAge().AsDuration(),
 			SessionMetadata:  s.GetSessionMetadata(),
 			SessionExpiresIn: s.GetSessionExpiresIn().AsDuration(),

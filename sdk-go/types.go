@@ -216,6 +216,9 @@ type LockInfo struct {
 	Permits      int     // the total number of permits if the name is in use as a semaphore; otherwise 0
 	PermitsTaken int     // by holders and tombstones
 	Freeze       *Freeze // the freeze that would stop an exclusive request; nil if there is none
+	// CoveredBy lists what can block the name although it has no holder: subtree locks on its ancestors, their
+	// tombstones and waiters, a move, or the grace period of a recovery. Only [Client.GetLock] sets it.
+	CoveredBy []WaitStep
 }
 
 // Freeze describes a prefix under which no locks are granted.

@@ -13,7 +13,13 @@ cases:
   - name: free lock is empty
     clauses: [HF-9.1]
     steps:
-      - A: read lock orders/42 -> lock name=orders/42 holders=0 waiters=0; no holder
+      - A: read lock orders/42 -> lock name=orders/42 holders=0 waiters=0 covered=0; no holder
+
+  - name: held ancestor covers a name
+    clauses: [HF-9.1]
+    steps:
+      - A: acquire orders -> granted
+      - B: read lock orders/42 -> lock holders=0 covered=1
 
   - name: locks are listed by prefix with pagination
     clauses: [HF-9.1, HF-1.3]

@@ -51,6 +51,14 @@ def test_condition_releases_and_restores_every_level(client: Client, name: str) 
     assert not lock.locked()
 
 
+def test_locked_sees_a_held_ancestor(client: Client, name: str) -> None:
+    child = client.rlock(f"{name}/child")
+    with client.rlock(f"{name}/sibling"):
+        assert not child.locked()
+    with client.rlock(name):
+        assert child.locked()
+
+
 def test_loss_is_reported(client: Client, name: str) -> None:
     lock = client.rlock(name)
     lock.acquire()

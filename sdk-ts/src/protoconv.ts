@@ -26,6 +26,7 @@ import type {
   Stamp,
   Status,
   WaiterInfo,
+  WaitStep,
 } from "./types.js";
 
 const MODES_TO_PROTO: Record<Mode, types.Mode> = {
@@ -225,6 +226,7 @@ export function lockFromProto(l: lock.Lock | undefined): LockInfo {
     permits: l?.permits ?? 0,
     permitsTaken: l?.permitsTaken ?? 0,
     freeze: l?.freeze && freezeFromProto(l.freeze),
+    coveredBy: (l?.coveredBy ?? []).map(stepFromProto),
   };
 }
 
@@ -270,15 +272,19 @@ export function explanationFromProto(r: lock.ExplainWaitResponse): Explanation {
   return {
     waiting: r.waiting,
     waiter: r.waiter && waiterFromProto(r.waiter),
-    steps: r.steps.map((s) => ({
-      distance: s.distance,
-      blocker: blockersFromProto([s.blocker ?? create(types.BlockerSchema)])[0]!,
-      ageMs: durationFromProto(s.age),
-      sessionMetadata: s.sessionMetadata,
-      sessionExpiresInMs: durationFromProto(s.sessionExpiresIn),
-      sessionAtRisk: s.sessionAtRisk,
-    })),
+    steps: r.steps.map(stepFromProto),
     stamp: stampFromProto(r.stamp),
+  };
+}
+
+function stepFromProto(s: lock.WaitStep): WaitStep {
+  return {
+    distance: s.distance,
+    blocker: blockersFromProto([s.blocker ?? create(types.BlockerSchema)])[0]!,
+    ageMs: durationFromProto(s.age),
+    sessionMetadata: s.sessionMetadata,
+    sessionExpiresInMs: durationFromProto(s.sessionExpiresIn),
+    sessionAtRisk: s.sessionAtRisk,
   };
 }
 

@@ -182,6 +182,11 @@ export interface LockInfo {
   readonly permitsTaken: number;
   /** The freeze that would stop an exclusive request, if any. */
   readonly freeze: Freeze | undefined;
+  /**
+   * What can block the name although it has no holder: subtree locks on its ancestors, their tombstones and waiters,
+   * a move, or the grace period of a recovery. Only `getLock` sets it.
+   */
+  readonly coveredBy: readonly WaitStep[];
 }
 
 /** The server's view of a session. */

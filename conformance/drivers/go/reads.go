@@ -63,7 +63,8 @@ func collectRows[T any](seq iter.Seq2[T, error], rows func(T) []*pb.Row) ([]*pb.
 
 func lockRows(l holdfast.LockInfo) []*pb.Row {
 	rows := []*pb.Row{row("what", "lock", "name", l.Name, "holders", l.HoldersTotal,
-		"waiters", l.WaitersTotal, "tombstones", len(l.Tombstones), "permits", l.Permits, "taken", l.PermitsTaken, "frozen", l.Freeze != nil)}
+		"waiters", l.WaitersTotal, "tombstones", len(l.Tombstones), "permits", l.Permits, "taken", l.PermitsTaken, "frozen", l.Freeze != nil,
+		"covered", len(l.CoveredBy))}
 	for _, h := range l.Holders {
 		rows = append(rows, row("what", "holder", "name", l.Name, "session", h.SessionID, "owner", h.Owner,
 			"mode", h.Mode.Short(), "token", h.Grant.Token, "grant", h.Grant.ID, "depth", h.Grant.Depth,

@@ -69,6 +69,7 @@ def _lock(lock: holdfast.LockInfo) -> list[pb.Row]:
             permits=lock.permits,
             taken=lock.permits_taken,
             frozen=lock.freeze is not None,
+            covered=len(lock.covered_by),
         )
     ]
     rows += [

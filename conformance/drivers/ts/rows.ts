@@ -60,7 +60,8 @@ async function collectRows<T>(items: AsyncIterable<T>, rows: (item: T) => Row[])
 function lockRows(l: LockInfo): Row[] {
   const { name, holdersTotal: holders, waitersTotal: waiters } = l;
   const state = { permits: l.permits, taken: l.permitsTaken, frozen: l.freeze !== undefined };
-  const rows = [row({ what: "lock", name, holders, waiters, tombstones: l.tombstones.length, ...state })];
+  const counts = { holders, waiters, tombstones: l.tombstones.length, covered: l.coveredBy.length };
+  const rows = [row({ what: "lock", name, ...counts, ...state })];
   for (const { sessionId: session, owner, mode, metadata, implied, grant, principal } of l.holders) {
     const { id, token, depth } = grant;
     const cells = { name, session, owner, mode: formatMode(mode), token, grant: id, depth };

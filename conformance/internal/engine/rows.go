@@ -21,7 +21,7 @@ func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*
 	l := resp.GetLock()
 	rows := []*pb.Row{row("what", "lock", "name", l.GetName(), "holders", l.GetHoldersTotal(),
 		"waiters", l.GetWaitersTotal(), "tombstones", len(l.GetTombstones()),
-		"permits", l.GetPermits(), "taken", l.GetPermitsTaken(), "frozen", l.GetFreeze() != nil)}
+		"permits", l.GetPermits(), "taken", l.GetPermitsTaken(), "frozen", l.GetFreeze() != nil, "covered", len(l.GetCoveredBy()))}
 	for _, h := range l.GetHolders() {
 		rows = append(rows, row("what", "holder", "name", l.GetName(), "session", h.GetSessionId(),
 			"owner", h.GetOwner(), "mode", checker.ModeName(h.GetMode()), "token", h.GetGrant().GetToken(),

@@ -250,6 +250,7 @@ def lock_from_proto(lock: lock_pb.Lock | None) -> LockInfo:
         lock.permits,
         lock.permits_taken,
         None if lock.freeze is None else freeze_from_proto(lock.freeze),
+        tuple(step_from_proto(step) for step in lock.covered_by),
     )
 
 
@@ -291,17 +292,18 @@ def event_from_proto(e: lock_pb.WatchLocksResponse) -> LockEvent:
     )
 
 
-def explanation_from_proto(response: lock_pb.ExplainWaitResponse) -> Explanation:
-    steps = tuple(
-        WaitStep(
-            msg.distance,
-            blocker_from_proto(msg.blocker),
-            duration_from_proto(msg.age),
-            msg.session_metadata,
-            duration_from_proto(msg.session_expires_in),
-            msg.session_at_risk,
-        )
-        for msg in response.steps
+def step_from_proto(msg: lock_pb.WaitStep) -> WaitStep:
+    return WaitStep(
+        msg.distance,
+        blocker_from_proto(msg.blocker),
+        duration_from_proto(msg.age),
+        msg.session_metadata,
+        duration_from_proto(msg.session_expires_in),
+        msg.session_at_risk,
     )
+
+
+def explanation_from_proto(response: lock_pb.ExplainWaitResponse) -> Explanation:
+    steps = tuple(step_from_proto(step) for step in response.steps)
     waiter = waiter_from_proto(response.waiter) if response.waiter else None
     return Explanation(response.waiting, waiter, steps, stamp_from_proto(response.stamp))

@@ -200,6 +200,9 @@ class LockInfo:
     permits_taken: int
     freeze: Freeze | None
     """The freeze that would stop an exclusive request, if any."""
+    covered_by: tuple[WaitStep, ...]
+    """What can block the name although it has no holder: subtree locks on its ancestors, their
+    tombstones and waiters, a move, or the grace period of a recovery. Only `get_lock` sets it."""
 
 
 @dataclass(frozen=True)

@@ -2,6 +2,13 @@ import { expect } from "@playwright/test";
 import { button, expectAccessible, navigate, panel, test } from "./support/fixtures";
 import { openClient } from "./support/workload";
 
+test("a name below a held lock is shown as covered", async ({ page, cluster, signIn }) => {
+  await (await openClient(cluster, "cover", "reindexer")).acquire("orders");
+  await signIn("operator", "locks/detail?ns=cover&name=orders/42");
+  await expect(panel(page, "Covered by").locator("tbody tr")).toHaveText([/reindexer.*orders/]);
+  await expect(page.getByRole("main")).not.toContainText("Nobody holds this name");
+});
+
 test("an operator freezes a lock, drains it and thaws it", async ({ page, cluster, signIn }) => {
   const holder = await openClient(cluster, "drain", "exporter");
   const waiter = await openClient(cluster, "drain", "invoicer");

@@ -14,6 +14,10 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 	case "view":
 		ns := in.text("ns", locktable.DefaultNamespace)
 		out = formatLock(t.Lock(ns, in.next()))
+	case "covered":
+		for _, step := range t.CoveredBy(in.text("ns", locktable.DefaultNamespace), in.next()) {
+			out = append(out, formatBlockers("by ", locktable.Result{Blockers: []locktable.Blocker{step.Blocker}, BlockersTotal: 1}))
+		}
 	case "list":
 		ns, after := in.text("ns", locktable.DefaultNamespace), in.text("after", "")
 		locks, more := t.Locks(ns, in.next(), after, int(in.number("limit", 1000)))

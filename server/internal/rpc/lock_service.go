@@ -77,6 +77,9 @@ func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.G
 		if t.filter.Visible(req.GetName()) {
 			lock := t.Lock(namespace, req.GetName())
 			resp.Lock = protoconv.Lock(&lock, t.Time())
+			for _, step := range t.CoveredBy(namespace, req.GetName()) {
+				resp.Lock.CoveredBy = append(resp.Lock.CoveredBy, protoconv.WaitStep(&step, t.Time()))
+			}
 		}
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})

@@ -283,11 +283,12 @@ class RLock(Lock):
         run_blocking(handle_ops.leave(self._core, _strategy, self.handle._state, failed=False))
 
     def locked(self) -> bool:
-        """Ask the server whether anyone holds one of the lock's names, or a name below one."""
-        return any(
-            run_blocking(reads.get_lock(self._core, _strategy, claim.name)).holders_total
-            for claim in self._claims
-        )
+        """Ask the server whether anyone holds one of the lock's names, or a name above or below one."""
+        for claim in self._claims:
+            info = run_blocking(reads.get_lock(self._core, _strategy, claim.name))
+            if info.holders_total or any(s.blocker.kind == "holder" for s in info.covered_by):
+                return True
+        return False
 
     @property
     def handle(self) -> Handle:

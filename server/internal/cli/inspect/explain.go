@@ -90,18 +90,23 @@ func printSteps(env *cmdutil.Env, steps []*holdfastv1.WaitStep, blocked int) {
 		}) {
 			continue
 		}
-		if s.GetAge() != nil { // Tombstones and redacted blockers have no age.
-			line += ", for " + output.Duration(s.GetAge())
-		} else if s.GetLockDelay() != nil {
-			line += ", ends in " + output.Duration(s.GetLockDelay())
-		}
-		line += output.Who(s)
-		if s.GetSessionAtRisk() {
-			line += " (session not renewed, expires in " + output.Duration(s.GetSessionExpiresIn()) + ")"
-		}
-		fmt.Fprintln(env.Stdout, strings.Repeat("  ", int(s.GetDistance()))+line)
+		fmt.Fprintln(env.Stdout, strings.Repeat("  ", int(s.GetDistance()))+formatStep(s))
 		printSteps(env, steps, i+1)
 	}
+}
+
+func formatStep(s *holdfastv1.WaitStep) string {
+	line := output.Blocker(s.GetBlocker())
+	if s.GetAge() != nil { // Tombstones and redacted blockers have no age.
+		line += ", for " + output.Duration(s.GetAge())
+	} else if s.GetLockDelay() != nil {
+		line += ", ends in " + output.Duration(s.GetLockDelay())
+	}
+	line += output.Who(s)
+	if s.GetSessionAtRisk() {
+		line += " (session not renewed, expires in " + output.Duration(s.GetSessionExpiresIn()) + ")"
+	}
+	return line
 }
 
 // printRootCauses suggests what to do about the holders that are not waiting themselves.

@@ -53,6 +53,12 @@ func listLocks(ctx context.Context, env *cmdutil.Env, request *holdfastv1.ListLo
 	if env.Format == output.JSON {
 		return output.PrintJSON(env.Stdout, all)
 	}
+	if request.GetPrefix() != "" {
+		// A caller that may list only some names below the prefix cannot read it, and gets just the list.
+		if res, err := getLock(ctx, env, request.GetPrefix(), request.GetStale()); err == nil {
+			defer printCover(env.Stderr, res.GetLock())
+		}
+	}
 	if len(all.GetLocks()) == 0 {
 		fmt.Fprintln(env.Stderr, "no locks", env.InNamespace())
 		return nil
@@ -108,15 +114,11 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 	var stale bool
 	cmd := &cobra.Command{
 		Use:     "get NAME",
-		Short:   "Show a lock's holders, waiters and lock delays",
+		Short:   "Show a lock's holders, waiters and lock delays, and what covers it",
 		Example: `  holdfast get orders/42`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &holdfastv1.GetLockRequest{Name: args[0], Namespace: env.Namespace, Stale: stale}
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
-					return n.Locks().GetLock(ctx, request)
-				})
+			res, err := getLock(cmd.Context(), env, args[0], stale)
 			if err != nil {
 				return err
 			}
@@ -124,6 +126,7 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 				return output.PrintJSON(env.Stdout, res)
 			}
 			err = printLock(env.Stdout, res.GetLock())
+			printCover(env.Stdout, res.GetLock())
 			printControls(env, res.GetLock(), res.GetStamp())
 			return err
 		},
@@ -132,10 +135,30 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
+func getLock(ctx context.Context, env *cmdutil.Env, name string, stale bool) (*holdfastv1.GetLockResponse, error) {
+	request := &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace, Stale: stale}
+	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
+		return n.Locks().GetLock(ctx, request)
+	})
+}
+
+// printCover prints what blocks a name from above, if anything does.
+func printCover(w io.Writer, l *holdfastv1.Lock) {
+	if len(l.GetCoveredBy()) > 0 {
+		fmt.Fprintf(w, "\n%s is covered by:\n", output.Printable(l.GetName()))
+	}
+	for _, s := range l.GetCoveredBy() {
+		fmt.Fprintln(w, "  "+formatStep(s))
+	}
+}
+
 func printLock(w io.Writer, l *holdfastv1.Lock) error {
 	fmt.Fprintf(w, "%s: %d holding, %d waiting", output.Printable(l.GetName()), l.GetHoldersTotal(), l.GetWaitersTotal())
 	if l.GetPermits() > 0 {
 		fmt.Fprintf(w, ", %s taken", formatPermits(l))
+	}
+	if len(l.GetCoveredBy()) > 0 {
+		fmt.Fprint(w, ", covered")
 	}
 	fmt.Fprintln(w)
 	if len(l.GetHolders()) > 0 {

@@ -274,6 +274,8 @@ func printWaitNotice(ctx context.Context, env *cmdutil.Env, name string) {
 	})
 	if f := res.GetLock().GetFreeze(); f != nil && output.IsTerminal(env.Stderr) {
 		fmt.Fprintf(env.Stderr, "waiting for %s, which is frozen: %s\n", output.Printable(name), output.Printable(f.GetReason()))
+	} else if cover := res.GetLock().GetCoveredBy(); len(cover) > 0 && output.IsTerminal(env.Stderr) {
+		fmt.Fprintf(env.Stderr, "waiting for %s; %s\n", output.Printable(name), output.Blocker(cover[0].GetBlocker()))
 	} else if err == nil && output.IsTerminal(env.Stderr) {
 		fmt.Fprintf(env.Stderr, "waiting for %s (%d holding, %d waiting); for details run: %s\n",
 			output.Printable(name), res.GetLock().GetHoldersTotal(), res.GetLock().GetWaitersTotal(), env.InspectCommand(name))

@@ -101,7 +101,7 @@ func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 		out.LockDelay = toDuration(max(step.Since-now, 0))
 		return out // A tombstone has no session and no age.
 	}
-	if step.Blocker.Kind == locktable.Frozen {
+	if step.Blocker.Session == 0 { // a freeze, or a holder that Table.CoveredBy could not identify
 		return out
 	}
 	if step.LockDelay > 0 {

@@ -107,6 +107,7 @@ func (f Filter) lock(lock *v1.Lock) {
 	for _, waiter := range lock.GetWaiters() {
 		f.waiter(waiter)
 	}
+	f.waitSteps(lock.GetCoveredBy())
 }
 
 func (f Filter) holder(holder *v1.Holder) {

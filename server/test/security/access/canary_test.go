@@ -121,6 +121,7 @@ func (t canaryTest) redacted(response any) {
 func (t canaryTest) blockedByAncestor() {
 	ctx := t.Context()
 	held := t.root.enqueue(t.T, t.hidden, &v1.AcquireRequest{Name: "shared", Owner: canary})
+	t.redacted(must(t.tenant.GetLock(ctx, &v1.GetLockRequest{Name: "shared/billing"})))
 	t.redacted(must(t.tenant.Acquire(ctx, &v1.AcquireRequest{Name: "shared/billing"})))
 	t.redacted(must(t.tenant.Acquire(ctx, &v1.AcquireRequest{Name: "shared/billing", SessionId: t.own})))
 	for range 2 { // The second response is a replay.

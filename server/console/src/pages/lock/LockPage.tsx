@@ -14,6 +14,7 @@ import { Empty, Loaded, Notice } from "@/components/states";
 import { formatDuration, formatPermits, millis, plural, printable } from "@/lib/format";
 import { useLinks, useNamespace, useParam } from "@/lib/location";
 import { BlockerChain } from "./BlockerChain";
+import { Cover } from "./Cover";
 import { History } from "./History";
 
 const MAX_ROWS = 100;
@@ -45,6 +46,7 @@ export function LockPage() {
         {({ lock }) =>
           lock && (
             <>
+              {lock.coveredBy.length > 0 && <Cover lock={lock} />}
               <Holders lock={lock} />
               <Queue lock={lock} />
               {lock.waitersTotal > 0 && <BlockerChain key={name} lock={lock} />}
@@ -94,11 +96,7 @@ function Holders({ lock }: { lock: Lock }) {
         total={lock.holdersTotal}
         rowKey={({ grant }) => grant?.id}
         maxHeight="22rem"
-        empty={
-          <Empty title="Nobody holds this name">
-            {lock.name.includes("/") && "A lock on one of its ancestors can still cover it."}
-          </Empty>
-        }
+        empty={<Empty title={lock.coveredBy.length > 0 ? "Covered, but not held directly" : "Nobody holds this name"} />}
         columns={[
           { title: "Holder", cell: (holder) => <Who client={holder} /> },
           { title: "Holds", cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} /> },

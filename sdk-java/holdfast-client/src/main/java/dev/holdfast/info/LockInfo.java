@@ -15,6 +15,8 @@ import java.util.Optional;
  * @param permits the total number of permits if the name is in use as a semaphore; otherwise 0
  * @param permitsTaken the number of permits that holders and tombstones have taken
  * @param freeze the freeze that would stop an exclusive request, if any
+ * @param coveredBy what can block the name although it has no holder: subtree locks on its ancestors, their
+ *     tombstones and waiters, a move, or the grace period of a recovery; only {@code getLock} sets it
  */
 public record LockInfo(
     String name,
@@ -25,4 +27,5 @@ public record LockInfo(
     List<TombstoneInfo> tombstones,
     int permits,
     int permitsTaken,
-    Optional<Freeze> freeze) {}
+    Optional<Freeze> freeze,
+    List<WaitStep> coveredBy) {}

@@ -125,7 +125,8 @@ final class Rows {
     List<Row> rows = new ArrayList<>();
     rows.add(
         row("what", "lock", "name", l.name(), "holders", l.holdersTotal(), "waiters", l.waitersTotal(), "tombstones",
-        l.tombstones().size(), "permits", l.permits(), "taken", l.permitsTaken(), "frozen", l.freeze().isPresent()));
+        l.tombstones().size(), "permits", l.permits(), "taken", l.permitsTaken(), "frozen", l.freeze().isPresent(),
+        "covered", l.coveredBy().size()));
     l.holders().forEach(h -> rows.add(row("what", "holder", "name", l.name(), "session", h.sessionId(), "owner",
         h.owner(), "mode", h.mode().letters(), "token", h.grant().token(), "grant", h.grant().id(), "depth",
         h.grant().depth(), "metadata", h.metadata(), "implied", h.implied(), "principal", h.principal())));

@@ -167,7 +167,8 @@ public final class ProtoConv {
         l.getHoldersTotal(), mapList(l.getWaitersList(), ProtoConv::toWaiterInfo), l.getWaitersTotal(),
         mapList(l.getTombstonesList(), g -> new TombstoneInfo(g.getGrantId(), toMode(g.getMode()),
             toDuration(g.getExpiresIn()), g.getMinHold())),
-        l.getPermits(), l.getPermitsTaken(), l.hasFreeze() ? Optional.of(toFreeze(l.getFreeze())) : Optional.empty());
+        l.getPermits(), l.getPermitsTaken(), l.hasFreeze() ? Optional.of(toFreeze(l.getFreeze())) : Optional.empty(),
+        mapList(l.getCoveredByList(), ProtoConv::toWaitStep));
   }
 
   public static Freeze toFreeze(TypesProto.Freeze f) {
@@ -206,10 +207,12 @@ public final class ProtoConv {
 
   public static Explanation toExplanation(LockProto.ExplainWaitResponse r) {
     return new Explanation(r.getWaiting(), toWaiterInfo(r.getWaiter()),
-        mapList(r.getStepsList(), s -> new WaitStep(s.getDistance(), toBlocker(s.getBlocker()),
-            toDuration(s.getAge()), s.getSessionMetadata(), toDuration(s.getSessionExpiresIn()),
-            s.getSessionAtRisk())),
-        toStamp(r.getStamp()));
+        mapList(r.getStepsList(), ProtoConv::toWaitStep), toStamp(r.getStamp()));
+  }
+
+  private static WaitStep toWaitStep(LockProto.WaitStep s) {
+    return new WaitStep(s.getDistance(), toBlocker(s.getBlocker()), toDuration(s.getAge()), s.getSessionMetadata(),
+        toDuration(s.getSessionExpiresIn()), s.getSessionAtRisk());
   }
 
   public static Deadlock toDeadlock(AdminProto.Deadlock d) {
@@ -219,8 +222,8 @@ public final class ProtoConv {
   }
 
   public static Status toStatus(ClusterProto.GetStatusResponse s) {
-    return new Status(s.getCluster().getClusterId(), s.getCluster().getEpoch(), s.getNodeId(),
-        s.getLeaderId(), s.getTerm(),
+    return new Status(s.getCluster().getClusterId(), Integer.toUnsignedLong(s.getCluster().getEpoch()),
+        s.getNodeId(), s.getLeaderId(), s.getTerm(),
         toStamp(s.getStamp()), s.getStateHash(), s.getSemanticsVersion(), s.getSessions(),
         s.getGrants(), s.getWaiting(), s.getServerVersion(), toDuration(s.getUptime()),
         s.getHealthy(), s.getRedacted(), toDuration(s.getGraceRemaining()));

@@ -1,0 +1,75 @@
+package locktable
+
+// maxCoverScan limits the holds and tombstones that CoveredBy examines on each ancestor.
+const maxCoverScan = 1 << 14
+
+// CoveredBy returns the first maxBlockers reasons why a name may be unavailable although it has no holder, waiter or
+// tombstone itself (HF-9.1). What holds back the whole namespace comes first, and then the ancestors from the top.
+func (t *Table) CoveredBy(namespace, name string) (steps []WaitStep) {
+	var blockers []Blocker
+	if _, draining := t.draining[namespace]; draining {
+		blockers = append(blockers, Blocker{Kind: Frozen, Name: name, Mode: X, ForMove: true})
+	}
+	if t.inGrace() {
+		blockers = append(blockers, Blocker{Kind: GracePeriod, Name: name, Mode: X, Remaining: t.GraceRemaining()})
+	}
+	ns := t.namespaces[namespace]
+	for end := 0; ns != nil && end < len(name) && len(blockers) < maxBlockers; end++ {
+		if name[end] != '/' {
+			continue
+		}
+		if l := ns.find(name[:end]); l != nil {
+			blockers = l.appendSubtreeWaiters(l.appendSubtreeTombstones(l.appendSubtreeHolders(blockers)))
+		}
+	}
+	for _, b := range blockers[:min(len(blockers), maxBlockers)] {
+		step, _ := t.explainBlocker(b, 1)
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// appendSubtreeHolders appends up to maxBlockers holders in S, SIX or X. If they are all hidden among too many
+// intention holds, it appends one with only a name and a mode.
+func (l *lock) appendSubtreeHolders(to []Blocker) []Blocker {
+	start, wanted, scanned := len(to), min(int(l.conflictingHolds(IX)), maxBlockers), 0
+	for h := range l.eachHold() {
+		if scanned++; len(to)-start == wanted || scanned > maxCoverScan {
+			break
+		}
+		if g := l.ns.t.grantOf(h); h.mode.Covers(S) {
+			to = append(to, Blocker{Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id})
+		}
+	}
+	if wanted > 0 && len(to) == start {
+		to = append(to, Blocker{Kind: Holder, Name: l.name, Mode: l.held.join()})
+	}
+	return to
+}
+
+// appendSubtreeTombstones is appendSubtreeHolders for tombstones.
+func (l *lock) appendSubtreeTombstones(to []Blocker) []Blocker {
+	start, wanted, scanned := len(to), min(int(l.delayed.conflicting(IX)), maxBlockers), 0
+	for ts := range l.eachTombstone() {
+		if scanned++; len(to)-start == wanted || scanned > maxCoverScan {
+			break
+		}
+		if b := ts.blocker(l); b.Mode.Covers(S) {
+			to = append(to, b)
+		}
+	}
+	if wanted > 0 && len(to) == start {
+		to = append(to, Blocker{Kind: Tombstone, Name: l.name, Mode: l.delayed.join()})
+	}
+	return to
+}
+
+// appendSubtreeWaiters appends the first waiter in each of S, SIX and X. A new request queues behind it (HF-4.3).
+func (l *lock) appendSubtreeWaiters(to []Blocker) []Blocker {
+	for _, m := range []Mode{X, SIX, S} {
+		if qe := l.firstOf[m]; qe != nil {
+			to = append(to, qe.blocker())
+		}
+	}
+	return to
+}
