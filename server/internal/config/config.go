@@ -46,6 +46,7 @@ type Config struct {
 	AllowHosts      []string      `key:"allow_hosts" flag:"allow-host" help:"further host names accepted in the Host header while authentication is off, or * for any"`
 	Timing          string        `key:"timing" default:"lan" help:"Raft timing profile: lan for latencies of a few milliseconds, otherwise wan"`
 	Drain           time.Duration `key:"drain" default:"10s" help:"maximum time to wait for in-flight requests on shutdown"`
+	ShutdownWait    time.Duration `key:"shutdown_wait" help:"maximum time for which a voter keeps serving after SIGTERM while the quorum depends on it (default: no wait)"`
 
 	// These let tests trigger snapshots and log compaction quickly.
 	SnapshotBytes int64  `key:"snapshot_bytes" hidden:"true" help:"mean log bytes between snapshots (default: 16 MiB)"`
@@ -118,6 +119,8 @@ func (c *Config) Validate() error {
 		return Errorf("a standby also serves clients", "--standby cannot be combined with --gateway")
 	case c.Drain < 0:
 		return Errorf("use 0s to stop immediately", "--drain %s: must not be negative", c.Drain)
+	case c.ShutdownWait < 0:
+		return Errorf("use 0s to stop without waiting for a spare voter", "--shutdown-wait %s: must not be negative", c.ShutdownWait)
 	}
 	if err := c.validateListeners(); err != nil {
 		return err

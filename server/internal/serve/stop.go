@@ -9,6 +9,15 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
+// AwaitSpareVoter blocks until the node can stop without costing the cluster its quorum, it has stopped
+// for another reason, or ctx is done (HF-26.10). The caller must then call Stop.
+func (s *Server) AwaitSpareVoter(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.background, cancel)()
+	s.members.AwaitSpareVoter(ctx)
+}
+
 // Stop shuts down gracefully: it rejects new requests, fails blocked calls, transfers leadership
 // and waits for in-flight requests. Requests still running when ctx ends are aborted. Stop blocks
 // until the node has stopped; use Wait to get the error.

@@ -45,7 +45,8 @@ By default the node runs with GOGC=400 and sets GOMEMLIMIT to 80% of the memory 
 its container or machine. Set either variable in the environment to override this.
 
 SIGTERM or SIGINT starts a graceful shutdown: the node transfers leadership, returns an
-error to blocked calls, and waits up to --drain for in-flight requests. A second signal
+error to blocked calls, and waits up to --drain for in-flight requests. With --shutdown-wait,
+a voter first keeps serving until the others have a quorum without it. A second signal
 stops it immediately.`,
 		Example: `  holdfast server --dir /var/lib/holdfast --bootstrap
   holdfast server --dir /var/lib/holdfast --listen 0.0.0.0 --advertise 10.0.0.2 \
@@ -67,7 +68,7 @@ stops it immediately.`,
 			if err := configureTracing(&node, settings.Tracing); err != nil {
 				return err
 			}
-			return runServer(cmd.Context(), node, settings.Drain)
+			return runServer(cmd.Context(), node, settings.ShutdownWait, settings.Drain)
 		},
 	}
 	config.AddFlags(cmd.Flags())
@@ -82,7 +83,7 @@ func newLogger(settings config.Log, w io.Writer) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, options))
 }
 
-func runServer(ctx context.Context, config serve.Config, drainTimeout time.Duration) error {
+func runServer(ctx context.Context, config serve.Config, shutdownWait, drainTimeout time.Duration) error {
 	signal.Ignore(syscall.SIGPIPE) // keep running if the log pipe is closed
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -90,7 +91,7 @@ func runServer(ctx context.Context, config serve.Config, drainTimeout time.Durat
 	config.MemoryLimit, config.MemoryInUse = debug.SetMemoryLimit(-1), memoryInUse()
 	cmdutil.SetGCPercent()
 	for {
-		err := runNode(ctx, stop, config, drainTimeout)
+		err := runNode(ctx, stop, config, shutdownWait, drainTimeout)
 		var promoted bool
 		config, promoted = serve.Promoted(config, err)
 		if !promoted {
@@ -100,7 +101,7 @@ func runServer(ctx context.Context, config serve.Config, drainTimeout time.Durat
 }
 
 // runNode runs a node until it stops or ctx is done. stop restores the default handling of signals.
-func runNode(ctx context.Context, stop func(), config serve.Config, drainTimeout time.Duration) error {
+func runNode(ctx context.Context, stop func(), config serve.Config, shutdownWait, drainTimeout time.Duration) error {
 	server, err := serve.Start(ctx, config)
 	if err != nil {
 		return err
@@ -114,6 +115,11 @@ func runNode(ctx context.Context, stop func(), config serve.Config, drainTimeout
 	case <-ctx.Done():
 	}
 	stop() // let a second signal kill the process
+	if shutdownWait > 0 {
+		wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownWait)
+		server.AwaitSpareVoter(wait)
+		cancel()
+	}
 	config.Logger.Info("node shutting down")
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(drainTimeout, time.Nanosecond))
 	defer cancel()

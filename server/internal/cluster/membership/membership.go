@@ -84,8 +84,9 @@ type Manager struct {
 	log    *slog.Logger
 
 	changes         *changeState
-	caughtUp        atomic.Bool // the node has been ready at least once
-	logForeignNodes bool        // checkCluster has left its search to Start
+	caughtUp        atomic.Bool  // the node has been ready at least once
+	shutdown        atomic.Int32 // a peerv1.Shutdown
+	logForeignNodes bool         // checkCluster has left its search to Start
 }
 
 // New returns a Manager that contacts no node until CheckIdentity or Start is called.

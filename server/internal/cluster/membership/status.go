@@ -39,6 +39,8 @@ func (m *Manager) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse
 		LeaderAddress:       address,
 		TakingOver:          leader == m.node.ID() && !m.config.IsLeader(),
 		Backup:              report.Backup,
+		Ready:               m.NotReadyReason() == "",
+		Shutdown:            peerv1.Shutdown(m.shutdown.Load()),
 		PeerAddress:         m.port.Addr(),
 		MemberAddresses:     append(m.memberAddresses(), m.peers.nonMemberAddresses()...),
 	}

@@ -25,6 +25,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Shutdown is the state of a node that has been asked to stop.
+type Shutdown int32
+
+const (
+	// The node has not been asked to stop, or does not wait for a spare voter.
+	Shutdown_SHUTDOWN_UNSPECIFIED Shutdown = 0
+	// The node keeps running, and will announce SHUTDOWN_STOPPING before it checks again.
+	Shutdown_SHUTDOWN_WAITING Shutdown = 1
+	// The node may stop at any time.
+	Shutdown_SHUTDOWN_STOPPING Shutdown = 2
+)
+
+// Enum value maps for Shutdown.
+var (
+	Shutdown_name = map[int32]string{
+		0: "SHUTDOWN_UNSPECIFIED",
+		1: "SHUTDOWN_WAITING",
+		2: "SHUTDOWN_STOPPING",
+	}
+	Shutdown_value = map[string]int32{
+		"SHUTDOWN_UNSPECIFIED": 0,
+		"SHUTDOWN_WAITING":     1,
+		"SHUTDOWN_STOPPING":    2,
+	}
+)
+
+func (x Shutdown) Enum() *Shutdown {
+	p := new(Shutdown)
+	*p = x
+	return p
+}
+
+func (x Shutdown) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Shutdown) Descriptor() protoreflect.EnumDescriptor {
+	return file_holdfast_peer_v1_peer_proto_enumTypes[0].Descriptor()
+}
+
+func (Shutdown) Type() protoreflect.EnumType {
+	return &file_holdfast_peer_v1_peer_proto_enumTypes[0]
+}
+
+func (x Shutdown) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Shutdown.Descriptor instead.
+func (Shutdown) EnumDescriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
 // Placement says where a path is, relative to the node's data directory.
 type Placement int32
 
@@ -66,11 +119,11 @@ func (x Placement) String() string {
 }
 
 func (Placement) Descriptor() protoreflect.EnumDescriptor {
-	return file_holdfast_peer_v1_peer_proto_enumTypes[0].Descriptor()
+	return file_holdfast_peer_v1_peer_proto_enumTypes[1].Descriptor()
 }
 
 func (Placement) Type() protoreflect.EnumType {
-	return &file_holdfast_peer_v1_peer_proto_enumTypes[0]
+	return &file_holdfast_peer_v1_peer_proto_enumTypes[1]
 }
 
 func (x Placement) Number() protoreflect.EnumNumber {
@@ -79,7 +132,7 @@ func (x Placement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Placement.Descriptor instead.
 func (Placement) EnumDescriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
 // DescribeRequest identifies the calling node.
@@ -187,7 +240,11 @@ type DescribeResponse struct {
 	// by the leader.
 	SettledIds []string `protobuf:"bytes,32,rep,name=settled_ids,json=settledIds,proto3" json:"settled_ids,omitempty"`
 	// State of scheduled backups. Meaningful only if the node is the leader.
-	Backup        *v1.BackupStatus `protobuf:"bytes,40,opt,name=backup,proto3" json:"backup,omitempty"`
+	Backup *v1.BackupStatus `protobuf:"bytes,40,opt,name=backup,proto3" json:"backup,omitempty"`
+	// True if the node has a working leader and has caught up with it.
+	Ready bool `protobuf:"varint,50,opt,name=ready,proto3" json:"ready,omitempty"`
+	// Progress of the node's wait for a spare voter (HF-26.10).
+	Shutdown      Shutdown `protobuf:"varint,51,opt,name=shutdown,proto3,enum=holdfast.peer.v1.Shutdown" json:"shutdown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -367,6 +424,20 @@ func (x *DescribeResponse) GetBackup() *v1.BackupStatus {
 		return x.Backup
 	}
 	return nil
+}
+
+func (x *DescribeResponse) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *DescribeResponse) GetShutdown() Shutdown {
+	if x != nil {
+		return x.Shutdown
+	}
+	return Shutdown_SHUTDOWN_UNSPECIFIED
 }
 
 // Founder is an initial member: a voter in the first Raft configuration of a cluster.
@@ -3036,7 +3107,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xab\x06\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xf9\x06\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -3064,7 +3135,9 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06health\x18\x1f \x01(\v2\x19.holdfast.v1.MemberHealthR\x06health\x12\x1f\n" +
 	"\vsettled_ids\x18  \x03(\tR\n" +
 	"settledIds\x121\n" +
-	"\x06backup\x18( \x01(\v2\x19.holdfast.v1.BackupStatusR\x06backup\"E\n" +
+	"\x06backup\x18( \x01(\v2\x19.holdfast.v1.BackupStatusR\x06backup\x12\x14\n" +
+	"\x05ready\x182 \x01(\bR\x05ready\x126\n" +
+	"\bshutdown\x183 \x01(\x0e2\x1a.holdfast.peer.v1.ShutdownR\bshutdown\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"[\n" +
@@ -3232,7 +3305,11 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\tR\x06result\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x10\n" +
-	"\x0eActionRecorded*\x85\x01\n" +
+	"\x0eActionRecorded*Q\n" +
+	"\bShutdown\x12\x18\n" +
+	"\x14SHUTDOWN_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10SHUTDOWN_WAITING\x10\x01\x12\x15\n" +
+	"\x11SHUTDOWN_STOPPING\x10\x02*\x85\x01\n" +
 	"\tPlacement\x12\x19\n" +
 	"\x15PLACEMENT_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bPLACEMENT_OTHER_FILE_SYSTEM\x10\x01\x12\x1e\n" +
@@ -3261,184 +3338,186 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_holdfast_peer_v1_peer_proto_rawDescData
 }
 
-var file_holdfast_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_holdfast_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
-	(Placement)(0),                        // 0: holdfast.peer.v1.Placement
-	(*DescribeRequest)(nil),               // 1: holdfast.peer.v1.DescribeRequest
-	(*DescribeResponse)(nil),              // 2: holdfast.peer.v1.DescribeResponse
-	(*Founder)(nil),                       // 3: holdfast.peer.v1.Founder
-	(*Identity)(nil),                      // 4: holdfast.peer.v1.Identity
-	(*Call)(nil),                          // 5: holdfast.peer.v1.Call
-	(*TraceContext)(nil),                  // 6: holdfast.peer.v1.TraceContext
-	(*CreateToken)(nil),                   // 7: holdfast.peer.v1.CreateToken
-	(*Abandon)(nil),                       // 8: holdfast.peer.v1.Abandon
-	(*Reply)(nil),                         // 9: holdfast.peer.v1.Reply
-	(*ForwardRequest)(nil),                // 10: holdfast.peer.v1.ForwardRequest
-	(*ForwardResponse)(nil),               // 11: holdfast.peer.v1.ForwardResponse
-	(*AwaitRequest)(nil),                  // 12: holdfast.peer.v1.AwaitRequest
-	(*AwaitResponse)(nil),                 // 13: holdfast.peer.v1.AwaitResponse
-	(*AdminRequest)(nil),                  // 14: holdfast.peer.v1.AdminRequest
-	(*AdminResponse)(nil),                 // 15: holdfast.peer.v1.AdminResponse
-	(*StateHashRequest)(nil),              // 16: holdfast.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil),             // 17: holdfast.peer.v1.StateHashResponse
-	(*Checkpoint)(nil),                    // 18: holdfast.peer.v1.Checkpoint
-	(*ReadIndexRequest)(nil),              // 19: holdfast.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),             // 20: holdfast.peer.v1.ReadIndexResponse
-	(*EncryptionKeysRequest)(nil),         // 21: holdfast.peer.v1.EncryptionKeysRequest
-	(*EncryptionKeysResponse)(nil),        // 22: holdfast.peer.v1.EncryptionKeysResponse
-	(*ExamineRequest)(nil),                // 23: holdfast.peer.v1.ExamineRequest
-	(*ExamineResponse)(nil),               // 24: holdfast.peer.v1.ExamineResponse
-	(*DialResult)(nil),                    // 25: holdfast.peer.v1.DialResult
-	(*FileReport)(nil),                    // 26: holdfast.peer.v1.FileReport
-	(*StoreReport)(nil),                   // 27: holdfast.peer.v1.StoreReport
-	(*DiskReport)(nil),                    // 28: holdfast.peer.v1.DiskReport
-	(*Forecast)(nil),                      // 29: holdfast.peer.v1.Forecast
-	(*RemovedRequest)(nil),                // 30: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 31: holdfast.peer.v1.RemovedResponse
-	(*RecordAction)(nil),                  // 32: holdfast.peer.v1.RecordAction
-	(*ActionRecorded)(nil),                // 33: holdfast.peer.v1.ActionRecorded
-	(*v1.StandbyStatus)(nil),              // 34: holdfast.v1.StandbyStatus
-	(*v1.MemberHealth)(nil),               // 35: holdfast.v1.MemberHealth
-	(*v1.BackupStatus)(nil),               // 36: holdfast.v1.BackupStatus
-	(*v1.ExecuteRequest)(nil),             // 37: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 38: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 39: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 40: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 41: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 42: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 43: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 44: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 45: holdfast.v1.RevokeTokenRequest
-	(*v1.RequestReleaseRequest)(nil),      // 46: holdfast.v1.RequestReleaseRequest
-	(*v1.ClearTombstoneRequest)(nil),      // 47: holdfast.v1.ClearTombstoneRequest
-	(*v1.FreezeRequest)(nil),              // 48: holdfast.v1.FreezeRequest
-	(*v1.ThawRequest)(nil),                // 49: holdfast.v1.ThawRequest
-	(*v1.Error)(nil),                      // 50: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 51: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 52: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 53: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 54: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 55: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 56: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 57: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 58: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 59: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 60: holdfast.v1.RevokeTokenResponse
-	(*v1.RequestReleaseResponse)(nil),     // 61: holdfast.v1.RequestReleaseResponse
-	(*v1.ClearTombstoneResponse)(nil),     // 62: holdfast.v1.ClearTombstoneResponse
-	(*v1.FreezeResponse)(nil),             // 63: holdfast.v1.FreezeResponse
-	(*v1.ThawResponse)(nil),               // 64: holdfast.v1.ThawResponse
-	(*v1.AcquireRequest)(nil),             // 65: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 66: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 67: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 68: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 69: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 70: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 71: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 72: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 73: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 74: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 75: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 76: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 77: holdfast.v1.MemberEncryption
-	(*durationpb.Duration)(nil),           // 78: google.protobuf.Duration
+	(Shutdown)(0),                         // 0: holdfast.peer.v1.Shutdown
+	(Placement)(0),                        // 1: holdfast.peer.v1.Placement
+	(*DescribeRequest)(nil),               // 2: holdfast.peer.v1.DescribeRequest
+	(*DescribeResponse)(nil),              // 3: holdfast.peer.v1.DescribeResponse
+	(*Founder)(nil),                       // 4: holdfast.peer.v1.Founder
+	(*Identity)(nil),                      // 5: holdfast.peer.v1.Identity
+	(*Call)(nil),                          // 6: holdfast.peer.v1.Call
+	(*TraceContext)(nil),                  // 7: holdfast.peer.v1.TraceContext
+	(*CreateToken)(nil),                   // 8: holdfast.peer.v1.CreateToken
+	(*Abandon)(nil),                       // 9: holdfast.peer.v1.Abandon
+	(*Reply)(nil),                         // 10: holdfast.peer.v1.Reply
+	(*ForwardRequest)(nil),                // 11: holdfast.peer.v1.ForwardRequest
+	(*ForwardResponse)(nil),               // 12: holdfast.peer.v1.ForwardResponse
+	(*AwaitRequest)(nil),                  // 13: holdfast.peer.v1.AwaitRequest
+	(*AwaitResponse)(nil),                 // 14: holdfast.peer.v1.AwaitResponse
+	(*AdminRequest)(nil),                  // 15: holdfast.peer.v1.AdminRequest
+	(*AdminResponse)(nil),                 // 16: holdfast.peer.v1.AdminResponse
+	(*StateHashRequest)(nil),              // 17: holdfast.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil),             // 18: holdfast.peer.v1.StateHashResponse
+	(*Checkpoint)(nil),                    // 19: holdfast.peer.v1.Checkpoint
+	(*ReadIndexRequest)(nil),              // 20: holdfast.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),             // 21: holdfast.peer.v1.ReadIndexResponse
+	(*EncryptionKeysRequest)(nil),         // 22: holdfast.peer.v1.EncryptionKeysRequest
+	(*EncryptionKeysResponse)(nil),        // 23: holdfast.peer.v1.EncryptionKeysResponse
+	(*ExamineRequest)(nil),                // 24: holdfast.peer.v1.ExamineRequest
+	(*ExamineResponse)(nil),               // 25: holdfast.peer.v1.ExamineResponse
+	(*DialResult)(nil),                    // 26: holdfast.peer.v1.DialResult
+	(*FileReport)(nil),                    // 27: holdfast.peer.v1.FileReport
+	(*StoreReport)(nil),                   // 28: holdfast.peer.v1.StoreReport
+	(*DiskReport)(nil),                    // 29: holdfast.peer.v1.DiskReport
+	(*Forecast)(nil),                      // 30: holdfast.peer.v1.Forecast
+	(*RemovedRequest)(nil),                // 31: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 32: holdfast.peer.v1.RemovedResponse
+	(*RecordAction)(nil),                  // 33: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 34: holdfast.peer.v1.ActionRecorded
+	(*v1.StandbyStatus)(nil),              // 35: holdfast.v1.StandbyStatus
+	(*v1.MemberHealth)(nil),               // 36: holdfast.v1.MemberHealth
+	(*v1.BackupStatus)(nil),               // 37: holdfast.v1.BackupStatus
+	(*v1.ExecuteRequest)(nil),             // 38: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 39: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 40: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 41: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 42: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 43: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 44: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 45: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 46: holdfast.v1.RevokeTokenRequest
+	(*v1.RequestReleaseRequest)(nil),      // 47: holdfast.v1.RequestReleaseRequest
+	(*v1.ClearTombstoneRequest)(nil),      // 48: holdfast.v1.ClearTombstoneRequest
+	(*v1.FreezeRequest)(nil),              // 49: holdfast.v1.FreezeRequest
+	(*v1.ThawRequest)(nil),                // 50: holdfast.v1.ThawRequest
+	(*v1.Error)(nil),                      // 51: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 52: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 53: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 54: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 55: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 56: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 57: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 58: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 59: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 60: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 61: holdfast.v1.RevokeTokenResponse
+	(*v1.RequestReleaseResponse)(nil),     // 62: holdfast.v1.RequestReleaseResponse
+	(*v1.ClearTombstoneResponse)(nil),     // 63: holdfast.v1.ClearTombstoneResponse
+	(*v1.FreezeResponse)(nil),             // 64: holdfast.v1.FreezeResponse
+	(*v1.ThawResponse)(nil),               // 65: holdfast.v1.ThawResponse
+	(*v1.AcquireRequest)(nil),             // 66: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 67: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 68: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 69: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 70: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 71: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 72: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 73: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 74: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 75: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 76: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 77: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 78: holdfast.v1.MemberEncryption
+	(*durationpb.Duration)(nil),           // 79: google.protobuf.Duration
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
-	34, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
-	3,  // 1: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
-	35, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
-	36, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
-	4,  // 4: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	37, // 5: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	38, // 6: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	39, // 7: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	40, // 8: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	41, // 9: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	42, // 10: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	43, // 11: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
-	8,  // 12: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	44, // 13: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
-	7,  // 14: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	45, // 15: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	32, // 16: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
-	46, // 17: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
-	47, // 18: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
-	48, // 19: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
-	49, // 20: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
-	6,  // 21: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
-	50, // 22: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	51, // 23: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	52, // 24: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	53, // 25: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	54, // 26: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	55, // 27: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	56, // 28: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	57, // 29: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	58, // 30: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	59, // 31: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	60, // 32: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	33, // 33: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
-	61, // 34: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
-	62, // 35: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
-	63, // 36: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
-	64, // 37: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
-	5,  // 38: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	9,  // 39: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	4,  // 40: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	65, // 41: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	66, // 42: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	6,  // 43: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
-	50, // 44: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	67, // 45: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	68, // 46: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	4,  // 47: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	69, // 48: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	70, // 49: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	71, // 50: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	72, // 51: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	69, // 52: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	50, // 53: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	73, // 54: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	74, // 55: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	75, // 56: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	76, // 57: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	18, // 58: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	18, // 59: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	77, // 60: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	25, // 61: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
-	26, // 62: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
-	27, // 63: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
-	28, // 64: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
-	29, // 65: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
-	78, // 66: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
-	0,  // 67: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
-	0,  // 68: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
-	78, // 69: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
-	78, // 70: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
-	1,  // 71: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	10, // 72: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	12, // 73: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	14, // 74: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	16, // 75: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	19, // 76: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	30, // 77: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	21, // 78: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	23, // 79: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
-	2,  // 80: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	11, // 81: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	13, // 82: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	15, // 83: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	17, // 84: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	20, // 85: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	31, // 86: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	22, // 87: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	24, // 88: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
-	80, // [80:89] is the sub-list for method output_type
-	71, // [71:80] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	35, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
+	4,  // 1: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
+	36, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
+	37, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
+	0,  // 4: holdfast.peer.v1.DescribeResponse.shutdown:type_name -> holdfast.peer.v1.Shutdown
+	5,  // 5: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
+	38, // 6: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	39, // 7: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	40, // 8: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	41, // 9: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	42, // 10: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	43, // 11: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	44, // 12: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	9,  // 13: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
+	45, // 14: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	8,  // 15: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
+	46, // 16: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	33, // 17: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	47, // 18: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
+	48, // 19: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
+	49, // 20: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
+	50, // 21: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
+	7,  // 22: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
+	51, // 23: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	52, // 24: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	53, // 25: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	54, // 26: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	55, // 27: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	56, // 28: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	57, // 29: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	58, // 30: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	59, // 31: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	60, // 32: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	61, // 33: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	34, // 34: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	62, // 35: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
+	63, // 36: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
+	64, // 37: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
+	65, // 38: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
+	6,  // 39: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	10, // 40: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	5,  // 41: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	66, // 42: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	67, // 43: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	7,  // 44: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
+	51, // 45: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	68, // 46: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	69, // 47: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	5,  // 48: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	70, // 49: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	71, // 50: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	72, // 51: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	73, // 52: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	70, // 53: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	51, // 54: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	74, // 55: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	75, // 56: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	76, // 57: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	77, // 58: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	19, // 59: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	19, // 60: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	78, // 61: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	26, // 62: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	27, // 63: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	28, // 64: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	29, // 65: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	30, // 66: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	79, // 67: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	1,  // 68: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
+	1,  // 69: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
+	79, // 70: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	79, // 71: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	2,  // 72: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	11, // 73: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	13, // 74: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	15, // 75: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	17, // 76: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	20, // 77: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	31, // 78: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	22, // 79: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	24, // 80: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
+	3,  // 81: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	12, // 82: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	14, // 83: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	16, // 84: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	18, // 85: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	21, // 86: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	32, // 87: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	23, // 88: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	25, // 89: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	81, // [81:90] is the sub-list for method output_type
+	72, // [72:81] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -3510,7 +3589,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
