@@ -167,7 +167,10 @@ blocked until their leases would have ended. See docs/guides/backup.md.`,
 				return exit.Usagef("name an empty data directory", "--dir is required")
 			}
 			target.Name = cmp.Or(target.Name, os.Getenv("HOLDFAST_NODE_NAME"))
-			if err := cmp.Or(config.CheckNodeName(target.Name), recovery.CheckTarget(target.Dir)); err != nil {
+			if err := config.CheckNodeName(target.Name); err != nil {
+				return err
+			}
+			if err := recovery.CheckTarget(target.Dir); err != nil && !target.Replace {
 				return err
 			}
 			state, err := loadBackup(ctx, env, repo, &load)
@@ -185,6 +188,7 @@ blocked until their leases would have ended. See docs/guides/backup.md.`,
 	addLoadFlags(cmd, &load)
 	cmd.Flags().StringVar(&target.Dir, "dir", "", "empty data directory of the new node (required)")
 	cmd.Flags().StringVar(&target.Name, "name", "", "name of the new node (env: HOLDFAST_NODE_NAME)")
+	cmd.Flags().BoolVar(&target.Replace, "move-aside", false, "accept the --dir of a stopped node, and move its files to a subdirectory once the backup is restored")
 	recoverycmd.AddFlags(cmd, &target)
 	return cmd
 }

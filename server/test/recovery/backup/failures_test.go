@@ -73,6 +73,15 @@ func TestBadInputDestroysNothing(t *testing.T) {
 		unchanged(t, occupied, func() { c.fails("is not empty", "backup", "restore", file, "--dir", occupied) })
 	}
 
+	old := c.Nodes[0].Dir
+	unchanged(t, old, func() {
+		c.fails("the backup is corrupt", "backup", "restore", incremented(len(data)-100), "--dir", old, "--move-aside")
+	})
+	c.succeeds("old files:", "backup", "restore", file, "--dir", old, "--move-aside")
+	if kept := glob(old, "replaced-for-*", "raft.db"); len(kept) != 1 {
+		t.Errorf("--move-aside kept the databases %v, want one", kept)
+	}
+
 	segments := glob(archive, "*", "*", "log", "*.hfl")
 	check(t, os.Remove(segments[len(segments)-2]))
 	c.rejects("the archive has a gap", archive)
