@@ -57,7 +57,8 @@ encryption:
   existingSecret: ""
   kmsKeyArn: ""
 
-# Kubernetes does not allow changing these values later. Volumes are never deleted automatically.
+# To change these values later, see "Grow the volumes" in docs/guides/kubernetes.md. Volumes are never
+# deleted automatically.
 persistence:
   size: 20Gi
   # Defaults to the cluster's default class. Use block storage with WaitForFirstConsumer.
@@ -80,7 +81,7 @@ backup:
 
 # Disaster recovery; see docs/guides/kubernetes.md. Every step other than none STOPS ALL NODES.
 recovery:
-  # none, stop, restore (from the backups) or recover (from a surviving volume).
+  # none, stop, and after stop, restore (from the backups) or recover (from a surviving volume).
   step: none
   # The server whose volume is restored or recovered.
   ordinal: 0
@@ -158,8 +159,9 @@ podDisruptionBudget:
 
 # Time for which a terminating pod keeps serving, while proxies and load balancers stop choosing it.
 shutdownDelaySeconds: 5
-# Must cover shutdownDelaySeconds, config.drain (10s) and 5s to flush the log.
-terminationGracePeriodSeconds: 45
+# Must cover shutdownDelaySeconds, config.drain (10s) and 5s to flush the log. For the rest of this time,
+# a terminating server keeps running while the quorum depends on it.
+terminationGracePeriodSeconds: 3600
 
 # The service account of the nodes, which has no Kubernetes permissions.
 serviceAccount:

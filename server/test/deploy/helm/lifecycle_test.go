@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -48,6 +49,8 @@ func TestLocksSurviveOperations(t *testing.T) {
 	}{
 		{"authentication", l.authenticate},
 		{"rolling restart", l.restart},
+		{"upgrade while a server is down", l.upgradeWithoutSpare},
+		{"larger volumes", l.growVolumes},
 		{"3 to 5 to 3 servers", l.scale},
 		{"wiped first volume", l.wipeFirstVolume},
 		{"all pods deleted", l.deleteAllPods},
@@ -121,9 +124,58 @@ func (l *lifecycle) restart() {
 	}
 }
 
+// upgradeWithoutSpare keeps the first server from starting. The rolling update begins with the last.
+func (l *lifecycle) upgradeWithoutSpare() {
+	l.kubectl("set", "image", "pod/holdfast-0", "holdfast=localhost/missing:1")
+	l.kubectl("wait", "pod/holdfast-0", "--for=condition=Ready=false", "--timeout="+timeout.String())
+	hasty := *l.release
+	hasty.flags = append(slices.Clone(l.flags), "--no-hooks", "--wait=hookOnly")
+	hasty.upgrade("config.history.max_age=48h")
+	l.awaitOutput("waiting for a spare voter", "logs", "holdfast-2")
+	l.kubectl("wait", "pod/holdfast-1", "--for=condition=Ready", "--timeout=0")
+	_, err := nextToken(l.t.Context(), l.client("holdfast", l.appToken), "without-spare", 0)
+	check(l.t, err)
+	if log := l.kubectl("logs", "holdfast-2"); strings.Contains(log, "node shutting down") {
+		l.t.Fatalf("holdfast-2 stopped while holdfast-0 was down:\n%s", log)
+	}
+	l.kubectl("delete", "pod", "holdfast-0")
+	l.upgrade("config.history.max_age=48h")
+	l.awaitMembers(l.admin, 3, 0)
+}
+
+// growVolumes runs the commands that the chart prints. The cluster has no driver that expands volumes.
+func (l *lifecycle) growVolumes() {
+	before := l.podFields(servers, containerID)
+	wantError(l.t, l.tryUpgrade("persistence.size=10Gi"), "cannot shrink")
+	wantError(l.t, l.tryUpgrade("persistence.storageClass=other"), "replace the volumes one at a time")
+	err := l.tryUpgrade("persistence.size=40Gi")
+	wantError(l.t, err, "repeat the upgrade")
+	commands := regexp.MustCompile(`(?m)^  kubectl .*`).FindAllString(err.Error(), -1)
+	if len(commands) != 2 {
+		l.t.Fatalf("got %v, want two commands", err)
+	}
+	grow, orphan := commands[0], commands[1]
+
+	l.must(run("", "sh", "-c", orphan)) // out of order
+	l.upgrade("persistence.size=40Gi")
+	if notes := l.helm("get", "notes", "holdfast"); !strings.Contains(notes, grow) {
+		l.t.Fatalf("the notes do not say how to grow the claims:\n%s", notes)
+	}
+	for range 2 {
+		l.must(run("", "sh", "-c", grow))
+	}
+	if got := l.kubectl("get", "pvc,statefulset", "--output=jsonpath={..requests.storage}"); got != "1Gi 40Gi 40Gi 40Gi 40Gi" {
+		l.t.Fatalf("the backup claim, the three data claims and the template request %s, want 40Gi for all but the first", got)
+	}
+	if after := l.podFields(servers, containerID); !slices.Equal(after, before) {
+		l.t.Fatalf("growing the volumes restarted servers: containers are %v, want %v", after, before)
+	}
+}
+
+const containerID = ".status.containerStatuses[0].containerID"
+
 // scale also removes the two stopped members, as the leader would after 15 minutes.
 func (l *lifecycle) scale() {
-	const containerID = ".status.containerStatuses[0].containerID"
 	before := l.podFields(servers, containerID)
 	l.upgrade("replicas=5")
 	l.awaitMembers(l.admin, 5, 0)

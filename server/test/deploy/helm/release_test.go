@@ -94,6 +94,8 @@ func newRunnableRelease(t *testing.T) *release {
 	r.holdfast("encryption", "keygen", r.path("key"))
 	r.kubectl("create", "secret", "generic", "holdfast-tls", "--from-file="+r.path("tls"))
 	r.kubectl("create", "secret", "generic", "holdfast-key", "--from-file="+r.path("key"))
+	r.create(fmt.Sprintf(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %s},
+  provisioner: kubernetes.io/no-provisioner, allowVolumeExpansion: true}`, r.namespace))
 	r.createVolumes(14, "worker")
 	r.create(fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups},
   spec: {storageClassName: %s, accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}}`, r.namespace))
@@ -107,7 +109,7 @@ func (r *release) createVolumes(count int, nodes ...string) {
 		name := fmt.Sprintf("%s-%d", r.namespace, i)
 		check(r.t, os.MkdirAll("/var/lib/volumes/"+name+"/lost+found", 0o755))
 		manifests = append(manifests, fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolume, metadata: {name: %s}, spec: {
-  storageClassName: %s, capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce, ReadWriteMany], local: {path: /var/lib/volumes/%[1]s},
+  storageClassName: %s, capacity: {storage: 40Gi}, accessModes: [ReadWriteOnce, ReadWriteMany], local: {path: /var/lib/volumes/%[1]s},
   nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [%[3]s]}]}]}}}}`,
 			name, r.namespace, strings.Join(nodes, ",")))
 	}
@@ -126,6 +128,11 @@ func (r *release) must(out string, err error) string {
 func (r *release) holdfast(args ...string) string {
 	r.t.Helper()
 	return r.must(run("", "holdfast", args...))
+}
+
+func (r *release) helm(args ...string) string {
+	r.t.Helper()
+	return r.must(run("", "helm", append(args, "--namespace", r.namespace)...))
 }
 
 func (r *release) tryKubectl(args ...string) (string, error) {

@@ -40,6 +40,11 @@ encryption: {key: {{ quote . }}}
 {{- end }}
 {{- end }}
 
+{{/* The time that a node needs to stop if it does not wait for a spare voter. Flushing the log takes up to 5s. */}}
+{{- define "holdfast.shutdownSeconds" -}}
+{{ add .Values.shutdownDelaySeconds (include "holdfast.seconds" (dig "drain" "10s" (.Values.config | default dict))) 5 }}
+{{- end }}
+
 {{- define "holdfast.nodeConfig" -}}
 {{- mergeOverwrite (deepCopy (.Values.config | default dict)) (include "holdfast.baseConfig" . | fromYaml) | toYaml }}
 {{- end }}
@@ -55,6 +60,7 @@ create a second cluster. Every name in join must respond before a bootstrap, so 
 {{- $join = append $join (printf "%s-%d.%s:7481" (include "holdfast.name" $) . $peers) }}
 {{- end }}
 {{- $own := dict "join" $join "bootstrap_expect" .Values.replicas "rejoin" true "autopilot" (dict "min_voters" 3) }}
+{{- $_ := set $own "shutdown_wait" (printf "%ds" (sub .Values.terminationGracePeriodSeconds (include "holdfast.shutdownSeconds" .))) }}
 {{- with include "holdfast.backupURL" . }}
 {{- $_ := set $own "backup" (dict "url" .) }}
 {{- end }}

@@ -71,3 +71,9 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 }}
 {{- end }}
+
+{{/* The command that grows the servers' claims to persistence.size. */}}
+{{- define "holdfast.growCommand" -}}
+{{- $kubectl := print "kubectl -n " .Release.Namespace -}}
+{{ $kubectl }} get pvc -o name -l app.kubernetes.io/instance={{ .Release.Name }},app.kubernetes.io/component=server | xargs {{ $kubectl }} patch -p '{"spec":{"resources":{"requests":{"storage":"{{ .Values.persistence.size }}"}}}}'
+{{- end }}

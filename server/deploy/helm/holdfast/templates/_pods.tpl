@@ -35,12 +35,12 @@ securityContext:
 {{ include "holdfast.pod" . }}
 serviceAccountName: {{ include "holdfast.serviceAccount" . }}
 automountServiceAccountToken: {{ and .Values.auth.serviceAccounts.enabled (eq .Values.auth.serviceAccounts.keysFrom "apiServer") }}
-terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
 {{- end }}
 
 {{/*
 Fields of the containers of servers and gateways. /healthz succeeds while a node loads its data and while
-there is no quorum, so neither causes a restart. The kubelet does not verify certificates.
+there is no quorum, so neither causes a restart. A node that fails it is hung, and gets no time to wait for
+a spare voter. The kubelet does not verify certificates.
 */}}
 {{- define "holdfast.nodeContainer" -}}
 {{ include "holdfast.container" . }}
@@ -53,6 +53,7 @@ livenessProbe:
   periodSeconds: 10
   timeoutSeconds: 5
   failureThreshold: 6
+  terminationGracePeriodSeconds: {{ include "holdfast.shutdownSeconds" . }}
 readinessProbe:
   httpGet: {path: /readyz, port: admin, scheme: HTTPS}
   periodSeconds: 2
@@ -129,9 +130,6 @@ env:
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
-{{- with .Values.extraEnvFrom }}
-envFrom: {{- toYaml . | nindent 2 }}
-{{- end }}
 {{- end }}
 
 {{- define "holdfast.hookContainer" -}}

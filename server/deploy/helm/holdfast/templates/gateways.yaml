@@ -17,6 +17,7 @@ spec:
     metadata: {{- include "holdfast.podMetadata" (list . "gateway" (dict "checksum/config" $checksum)) | nindent 6 }}
     spec:
       {{- include "holdfast.nodePod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ include "holdfast.shutdownSeconds" . }}
       containers:
         - name: holdfast
           args:

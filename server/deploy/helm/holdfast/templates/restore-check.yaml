@@ -31,6 +31,9 @@ spec:
             - name: holdfast
               args: [backup, verify, {{ quote $url }}, --latest, --max-age={{ $check.maxAge }}, --rehearse]
               {{- include "holdfast.offlineContainer" . | nindent 14 }}
+              {{- with .Values.extraEnvFrom }}
+              envFrom: {{- toYaml . | nindent 16 }}
+              {{- end }}
               volumeMounts:
                 {{- include "holdfast.stateMounts" . | nindent 16 }}
                 {{- if .Values.backup.existingClaim }}

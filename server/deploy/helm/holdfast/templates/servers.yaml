@@ -10,7 +10,8 @@ spec:
   serviceName: {{ $name }}-peers
   # No pod is ready without a quorum, so they must start together. Updates still replace one at a time.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without a partition, a pod that is deleted out of turn would return with the old revision.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
@@ -18,6 +19,7 @@ spec:
     metadata: {{- include "holdfast.podMetadata" (list . "server" (dict "checksum/config" $checksum)) | nindent 6 }}
     spec:
       {{- include "holdfast.nodePod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (fromYaml $selector)) }}

@@ -27,7 +27,7 @@
 {{- if ge (int .recovery.ordinal) (int .replicas) }}
 {{- fail "recovery.ordinal must be less than replicas" }}
 {{- end }}
-{{- $shutdown := add .shutdownDelaySeconds (include "holdfast.seconds" (dig "drain" "10s" $config)) 5 }}
+{{- $shutdown := include "holdfast.shutdownSeconds" $ | int }}
 {{- if lt (int .terminationGracePeriodSeconds) $shutdown }}
 {{- fail (printf "terminationGracePeriodSeconds must be at least %d: shutdownDelaySeconds + config.drain + 5" $shutdown) }}
 {{- end }}
@@ -76,7 +76,7 @@
 {{- range .extraEnv }}
 {{- $variables = append $variables .name }}
 {{- end }}
-{{- $managed := list "dir" "name" "zone" "gateway" "standby" "bootstrap" "bootstrap_expect" "join" "rejoin" "listen" "client_port" "advertise" "insecure" "encryption" }}
+{{- $managed := list "dir" "name" "zone" "gateway" "standby" "bootstrap" "bootstrap_expect" "join" "rejoin" "listen" "client_port" "advertise" "insecure" "encryption" "shutdown_wait" }}
 {{- range concat $managed (list "client.listen" "peer.listen" "peer.advertise" "admin.listen" "tls.dir" "auth.enabled" "auth.admin_token" "auth.admin_token_file" "backup.url") }}
 {{- $path := splitList "." . }}
 {{- $section := $config }}
@@ -92,9 +92,55 @@
 {{- end }}
 {{- end }}
 
-{{- /* lookup finds nothing under `helm template`, so it may only reject a change, and never affect the output. */}}
+{{- /* lookup finds nothing under `helm template`, so the output must also be safe without these checks. */}}
+{{- $namespace := $.Release.Namespace }}
+{{- $kubectl := print "kubectl -n " $namespace }}
+{{- $servers := lookup "apps/v1" "StatefulSet" $namespace $name }}
+{{- $running := dig "spec" "replicas" 0 $servers | int }}
+
+{{- $persistence := .persistence }}
+{{- range dig "spec" "volumeClaimTemplates" list $servers }}
+{{- $size := .spec.resources.requests.storage }}
+{{- $growth := subf (include "holdfast.quantity" $persistence.size) (include "holdfast.quantity" $size) }}
+{{- if lt $growth 0.0 }}
+{{- fail (printf "persistence.size: volumes cannot shrink from %s to %s; keep %[1]s" $size $persistence.size) }}
+{{- else if gt $growth 0.0 }}
+{{- fail (printf "persistence.size: a StatefulSet cannot change from %s to %s. Run these commands, which stop no pod, and repeat the upgrade:\n  %s\n  %s delete statefulset %s --cascade=orphan" $size $persistence.size (include "holdfast.growCommand" $) $kubectl $name) }}
+{{- else if ne (dig "spec" "storageClassName" "" .) $persistence.storageClass }}
+{{- fail (printf "persistence.storageClass: a StatefulSet cannot change from %q to %q. Run `%s delete statefulset %s --cascade=orphan`, repeat the upgrade, and replace the volumes one at a time" (dig "spec" "storageClassName" "" .) $persistence.storageClass $kubectl $name) }}
+{{- end }}
+{{- end }}
+
+{{- /* Helm forgets the objects of a failed upgrade, and the pod of a Job prevents the deletion of its volume. */}}
+{{- if ne .recovery.step "stop" }}
+{{- range (lookup "batch/v1" "Job" $namespace "").items }}
+{{- if and (hasPrefix (print $name "-recovery-") .metadata.name) (eq (dig "spec" "template" "metadata" "labels" "app.kubernetes.io/component" "" .) "recovery") (dig "status" "failed" 0 .) }}
+{{- fail (printf "the Job %s failed, so do not delete any volume. Read `%s logs job/%[1]s`, run `%[2]s delete job %[1]s`, and repeat the upgrade" .metadata.name $kubectl) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- if has .recovery.step (list "restore" "recover") }}
+{{- $guard := lookup "v1" "ConfigMap" $namespace (print $name "-recovery-guard") }}
+{{- if or $running (ne (dig "data" "GUARD_FLAG" "--dry-run=false" $guard) "--dry-run=false") }}
+{{- fail (printf "recovery.step=%s would end all sessions and may discard data: upgrade to recovery.step=stop first, or set recovery.step=none to run the nodes" .recovery.step) }}
+{{- end }}
+{{- range until 7 }}
+{{- if lookup "v1" "Pod" $namespace (printf "%s-%d" $name .) }}
+{{- fail (printf "the pod %s-%d still exists: wait until it is gone, and repeat the upgrade" $name .) }}
+{{- end }}
+{{- end }}
+{{- $claim := printf "data-%s-%d" $name (int .recovery.ordinal) }}
+{{- $volume := lookup "v1" "PersistentVolumeClaim" $namespace $claim }}
+{{- if dig "metadata" "deletionTimestamp" "" $volume }}
+{{- fail (printf "recovery.ordinal: the claim %s is being deleted; set recovery.step=stop until it is gone, or choose another server" $claim) }}
+{{- end }}
+{{- if and $servers (not $volume) (eq .recovery.step "recover") }}
+{{- fail (printf "recovery.ordinal: the claim %s does not exist; choose a server whose volume has survived, or set recovery.step=restore" $claim) }}
+{{- end }}
+{{- end }}
+
 {{- if eq .recovery.step "none" }}
-{{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace $name | dig "spec" "replicas" 0 | int }}
 {{- if le (mul 2 .replicas) $running }}
 {{- fail (printf "replicas: going from %d to %d would lose the quorum; go to 5 first, and wait until there are 5 voters" $running (int .replicas)) }}
 {{- end }}
@@ -104,7 +150,7 @@
 {{- $hasVolume = or $hasVolume (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .)) }}
 {{- end }}
 {{- if not $hasVolume }}
-{{- fail (printf "a cluster of this name has lost its volumes: set recovery.step=restore, or delete the ConfigMap %s-bootstrapped to start again with fencing token 1" $name) }}
+{{- fail (printf "a cluster of this name has lost its volumes: set recovery.step=stop and then restore, or delete the ConfigMap %s-bootstrapped to start again with fencing token 1" $name) }}
 {{- end }}
 {{- end }}
 {{- end }}
