@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"cmp"
+	"slices"
 	"sort"
 )
 
@@ -15,6 +16,47 @@ func (t *Table) Tenants(scope QuotaScope, from string, limit int, match func(nam
 		}
 	}
 	return first.sorted()
+}
+
+// QuotaPeak is the usage of the tenant that is closest to one limit in the policy.
+type QuotaPeak struct {
+	QuotaLimit
+	Quota  string // namespace or principal that the policy names, which may be the wildcard
+	Tenant string // empty if Used is 0
+	Used   int64
+}
+
+// QuotaPeaks returns one element for each limit on replicated state, in the order of the policy. It visits
+// every tenant once.
+func (t *Table) QuotaPeaks() (peaks []QuotaPeak) {
+	first := map[[scopeCount]string]int{} // index in peaks, by the quota's namespace and principal
+	for _, q := range t.admission.Policy.Document().Quotas {
+		first[[...]string{q.Namespace, q.Principal}] = len(peaks)
+		scope := NamespaceScope
+		if q.Namespace == "" {
+			scope = PrincipalScope
+		}
+		for i, limit := range [...]uint64{uint64(q.MaxSessions), uint64(q.MaxGrants), uint64(q.MaxWaiters), q.MaxBytes} {
+			peaks = append(peaks, QuotaPeak{QuotaLimit: QuotaLimit{scope, ResourceSessions + Resource(i), limit}, Quota: q.Namespace + q.Principal})
+		}
+	}
+	if len(peaks) == 0 {
+		return nil
+	}
+	for _, accounts := range t.accounts {
+		for _, a := range accounts {
+			if !a.limited {
+				continue
+			}
+			own := peaks[first[[...]string{a.quota.Namespace, a.quota.Principal}]:]
+			for i, used := range [...]int64{a.Sessions, a.Grants, a.Waiters, a.Bytes} {
+				if used > own[i].Used || used == own[i].Used && a.name < own[i].Tenant {
+					own[i].Tenant, own[i].Used = a.name, used
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(peaks, func(p QuotaPeak) bool { return p.Max == 0 })
 }
 
 // LockCount returns the number of names that are in use in a namespace, including ancestors.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
@@ -124,6 +125,8 @@ type Config struct {
 	promotion *standby.Promotion
 	// network carries the traffic of all ports; tests replace it.
 	network peerport.Network
+	// statDisk measures a file system; tests replace it.
+	statDisk func(path string) (size, available uint64, err error)
 	// lookupHost resolves the names in Join during discovery; tests replace it.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -143,6 +146,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.lookupHost == nil {
 		c.lookupHost = net.DefaultResolver.LookupHost
+	}
+	if c.statDisk == nil {
+		c.statDisk = doctor.StatDisk
 	}
 	if c.network == nil {
 		c.network = peerport.SystemNetwork{}

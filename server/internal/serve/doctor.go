@@ -1,31 +1,54 @@
 package serve
 
 import (
-	"context"
-	"time"
+	"cmp"
+	"math"
 
-	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
-// diagnosis collects the facts for package doctor. It implements rpc.Doctor.
-type diagnosis struct{ server *Server }
-
-func newDiagnosis(s *Server) *diagnosis { return &diagnosis{server: s} }
-
-func (d *diagnosis) Diagnose(ctx context.Context, _ bool) (*v1.DiagnoseResponse, error) {
-	status := d.server.services.Status(ctx)
-	var directory *v1.GetDirectoryResponse
-	if status.GetHealthy() {
-		directory, _ = d.server.services.ReadDirectory(ctx) // the check is omitted on failure
+// newDoctor requires the Raft node to be open.
+func (s *Server) newDoctor() *doctor.Doctor {
+	config := doctor.Config{
+		Node: s.node, Port: s.port, Peers: s.peers,
+		Cluster: func() doctor.Cluster { return s.services },
+		Backups: func() *backup.Scheduler { return s.backups },
+		Dir:     s.config.Dir, StatDisk: s.config.statDisk, AuditError: func() error { return nil },
+		MemoryInUse: s.config.MemoryInUse, ExpectedVoters: s.expectedVoters,
+		Authenticates: s.config.Authenticate, Sharded: s.config.Sharding.Name != "",
+		ClientURL: s.clientURL, ClientTLS: s.clientTLS, PeerTLS: s.peerTLS, Key: s.config.EncryptionKey, CheckFiles: s.checkFiles,
 	}
-	return &v1.DiagnoseResponse{
-		Cluster: status.GetCluster(), NodeId: status.GetNodeId(), Healthy: status.GetHealthy(),
-		Findings: doctor.Examine(status, directory, time.Now()).ToProto(),
-	}, nil
+	if s.config.MemoryLimit < math.MaxInt64 { // the Go runtime's value for no limit
+		config.MemoryLimit = s.config.MemoryLimit
+	}
+	if log := s.audit.Load(); log != nil {
+		config.AuditDir, config.AuditError = s.config.Audit.Dir, log.Err
+	}
+	return doctor.New(config)
 }
 
-func (d *diagnosis) Examine(context.Context, *peerv1.ExamineRequest) (*peerv1.ExamineResponse, error) {
-	return &peerv1.ExamineResponse{}, nil
+// expectedVoters depends on the settings, and not on the membership, which a recovery resets (HF-26.10).
+func (s *Server) expectedVoters() int {
+	c := s.config
+	switch {
+	case s.Kind() != datadir.Regular:
+		return 0
+	case len(c.Join) == 0:
+		return max(c.Autopilot.MinVoters, 1)
+	}
+	return cmp.Or(c.Autopilot.MinVoters, max(autopilot.DefaultMinVoters, c.BootstrapExpect))
+}
+
+// checkFiles implements doctor.Config.CheckFiles.
+func (s *Server) checkFiles() []error {
+	results := []error{s.config.Auth.CheckFiles(), s.config.Sharding.CheckFiles()}
+	if settings := s.config.Audit; settings != nil && settings.KeyFile != "" {
+		_, err := audit.ReadPrivateKey(settings.KeyFile)
+		results = append(results, err)
+	}
+	return results
 }

@@ -1,8 +1,6 @@
 package serve
 
 import (
-	"context"
-	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -12,30 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 )
-
-const usageInterval = time.Second
-
-// resourceUsage is sampled in the background, so that a hanging disk does not block Describe.
-type resourceUsage struct {
-	diskSize, diskAvailable uint64 // in bytes
-	memory                  float64
-}
-
-func (s *Server) sampleUsage(ctx context.Context) {
-	for {
-		usage := resourceUsage{memory: s.config.MemoryInUse()}
-		var fs syscall.Statfs_t
-		if syscall.Statfs(s.config.Dir, &fs) == nil {
-			usage.diskSize, usage.diskAvailable = fs.Blocks*uint64(fs.Bsize), fs.Bavail*uint64(fs.Bsize)
-		}
-		s.usage.Store(&usage)
-		select {
-		case <-time.After(usageInterval):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
 
 // report implements membership.Config.Report.
 func (s *Server) report() membership.Report {
@@ -53,9 +27,7 @@ func (s *Server) health() *v1.MemberHealth {
 		DiskWriteLatency: durationpb.New(s.node.WriteLatency()),
 		Insecure:         s.config.runsInsecure(),
 	}
-	if usage := s.usage.Load(); usage != nil {
-		h.DiskSizeBytes, h.DiskAvailableBytes, h.MemoryUsage = usage.diskSize, usage.diskAvailable, usage.memory
-	}
+	s.doctor.AddUsage(h)
 	if s.clientTLS == nil {
 		return h
 	}

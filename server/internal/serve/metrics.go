@@ -11,7 +11,7 @@ import (
 // registerNodeMetrics exports the metrics of Raft, the ports and the data directory.
 func (s *Server) registerNodeMetrics() {
 	s.metrics.Registry().MustRegister(s.node.Collectors()...)
-	s.metrics.Registry().MustRegister(s.members.Collector())
+	s.metrics.Registry().MustRegister(s.members.Collector(), s.doctor)
 	s.metrics.RegisterTraffic("client", &s.clientTraffic)
 	s.metrics.RegisterTraffic("peer", &s.peerTraffic)
 	s.metrics.RegisterDisk("data", s.config.Dir)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/keyrotation"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
@@ -83,7 +84,7 @@ type Server struct {
 	rotator          *keyrotation.Rotator
 	backups          *backup.Scheduler // nil without a backup store
 	sharding         *sharding
-	usage            atomic.Pointer[resourceUsage] // nil until the first sample
+	doctor           *doctor.Doctor
 
 	// Lifecycle.
 	opened           atomic.Bool     // handlers may use node and services only once this is set
@@ -240,6 +241,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	}
 	s.node, s.announcer.announce = node, node.Announce
 	s.members, s.rotator = s.newMembers(dir), s.newRotator()
+	s.doctor = s.newDoctor()
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
 	s.proposer.Start(raftLog{node})
@@ -260,7 +262,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Ready:    s.Ready,
 
 		Encryption: s.rotator,
-		Doctor:     newDiagnosis(s),
+		Doctor:     s.doctor,
 		Directory:  s.sharding,
 		Locate:     s.sharding.Locate,
 		Standby:    s.openStandby(),

@@ -53,7 +53,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 	}
 	c.DisableStats = !settings.Stats.Enabled
 	c.Autopilot = autopilot.Config(settings.Autopilot)
-	if c.Autopilot.MinVoters == 0 {
+	if c.Autopilot.MinVoters == 0 && len(c.Join) > 0 { // a node without --join expects no others
 		c.Autopilot.MinVoters = max(autopilot.DefaultMinVoters, min(settings.BootstrapExpect, c.Autopilot.MaxVoters))
 	}
 	if settings.Standby {

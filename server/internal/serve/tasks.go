@@ -15,7 +15,7 @@ const abortTimeout = 10 * time.Second
 // startTasks starts the background goroutines.
 func (s *Server) startTasks() {
 	s.members.Start(s.background, &s.tasks)
-	s.tasks.Go(func() { s.sampleUsage(s.background) })
+	s.tasks.Go(func() { s.doctor.Run(s.background) })
 	s.tasks.Go(func() {
 		capacity.Run(s.background, capacity.Config{
 			MemoryLimit: s.config.MemoryLimit, MemoryInUse: s.config.MemoryInUse,

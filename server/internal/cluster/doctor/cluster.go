@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	maxLagEntries = 1024 // as for readiness
-	maxArchiveLag = time.Minute
+	maxLagEntries = 1024             // as for readiness
 	maxStandbyLag = 10 * time.Second // as for the alert
 )
 
@@ -24,6 +23,10 @@ func isWorkingVoter(m *v1.Member) bool {
 
 func (e *exam) quorum() bool {
 	voters, working := len(e.where(votes)), len(e.where(isWorkingVoter))
+	var expected int
+	for _, resp := range e.facts.Members {
+		expected = max(expected, int(resp.GetExpectedVoters()))
+	}
 	switch quorum := voters/2 + 1; {
 	case voters == 0:
 		e.report(Critical, "check its log, or use the endpoint of another node", "%s has not joined the cluster yet", e.status.GetNodeId())
@@ -37,13 +40,23 @@ func (e *exam) quorum() bool {
 	case !e.status.GetHealthy():
 		e.report(Critical, "if this lasts for more than a few seconds, check the voters' logs and the network between them",
 			"there is no leader, although %d of %d voters are working", working, voters)
-	case voters == 1:
+	case e.facts.CommitError != nil:
+		e.report(Critical, "if this lasts for more than a few seconds, check the leader's log and the voters' disks",
+			"the cluster has a leader, but a linearizable read failed: %v", e.facts.CommitError)
+	case voters == 1 && expected <= 1:
 		e.report(Note, "for production, start two more nodes with --join", "the cluster has one voter and tolerates no failure")
-	case working <= quorum:
+	case voters > 1 && working <= quorum:
 		e.report(Critical, "stop no other node; restart any that is down, or start a new one with --join",
 			"%d of %d voters are working, so one more failure stops the cluster", working, voters)
 	case voters%2 == 0:
 		e.report(Warning, "add or remove one node", "%d voters tolerate no more failures than %d", voters, voters-1)
+	}
+	if voters > 0 && voters < expected {
+		e.report(criticalIf(voters < 3), "start the missing nodes with --join, and check their logs if they are running; "+
+			"to keep a smaller cluster, lower --bootstrap-expect and --autopilot-min-voters on every node, or omit --join on a single one",
+			"the cluster has %d of %d expected voters", voters, expected)
+	} else if len(e.facts.Members) == 0 && voters > 0 {
+		e.report(Unknown, retryRemedy, "no member reported how many voters it expects")
 	}
 	return true
 }
@@ -68,7 +81,7 @@ func (e *exam) members() bool {
 				"learner %s is unreachable", id)
 		}
 	}
-	return true
+	return len(e.status.GetMembers()) > 0
 }
 
 func (e *exam) zones() bool {
@@ -92,7 +105,7 @@ func (e *exam) zones() bool {
 }
 
 func (e *exam) lag() bool {
-	for _, m := range e.reachable() {
+	for _, m := range e.responding() {
 		if m.GetStandby() != nil {
 			e.standbyLag(m)
 		} else if m.GetLag() > maxLagEntries {
@@ -114,7 +127,7 @@ func (e *exam) standbyLag(m *v1.Member) {
 
 func (e *exam) versions() bool {
 	nodes, active := map[string][]string{}, e.status.GetSemanticsVersion()
-	for _, m := range e.reachable() {
+	for _, m := range e.responding() {
 		version := fmt.Sprintf("%s (semantics version %d)", m.GetServerVersion(), m.GetMaxSemanticsVersion())
 		nodes[version] = append(nodes[version], m.GetNodeId())
 	}
@@ -127,30 +140,6 @@ func (e *exam) versions() bool {
 	} else if len(groups) == 1 && e.reachable()[0].GetMaxSemanticsVersion() > active {
 		e.report(Warning, "it is activated once every member responds and supports it; upgrade or remove any that is unreachable",
 			"semantics version %d is not active yet", e.reachable()[0].GetMaxSemanticsVersion())
-	}
-	return true
-}
-
-func (e *exam) backups() bool {
-	backup := e.status.GetBackup()
-	if backup == nil {
-		return false
-	}
-	if backup.GetStore() == "" {
-		e.report(Note, "for production, set --backup-url on every node", "the leader takes no scheduled backups")
-		return true
-	}
-	remedy := "check the leader's log, and that it can write to " + backup.GetStore()
-	if backup.GetError() != "" {
-		e.report(Warning, remedy, "backups are failing: %s", backup.GetError())
-	}
-	if age, interval := backup.GetLastBackupAge(), backup.GetInterval().AsDuration(); age == nil {
-		e.report(Warning, remedy, "the leader knows of no backup")
-	} else if age.AsDuration() > 2*interval {
-		e.report(Warning, remedy, "the newest backup is %s old, but one is due every %s", age.AsDuration().Round(time.Second), interval)
-	}
-	if lag := backup.GetArchiveLag().AsDuration(); lag > maxArchiveLag {
-		e.report(Warning, remedy, "the log archive is %s behind", lag.Round(time.Second))
 	}
 	return true
 }

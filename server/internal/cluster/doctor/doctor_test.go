@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
@@ -42,9 +44,30 @@ func healthyStatus() *status {
 	return s
 }
 
+// factsOf adds what the reachable members would report if they had no other problem than those in s.
+func factsOf(s *status, directory *v1.GetDirectoryResponse) Facts {
+	facts := Facts{Status: s, Directory: directory, Members: map[string]*peerv1.ExamineResponse{}, Now: now}
+	for _, m := range s.GetMembers() {
+		resp := &peerv1.ExamineResponse{
+			Files: &peerv1.FileReport{}, MemoryLimitBytes: 1 << 30, ForecastHistory: durationpb.New(minHistory),
+			Disks: []*peerv1.DiskReport{{Name: "disk", SizeBytes: m.GetHealth().GetDiskSizeBytes(), AvailableBytes: m.GetHealth().GetDiskAvailableBytes()}},
+		}
+		if store := s.GetBackup().GetStore(); store != "" {
+			resp.Store = &peerv1.StoreReport{Store: store, HasBackup: true}
+		}
+		for _, other := range s.GetMembers() {
+			resp.Dials = append(resp.Dials, &peerv1.DialResult{NodeId: other.GetNodeId()})
+		}
+		if m.GetReachable() {
+			facts.Members[m.GetNodeId()] = resp
+		}
+	}
+	return facts
+}
+
 func TestHealthyClusterPasses(t *testing.T) {
-	got := Examine(healthyStatus(), nil, now)
-	if want := "quorum members zones lag versions disks memory security backups"; len(got.Findings) > 0 || strings.Join(got.Passed, " ") != want {
+	got := Examine(factsOf(healthyStatus(), nil))
+	if want := "quorum members peers zones lag versions disks memory forecasts security restart backups"; len(got.Findings) > 0 || strings.Join(got.Passed, " ") != want {
 		t.Errorf("got %+v, want no findings and passed checks %s", got, want)
 	}
 }
@@ -82,7 +105,7 @@ var faults = map[string]func(*status){
 	"critical a CA that n1 trusts expired":      func(s *status) { s.Members[1].Health.CaExpireTime = timestamppb.New(now.Add(-day)) },
 	"warning the TLS files of n1":               func(s *status) { s.Members[1].Health.TlsReloadFailed = true },
 	"warning n1 runs with --insecure":           func(s *status) { s.Members[1].Health.Insecure = true },
-	"note the leader takes no":                  func(s *status) { s.Backup = &v1.BackupStatus{} },
+	"note the cluster takes no":                 func(s *status) { s.Backup = &v1.BackupStatus{} },
 	"warning backups are failing: denied":       func(s *status) { s.Backup.Error = "denied" },
 	"warning the leader knows of no backup":     func(s *status) { s.Backup.LastBackupAge = nil },
 	"warning the newest backup is 24h":          func(s *status) { s.Backup.LastBackupAge = durationpb.New(day) },
@@ -95,8 +118,9 @@ func TestFindings(t *testing.T) {
 	for want, fault := range faults {
 		s := healthyStatus()
 		fault(s)
-		got := Examine(s, nil, now)
-		if !slices.EqualFunc(got.Findings, strings.Split(want, "|"), func(f Finding, want string) bool {
+		got := Examine(factsOf(s, nil))
+		known := slices.DeleteFunc(slices.Clone(got.Findings), func(f Finding) bool { return f.Severity == Unknown })
+		if !slices.EqualFunc(known, strings.Split(want, "|"), func(f Finding, want string) bool {
 			return strings.HasPrefix(string(f.Severity)+" "+f.Problem, want) && f.Remedy != "" && !slices.Contains(got.Passed, f.Check)
 		}) {
 			t.Errorf("got %+v, want %s", got, want)
@@ -109,8 +133,46 @@ func TestLostQuorumSuggestsPromotion(t *testing.T) {
 		s := healthyStatus()
 		s.Healthy, s.Members[1].Reachable, s.Members[2].Reachable = false, false, false
 		addLearner(s, v1.MemberKind_MEMBER_KIND_STANDBY, reachable)
-		if got := Examine(s, nil, now).Findings[0]; strings.Contains(got.Remedy, "standby promote") != reachable {
+		if got := Examine(factsOf(s, nil)).Findings[0]; strings.Contains(got.Remedy, "standby promote") != reachable {
 			t.Errorf("standby reachable: %v; got %+v", reachable, got)
 		}
+	}
+}
+
+// HF-26.9: these faults are hard to cause on real nodes, where TestDoctor in package serve causes the others.
+func TestIncompleteFactsDoNotPass(t *testing.T) {
+	for checks, fault := range map[string]func(*Facts){
+		"quorum":  func(f *Facts) { f.CommitError = errors.New("timed out") },
+		"disks":   func(f *Facts) { f.Members["n1"].Disks[0].SizeBytes = 0 },
+		"restart": func(f *Facts) { f.Members["n1"].Files = nil },
+		"peers":   func(f *Facts) { f.Members["n1"].Dials = nil },
+		"backups": func(f *Facts) { f.Status.Backup = nil },
+		"encryption": func(f *Facts) {
+			f.Members["n1"].Files = &peerv1.FileReport{Encrypted: true, WrappingKeys: []string{"awskms://k"}}
+		},
+		"peers disks memory forecasts security restart backups": func(f *Facts) { delete(f.Members, "n1") },
+	} {
+		facts := factsOf(healthyStatus(), nil)
+		fault(&facts)
+		got := Examine(facts)
+		for check := range strings.FieldsSeq(checks) {
+			if slices.Contains(got.Passed, check) || !slices.ContainsFunc(got.Findings, func(f Finding) bool { return f.Check == check && f.Severity != Note }) {
+				t.Errorf("%s does not fail: %+v", check, got)
+			}
+		}
+	}
+	if got := Examine(factsOf(&status{NodeId: "n9"}, nil)); len(got.Passed) > 0 {
+		t.Errorf("a node that knows no members passes %v", got.Passed)
+	}
+}
+
+func TestLongListsAreTruncated(t *testing.T) {
+	facts := factsOf(healthyStatus(), nil)
+	facts.Authenticates = true
+	for i := range 100 {
+		facts.Tokens = append(facts.Tokens, Token{Expiry: now.Add(time.Hour), Replaced: i < 99})
+	}
+	if got := Examine(facts); len(got.Findings) != maxListed+1 || got.Problems() != 1 || got.Findings[maxListed].Problem != "90 more are not listed" {
+		t.Errorf("got %+v", got.Findings)
 	}
 }

@@ -1,9 +1,13 @@
 package doctor
 
 import (
+	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
 const (
@@ -15,14 +19,24 @@ const (
 	maxMemoryUsage         = 0.7
 	minCertificateValidity = 14 * day
 	minCAValidity          = 60 * day
+
+	diskRemedy   = "free some space or enlarge the volume; a node stops when its disk is full"
+	memoryRemedy = "raise the memory limit, or find leaked locks with `holdfast sessions` and revoke them"
 )
 
 func (e *exam) disks() bool {
-	for _, m := range e.reachable() {
-		size, free := m.GetHealth().GetDiskSizeBytes(), m.GetHealth().GetDiskAvailableBytes()
-		if size > 0 && (free < minFreeDiskBytes || float64(free) < minFreeDiskRatio*float64(size)) {
-			e.report(criticalIf(free < minFreeDiskBytes), "free some space or enlarge the volume; a node stops when its disk is full",
-				"the disk of %s has %d MiB (%d%%) free", m.GetNodeId(), free>>20, 100*free/size)
+	for _, m := range e.examined() {
+		for _, disk := range m.exam.GetDisks() {
+			size, free := disk.GetSizeBytes(), disk.GetAvailableBytes()
+			switch {
+			case disk.GetError() != "":
+				e.report(Critical, "check the volume and the node's log", "the %s of %s is failing: %s", disk.GetName(), m.GetNodeId(), disk.GetError())
+			case size == 0:
+				e.report(Unknown, "check the volume", "the %s of %s does not report its size", disk.GetName(), m.GetNodeId())
+			case free < minFreeDiskBytes || float64(free) < minFreeDiskRatio*float64(size):
+				e.report(criticalIf(free < minFreeDiskBytes), diskRemedy,
+					"the %s of %s has %d MiB (%d%%) free", disk.GetName(), m.GetNodeId(), free>>20, 100*free/size)
+			}
 		}
 		if latency := m.GetHealth().GetDiskWriteLatency().AsDuration(); latency > maxWriteLatency {
 			e.report(Warning, "give the data directory an SSD of its own, or more IOPS",
@@ -33,22 +47,37 @@ func (e *exam) disks() bool {
 }
 
 func (e *exam) memory() bool {
-	const remedy = "raise the memory limit, or find leaked locks with `holdfast sessions` and revoke them"
 	if e.status.GetMemoryFull() {
-		e.report(Critical, remedy, "memory is full, so new sessions and locks are rejected")
+		e.report(Critical, memoryRemedy, "memory is full, so new sessions and locks are rejected")
 	}
-	for _, m := range e.reachable() {
+	for _, m := range e.examined() {
 		if usage := m.GetHealth().GetMemoryUsage(); usage > maxMemoryUsage {
-			e.report(Warning, remedy, "%s uses %.0f%% of its memory limit", m.GetNodeId(), 100*usage)
+			e.report(Warning, memoryRemedy, "%s uses %.0f%% of its memory limit", m.GetNodeId(), 100*usage)
+		} else if m.exam.GetMemoryLimitBytes() == 0 {
+			e.report(Note, "for production, set GOMEMLIMIT", "%s has no memory limit", m.GetNodeId())
 		}
 	}
 	return true
 }
 
-func (e *exam) security() (usesTLS bool) {
+func (e *exam) security() bool {
+	if !slices.ContainsFunc(e.reachable(), func(m *v1.Member) bool {
+		return m.GetHealth().GetCertificateExpireTime() != nil || m.GetHealth().GetInsecure()
+	}) {
+		return false
+	}
+	for _, m := range e.examined() {
+		if host := m.exam.GetUncoveredHost(); host != "" {
+			severity := Note // a proxy with its own certificate may serve the host
+			if own, _, _ := net.SplitHostPort(m.GetPeerAddress()); own == host {
+				severity = Warning
+			}
+			e.report(severity, "issue a certificate with that --host, or correct --advertise",
+				"the certificate of %s is not valid for its advertised host %s, so clients that connect to it directly reject it", m.GetNodeId(), host)
+		}
+	}
 	for _, m := range e.reachable() {
 		id, health := m.GetNodeId(), m.GetHealth()
-		usesTLS = usesTLS || health.GetCertificateExpireTime() != nil
 		e.expiry("the certificate of "+id, health.GetCertificateExpireTime(), minCertificateValidity,
 			"replace its certificate files; the node reloads them without a restart")
 		e.expiry("a CA that "+id+" trusts", health.GetCaExpireTime(), minCAValidity, "rotate the CA as described in docs/guides/tls.md")
@@ -59,7 +88,26 @@ func (e *exam) security() (usesTLS bool) {
 			e.report(Warning, "enable TLS and authentication, unless a service mesh provides them", "%s runs with --insecure", id)
 		}
 	}
-	return usesTLS
+	return true
+}
+
+// withFiles is like examined, but also requires a report on the member's files.
+func (e *exam) withFiles() []member {
+	return slices.DeleteFunc(e.examined(), func(m member) bool {
+		if m.exam.GetFiles() == nil {
+			e.report(Unknown, "check its volumes", "%s could not read its files in time", m.GetNodeId())
+		}
+		return m.exam.GetFiles() == nil
+	})
+}
+
+func (e *exam) restart() bool {
+	for _, m := range e.withFiles() {
+		for _, problem := range m.exam.GetFiles().GetErrors() {
+			e.report(criticalIf(votes(m.Member)), "repair the file before the node stops", "%s could not restart: %s", m.GetNodeId(), problem)
+		}
+	}
+	return true
 }
 
 func (e *exam) expiry(subject string, at *timestamppb.Timestamp, minValidity time.Duration, remedy string) {
@@ -67,9 +115,12 @@ func (e *exam) expiry(subject string, at *timestamppb.Timestamp, minValidity tim
 	if at == nil || left >= minValidity {
 		return
 	}
-	verb := "expires"
+	e.report(criticalIf(left < day), remedy, "%s %s at %s", subject, expiryVerb(left), at.AsTime().Format(time.RFC3339))
+}
+
+func expiryVerb(left time.Duration) string {
 	if left < 0 {
-		verb = "expired"
+		return "expired"
 	}
-	e.report(criticalIf(left < day), remedy, "%s %s at %s", subject, verb, at.AsTime().Format(time.RFC3339))
+	return "expires"
 }

@@ -41,7 +41,7 @@ func TestShardingFindings(t *testing.T) {
 			Namespaces: []*v1.DirectoryEntry{{Namespace: "billing", Cluster: "west"}},
 		}
 		test.cause(d)
-		got := Examine(healthyStatus(), d, now)
+		got := Examine(factsOf(healthyStatus(), d))
 		ok := slices.Contains(got.Passed, "sharding")
 		if test.want != "" {
 			ok = len(got.Findings) == 1 && strings.HasPrefix(string(got.Findings[0].Severity)+" "+got.Findings[0].Problem, test.want)

@@ -236,13 +236,14 @@ func (l *Log) Close() error {
 	close(l.closing)
 	select {
 	case <-l.closed:
-		return l.err()
+		return l.Err()
 	case <-time.After(stallTimeout):
 		return fmt.Errorf("close the audit log: %w", errStalled)
 	}
 }
 
-func (l *Log) err() error {
+// Err returns the reason why the log cannot be written, or nil.
+func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return cmp.Or(l.fatalErr, l.writeErr)

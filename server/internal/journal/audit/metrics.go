@@ -38,7 +38,7 @@ func newMetrics(l *Log) *metrics {
 			Name: "holdfast_audit_write_failing",
 			Help: "Whether the last attempt to write the audit log failed (1) or not (0).",
 		}, func() float64 {
-			if l.err() != nil {
+			if l.Err() != nil {
 				return 1
 			}
 			return 0

@@ -27,7 +27,7 @@ func (l *Log) run() {
 			l.flush(false)
 		case r := <-l.requests:
 			l.flush(r.advance)
-			r.done <- l.err()
+			r.done <- l.Err()
 		case <-l.closing:
 			l.finish()
 			return
@@ -56,7 +56,7 @@ func (l *Log) requestFlush(advance bool) error {
 func (l *Log) flush(advance bool) {
 	// While the disk fails, denials stay in their bounded set. They would otherwise let an
 	// unauthenticated client fill the buffer and stop the node.
-	if l.err() != nil && l.writeAll(false) != nil {
+	if l.Err() != nil && l.writeAll(false) != nil {
 		return
 	}
 	denials := l.denials.drain()

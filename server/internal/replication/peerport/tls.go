@@ -1,6 +1,7 @@
 package peerport
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,6 +17,20 @@ var (
 	errPeerWithoutTLS = errors.New("the other node does not use TLS, but this node does; configure TLS on all nodes")
 	errPeerWithTLS    = errors.New("the other node uses TLS, but this node does not; configure TLS on all nodes")
 )
+
+// Probe opens a new connection to a node and closes it. rejected reports that the error is due to a certificate
+// or a security setting on either side.
+func (p *Port) Probe(ctx context.Context, node, address string) (rejected bool, err error) {
+	conn, err := p.dial(ctx, kindHTTP, node, address)
+	if err == nil {
+		_ = conn.Close()
+		return false, nil
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	alert, isOpError := errors.AsType[*net.OpError](err)
+	refusal, isRefusal := errors.AsType[*HandshakeError](err)
+	return untrusted || isOpError && alert.Op == "remote error" || isRefusal && refusal.Code == codeSecurity || errors.Is(err, errPeerWithoutTLS), err
+}
 
 // acceptTLS authenticates the dialer if the port uses TLS. Otherwise it returns raw.
 func (p *Port) acceptTLS(raw net.Conn) (net.Conn, error) {

@@ -53,8 +53,11 @@ func (s *Store) peerConn(raw net.Conn) (net.Conn, *tls.Config) {
 	config.ClientAuth, config.InsecureSkipVerify = tls.RequireAnyClientCert, true
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		chains, err := s.config.Nodes.verify(state.PeerCertificates, b.pool)
+		if err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+		}
 		conn.track(chains)
-		return err
+		return nil
 	}
 	return conn, config
 }

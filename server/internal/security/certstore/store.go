@@ -108,6 +108,16 @@ func (s *Store) CoversHost(host string) bool {
 	return s.current.Load().cert.Leaf.VerifyHostname(host) == nil
 }
 
+// CheckFiles reads the files now. It returns an error if a restart would reject them, and otherwise reports
+// whether they differ from those in use.
+func (s *Store) CheckFiles() (changed bool, err error) {
+	files := s.config.read()
+	if _, err := s.config.parse(files); err != nil {
+		return false, err
+	}
+	return files != s.current.Load().source, nil
+}
+
 // Status returns the Store's current status.
 func (s *Store) Status() Status {
 	b := s.current.Load()

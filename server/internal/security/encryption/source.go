@@ -167,3 +167,11 @@ func (k fileKey) DecryptWithContext(_ context.Context, ciphertext, associatedDat
 	}
 	return plaintext, nil
 }
+
+// Path returns the path of the key file, or "" if there is none.
+func (s KeySource) Path() string {
+	if isURI(s.Location) {
+		return ""
+	}
+	return s.Location
+}

@@ -76,6 +76,9 @@ func (l Location) String() string {
 	return "s3://" + l.url.Host + l.url.Path
 }
 
+// Path returns the path in the local file system, or "" for S3.
+func (l Location) Path() string { return l.path }
+
 // Join returns the location of a key, for display.
 func (l Location) Join(key string) string {
 	if l.url == nil {
