@@ -27,7 +27,7 @@ roles:
     subjects: ["cert:prometheus"]
     rules: [{actions: [monitor]}]
 quotas:
-  - {namespace: throttled, rate: 1, burst: 1}
+  - {namespace: throttled, rate: 1, burst: 1, max_sessions: 100}
 `
 
 type cluster struct{ *devcluster.Cluster }

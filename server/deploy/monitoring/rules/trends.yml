@@ -1,16 +1,6 @@
 groups:
   - name: holdfast-trends
     rules:
-      - alert: HoldfastDiskFillingUp
-        expr: |
-          predict_linear(holdfast_disk_available_bytes[6h], 4 * 86400) < 0
-          and holdfast_disk_available_bytes / holdfast_disk_size_bytes < 0.5
-        for: 1h
-        labels: {severity: info}
-        annotations:
-          summary: 'The {{ $labels.dir }} disk of {{ $labels.instance }} will be full within four days at its current rate.'
-          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastdiskfillingup
-
       - alert: HoldfastTrafficDoubled
         expr: |
           sum by (cluster) (rate(holdfast_lock_requests_total[6h])) > 100

@@ -166,3 +166,20 @@ tests:
       - expr: count by (cluster) (ALERTS{alertname="HoldfastStateDiverged", alertstate="firing"})
         eval_time: 2m
         exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
+  - name: HoldfastVotersMissing
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_expected_voters{cluster="failing", instance="n1"}', values: 3x11}
+      - {series: 'holdfast_voters{cluster="failing", instance="n1"}', values: 1x11}
+      - {series: 'holdfast_leader{cluster="failing", instance="n1"}', values: 1x11}
+      - {series: 'holdfast_expected_voters{cluster="healthy", instance="n1"}', values: 3x11}
+      - {series: 'holdfast_voters{cluster="healthy", instance="n1"}', values: 5x11}
+      - {series: 'holdfast_leader{cluster="healthy", instance="n1"}', values: 1x11}
+      - {series: 'holdfast_expected_voters{cluster="single", instance="n1"}', values: 1x11}
+      - {series: 'holdfast_voters{cluster="single", instance="n1"}', values: 1x11}
+      - {series: 'holdfast_leader{cluster="single", instance="n1"}', values: 1x11}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastVotersMissing", alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]

@@ -103,3 +103,14 @@ tests:
       - expr: count by (cluster) (ALERTS{alertname="HoldfastEncryptionKeysNotRetired", alertstate="firing"})
         eval_time: 61m
         exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
+  - name: HoldfastAPITokenExpiring
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_api_token_expiry_timestamp_seconds{cluster="failing", instance="n1"}', values: 1200000x6}
+      - {series: 'holdfast_api_token_expiry_timestamp_seconds{cluster="healthy", instance="n1"}', values: 1300000x6}
+      - {series: 'holdfast_api_token_expiry_timestamp_seconds{cluster="no-tokens", instance="n1"}', values: 'Inf Inf Inf Inf Inf Inf Inf'}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastAPITokenExpiring", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]

@@ -2,18 +2,6 @@ rule_files: [../rules/trends.yml]
 evaluation_interval: 1h
 
 tests:
-  - name: HoldfastDiskFillingUp
-    interval: 1h
-    input_series:
-      - {series: 'holdfast_disk_available_bytes{cluster="failing", instance="n1", dir="data"}', values: 400-10x8}
-      - {series: 'holdfast_disk_available_bytes{cluster="healthy", instance="n1", dir="data"}', values: 400-1x8}
-      - {series: 'holdfast_disk_size_bytes{cluster="failing", instance="n1", dir="data"}', values: 1000x8}
-      - {series: 'holdfast_disk_size_bytes{cluster="healthy", instance="n1", dir="data"}', values: 1000x8}
-    promql_expr_test:
-      - expr: count by (cluster) (ALERTS{alertname="HoldfastDiskFillingUp", alertstate="firing"})
-        eval_time: 8h
-        exp_samples: [{labels: '{cluster="failing"}', value: 1}]
-
   - name: HoldfastTrafficDoubled
     interval: 1h
     input_series:

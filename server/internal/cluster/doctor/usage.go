@@ -54,7 +54,9 @@ func StatDisk(path string) (size, available uint64, err error) {
 func (d *Doctor) Run(ctx context.Context) {
 	s := sampler{Config: d.config, start: time.Now(), resources: map[string]*trend{}}
 	for {
-		d.sample.Store(s.take(time.Now()))
+		next := s.take(time.Now())
+		next.quotas = s.takeQuotas(next.at)
+		d.sample.Store(next)
 		select {
 		case <-time.After(sampleInterval):
 		case <-ctx.Done():
@@ -77,6 +79,7 @@ type quotaKey struct {
 	resource locktable.Resource
 }
 
+// take samples the disks and the memory.
 func (s *sampler) take(now time.Time) *sample {
 	out := &sample{at: now, history: now.Sub(s.start), memory: s.MemoryInUse()}
 	track := func(resource string, used, room float64) {
@@ -106,17 +109,20 @@ func (s *sampler) take(now time.Time) *sample {
 		track(dir.name, used, float64(available))
 	}
 	track(memoryResource, out.memory, memoryCeiling-out.memory)
+	return out
+}
 
-	out.quotas = s.readQuotas()
-	trends := make(map[quotaKey]*trend, len(out.quotas))
-	for i, q := range out.quotas {
+func (s *sampler) takeQuotas(now time.Time) []Quota {
+	quotas := s.readQuotas()
+	trends := make(map[quotaKey]*trend, len(quotas))
+	for i, q := range quotas {
 		key := quotaKey{q.Scope, q.Quota, q.Resource}
 		trends[key] = cmp.Or(s.quotas[key], new(trend))
 		trends[key].add(now, float64(q.Used))
-		out.quotas[i].Forecast = trends[key].forecast(float64(q.Max) - float64(q.Used))
+		quotas[i].Forecast = trends[key].forecast(float64(q.Max) - float64(q.Used))
 	}
 	s.quotas = trends
-	return out
+	return quotas
 }
 
 func (s *sampler) logBytes() (n float64) {

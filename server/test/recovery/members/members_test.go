@@ -116,7 +116,7 @@ func TestDoctor(t *testing.T) {
 		n.args = append(n.args, "--zone", string("aab"[i]))
 	}
 	c.start(c.nodes...)
-	c.awaitOutput("cluster doctor", 1, "the loss of zone a", "the certificate of n1-", "ok        quorum, members")
+	c.awaitOutput("cluster doctor", 1, "the loss of zone a", "the certificate of n1-", "ok        quorum, members, peers")
 	c.eventually("every member to report on its disk", func() bool {
 		reports := 0
 		for _, m := range c.status().GetMembers() {

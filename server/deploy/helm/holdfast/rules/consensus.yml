@@ -64,6 +64,14 @@ groups:
           summary: 'The failure of one more voter would stop the cluster.'
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastnofailuretolerance
 
+      - alert: HoldfastVotersMissing
+        expr: max by (cluster) (holdfast_expected_voters) - max by (cluster) (holdfast_voters and holdfast_leader == 1) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The cluster lacks {{ $value }} of its expected voters.'
+          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastvotersmissing
+
       - alert: HoldfastMixedVersions
         expr: count by (cluster) (count by (cluster, version) (holdfast_node_info)) > 1
         for: 2h

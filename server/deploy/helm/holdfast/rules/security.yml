@@ -33,6 +33,14 @@ groups:
           summary: '{{ $labels.instance }} cannot load its new {{ $labels.port }} TLS files.'
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastcertificatereloadfailed
 
+      - alert: HoldfastAPITokenExpiring
+        expr: min by (cluster) (holdfast_api_token_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'An API token without a successor {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.'
+          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastapitokenexpiring
+
       - alert: HoldfastInsecure
         expr: holdfast_insecure == 1
         for: 5m
