@@ -2227,6 +2227,16 @@ components:
           format: int64
           description: Number of times that the policy has changed.
           pattern: ^[0-9]{1,20}$
+        previous:
+          title: previous
+          description: |-
+            The policy that the last SetPolicy replaced, adjusted for the namespaces that have moved since
+             (HF-15.4). Unset at revision 0.
+          $ref: '#/components/schemas/holdfast.v1.Policy'
+        rolledBack:
+          type: boolean
+          title: rolled_back
+          description: True if the last SetPolicy that changed the policy was a rollback.
       title: GetPolicyResponse
       additionalProperties: false
       description: GetPolicyResponse contains the current policy.
@@ -3249,6 +3259,10 @@ components:
           title: cluster
           description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        sharded:
+          type: boolean
+          title: sharded
+          description: True if other clusters may serve further namespaces; see NamespaceService.GetDirectory.
       title: ListNamespacesResponse
       additionalProperties: false
       description: ListNamespacesResponse is a page of namespaces.
@@ -5253,6 +5267,12 @@ components:
           format: int64
           description: If set, the request fails unless this is the current revision.
           pattern: ^[0-9]{1,20}$
+        rollback:
+          type: boolean
+          title: rollback
+          description: |-
+            Marks the change as a return to the previous policy, so that a client can avoid undoing it
+             with a second rollback.
       title: SetPolicyRequest
       additionalProperties: false
       description: SetPolicyRequest contains the new policy.

@@ -28,21 +28,39 @@ func (t *Table) setPolicy(c *SetPolicy) {
 		t.result.Err = err
 		return
 	}
-	t.installPolicy(compiled, revision+1)
+	t.installPolicy(compiled, &storedPolicy{revision: revision + 1, previous: t.admission.Policy.Document(), rolledBack: c.Rollback})
 	t.succeed()
 	t.result.Revision = t.admission.Revision
 	t.abortDeniedWaits()
 }
 
-// installPolicy stores a policy and updates the state that is derived from it.
-func (t *Table) installPolicy(p *policy.Policy, revision uint64) {
+// PreviousPolicy returns the policy that the last SetPolicy replaced, and whether that command was a
+// rollback (HF-15.4). The caller must not modify the document.
+func (t *Table) PreviousPolicy() (previous policy.Document, rolledBack bool) {
+	if t.policy == nil {
+		return policy.Document{}, false
+	}
+	return t.policy.previous, t.policy.rolledBack
+}
+
+// installMovedPolicy installs the policy that results from the arrival or departure of a namespace. The
+// previous policy gets the same entries for that namespace, so that a rollback does not undo the move.
+func (t *Table) installMovedPolicy(p *policy.Policy, namespace string) {
+	previous, rolledBack := t.PreviousPolicy()
+	t.installPolicy(p, &storedPolicy{
+		revision: t.admission.Revision + 1, previous: previous.Without(namespace).With(namespace, p.Document()), rolledBack: rolledBack,
+	})
+}
+
+// installPolicy stores a policy in a new record, and updates the state that is derived from it.
+func (t *Table) installPolicy(p *policy.Policy, record *storedPolicy) {
 	if t.policy != nil {
 		t.store.drop(t.policy)
 	}
-	t.policy = &storedPolicy{revision: revision, document: p.Document()}
+	t.policy, record.document = record, p.Document()
 	t.store.add(t.policy)
 	t.admission = t.admission.clone()
-	t.admission.Policy, t.admission.Revision = p, revision
+	t.admission.Policy, t.admission.Revision = p, record.revision
 	t.cachedAccess = senderAccess{}
 	t.updateQuotas()
 }

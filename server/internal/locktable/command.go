@@ -269,6 +269,7 @@ type (
 		Policy           policy.Document
 		CheckRevision    bool // reject the command unless the current revision is ExpectedRevision
 		ExpectedRevision uint64
+		Rollback         bool // only recorded; see PreviousPolicy
 	}
 
 	// CreateToken stores an API token (HF-15.4). catalog.APIToken documents the fields. A retry must

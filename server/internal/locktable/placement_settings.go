@@ -195,7 +195,7 @@ func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*f
 		t.addFreeze(f)
 	}
 	if !p.Document().Equal(t.admission.Policy.Document()) {
-		t.installPolicy(p, t.admission.Revision+1)
+		t.installMovedPolicy(p, namespace)
 		t.result.Policy, t.result.Revision = p, t.admission.Revision
 		t.abortDeniedWaits()
 	}

@@ -98,6 +98,26 @@ func TestMoveCarriesPolicyAndFreezes(t *testing.T) {
 	}
 }
 
+// HF-15.4: the previous policy survives a snapshot, and undoes the last SetPolicy without undoing a later move.
+func TestPreviousPolicyFollowsMoves(t *testing.T) {
+	east, west := newClusters(t)
+	both := allowLocking(DefaultNamespace, "token:moved")
+	both.Policy.Quotas = []policy.Quota{{Namespace: "stays", Rate: 1}}
+	east.mustApply(t, both, Done)
+	east.mustApply(t, allowLocking(DefaultNamespace, "token:moved"), Done)
+	west.mustApply(t, &SetPolicy{Policy: policy.Document{Audit: []policy.AuditRule{{Namespace: "own"}}}}, Done)
+	west.mustApply(t, &SetPolicy{Rollback: true}, Done)
+	west.mustApply(t, &SetPolicy{}, Done) // identical, so it replaces nothing
+	east.moveTo(t, west)
+	if got, rolledBack := east.PreviousPolicy(); !got.Equal(policy.Document{Quotas: both.Policy.Quotas}) || rolledBack {
+		t.Errorf("the source has %+v and %t, want only the quota and false", got, rolledBack)
+	}
+	want := policy.Document{Roles: both.Policy.Roles, Audit: []policy.AuditRule{{Namespace: "own"}}}
+	if got, rolledBack := west.PreviousPolicy(); !got.Equal(want) || !rolledBack {
+		t.Errorf("the target has %+v and %t, want %+v and true", got, rolledBack, want)
+	}
+}
+
 // HF-30.7: the namespace returns to a cluster that has missed its departure.
 func TestImportReplacesOutdatedSettings(t *testing.T) {
 	east, west := newClusters(t)

@@ -328,6 +328,9 @@ type storedPolicy struct {
 	entityHeader
 	revision uint64
 	document policy.Document
+
+	previous   policy.Document // what the last SetPolicy replaced, adjusted for later moves
+	rolledBack bool            // that SetPolicy was a rollback
 }
 
 // Slab references. 0 is the null reference.

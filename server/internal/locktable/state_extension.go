@@ -53,6 +53,8 @@ const (
 	extReviewNext // has no value
 	extEnclosing
 	extMinHoldOnly // has no value
+	extPreviousPolicy
+	extRolledBack // has no value
 
 	firstUnknownTag
 )

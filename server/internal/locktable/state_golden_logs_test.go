@@ -99,7 +99,7 @@ func replayGoldenAuthLog(t *testing.T) *Table {
 	const principal = "oidc:corp:billing"
 	groups := []string{"group:corp:finance", "group:corp:jobs"}
 	allow := func(prefix string) *SetPolicy {
-		return &SetPolicy{Policy: policy.Document{
+		return &SetPolicy{Rollback: prefix != "", Policy: policy.Document{
 			Roles: []policy.Role{{Name: "jobs", Subjects: []string{"token:*", groups[1]}, Rules: []policy.Rule{
 				{Actions: []string{"lock", "revoke"}, Namespace: "prod", Prefix: prefix}, {Actions: []string{"monitor"}},
 			}}},

@@ -15,10 +15,20 @@ func (p *storedPolicy) encode(to []byte) []byte {
 	e.kind(recordPolicy)
 	e.Uint(p.revision)
 	e.document(p.document)
+	if e.extension(extPreviousPolicy, !p.previous.Equal(policy.Document{})) {
+		e.document(p.previous)
+	}
+	e.extension(extRolledBack, p.rolledBack)
 	return e.Encoder
 }
 
-func (p *storedPolicy) decode(d *decoder) { p.revision, p.document = d.Uint(), d.document() }
+func (p *storedPolicy) decode(d *decoder) {
+	p.revision, p.document = d.Uint(), d.document()
+	if d.extension(extPreviousPolicy) {
+		p.previous = d.document()
+	}
+	p.rolledBack = d.extension(extRolledBack)
+}
 
 func (e *encoder) document(doc policy.Document) {
 	encodeList(e, doc.Roles, (*encoder).role)
@@ -112,6 +122,6 @@ func (l *loader) loadPolicy(record string) error {
 	if err != nil {
 		return fmt.Errorf("%w: invalid policy: %w", ErrCorrupt, err)
 	}
-	l.t.installPolicy(compiled, stored.revision)
+	l.t.installPolicy(compiled, &stored)
 	return nil
 }

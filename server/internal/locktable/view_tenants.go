@@ -59,6 +59,20 @@ func (t *Table) QuotaPeaks() (peaks []QuotaPeak) {
 	return slices.DeleteFunc(peaks, func(p QuotaPeak) bool { return p.Max == 0 })
 }
 
+// NamespacesWithRecords returns the namespaces that have a freeze or a deadlock report, in any order and
+// with repetitions. Tenants omits those that have nothing else.
+func (t *Table) NamespacesWithRecords() (names []string) {
+	for name, freezes := range t.freezes {
+		if len(freezes) > 0 {
+			names = append(names, name)
+		}
+	}
+	for _, r := range t.reports.all() {
+		names = append(names, r.namespace)
+	}
+	return names
+}
+
 // LockCount returns the number of names that are in use in a namespace, including ancestors.
 func (t *Table) LockCount(namespace string) int {
 	if ns := t.namespaces[namespace]; ns != nil {

@@ -64,11 +64,20 @@ func (s authService) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest
 }
 
 func (s authService) GetPolicy(ctx context.Context, _ *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
-	state, err := s.readAdmissionState(ctx, guard.Requirement{Action: policy.Audit})
+	var current, previous policy.Document // immutable, so they are converted without blocking Apply
+	resp := &v1.GetPolicyResponse{}
+	err := s.readTable(ctx, false, guard.Requirement{Action: policy.Audit}, nil, func(t *tableView) {
+		current, resp.Revision = t.AdmissionState().Policy.Document(), t.AdmissionState().Revision
+		previous, resp.RolledBack = t.PreviousPolicy()
+	})
 	if err != nil {
 		return nil, err
 	}
-	return &v1.GetPolicyResponse{Policy: policyproto.ToProto(state.Policy.Document()), Revision: state.Revision}, nil
+	resp.Policy = policyproto.ToProto(current)
+	if resp.GetRevision() > 0 {
+		resp.Previous = policyproto.ToProto(previous)
+	}
+	return resp, nil
 }
 
 func (s authService) SetPolicy(ctx context.Context, req *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {

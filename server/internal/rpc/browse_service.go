@@ -27,8 +27,12 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 		return nil, apierror.ToConnect(invalid)
 	}
 	resp := &v1.ListNamespacesResponse{}
+	var recorded []string
+	if s.LockOrder != nil {
+		recorded = s.LockOrder.Namespaces()
+	}
 	err := s.readTable(ctx, req.GetStale(), guard.Requirement{}, resp, func(t *tableView) {
-		names := t.visibleNamespaces(from, size+1)
+		names := t.visibleNamespaces(from, size+1, recorded)
 		if len(names) > size {
 			names, resp.NextPageToken = names[:size], protoconv.Namespaces.Token(names[size])
 		}
@@ -39,6 +43,7 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 			}
 			resp.Namespaces = append(resp.Namespaces, info)
 		}
+		resp.Sharded = t.AdmissionState().Sharding.Enabled()
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	resp.Cluster = s.router.ClusterRef()
@@ -46,8 +51,12 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 }
 
 // visibleNamespaces returns sorted names, starting at from. Only the first limit are sure to have no gaps.
-func (t *tableView) visibleNamespaces(from string, limit int) []string {
+// recorded has the namespaces of which this node has records outside the table.
+func (t *tableView) visibleNamespaces(from string, limit int, recorded []string) []string {
 	access, names := t.filter.Access, []string{locktable.DefaultNamespace}
+	if access.Allows(policy.Read, policy.Wildcard, "") {
+		names = slices.Concat(names, t.NamespacesWithRecords(), recorded)
+	}
 	for _, role := range access.Roles() {
 		for _, rule := range role.Rules {
 			names = append(names, rule.Namespace)

@@ -98,6 +98,7 @@ func (w *world) setPolicy(s step) {
 	}
 	revision := w.table.AdmissionState().Revision
 	request := &v1.SetPolicyRequest{Policy: document, ExpectedRevision: choose(s, optBadGuard, nil, new(revision+1), &revision)}
+	request.Rollback = revision%2 == 1
 	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_SetPolicy{SetPolicy: request}})
 }
 

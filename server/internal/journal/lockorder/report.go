@@ -2,6 +2,7 @@ package lockorder
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -73,6 +74,13 @@ func (r *Recorder) snapshot(namespace string) (all []*Dependency, evicted bool) 
 		}
 	}
 	return all, dependencies.evicted || r.namespaces.evicted
+}
+
+// Namespaces returns the namespaces that have dependencies, in any order and with repetitions.
+func (r *Recorder) Namespaces() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.AppendSeq(slices.Collect(maps.Keys(r.namespaces.current)), maps.Keys(r.namespaces.previous))
 }
 
 // graph lists dependencies by their held class.

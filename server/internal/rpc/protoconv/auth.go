@@ -60,6 +60,7 @@ func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (locktable.Comman
 		Policy:           document,
 		CheckRevision:    req.ExpectedRevision != nil,
 		ExpectedRevision: req.GetExpectedRevision(),
+		Rollback:         req.GetRollback(),
 	}, apierror.FromError(err)
 }
 

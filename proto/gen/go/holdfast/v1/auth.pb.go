@@ -1020,7 +1020,12 @@ type GetPolicyResponse struct {
 	// The policy. It is empty in a new cluster.
 	Policy *Policy `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
 	// Number of times that the policy has changed.
-	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The policy that the last SetPolicy replaced, adjusted for the namespaces that have moved since
+	// (HF-15.4). Unset at revision 0.
+	Previous *Policy `protobuf:"bytes,3,opt,name=previous,proto3" json:"previous,omitempty"`
+	// True if the last SetPolicy that changed the policy was a rollback.
+	RolledBack    bool `protobuf:"varint,4,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1069,6 +1074,20 @@ func (x *GetPolicyResponse) GetRevision() uint64 {
 	return 0
 }
 
+func (x *GetPolicyResponse) GetPrevious() *Policy {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
+}
+
+func (x *GetPolicyResponse) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
+	}
+	return false
+}
+
 // SetPolicyRequest contains the new policy.
 type SetPolicyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1076,8 +1095,11 @@ type SetPolicyRequest struct {
 	Policy *Policy `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
 	// If set, the request fails unless this is the current revision.
 	ExpectedRevision *uint64 `protobuf:"varint,2,opt,name=expected_revision,json=expectedRevision,proto3,oneof" json:"expected_revision,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Marks the change as a return to the previous policy, so that a client can avoid undoing it
+	// with a second rollback.
+	Rollback      bool `protobuf:"varint,3,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetPolicyRequest) Reset() {
@@ -1122,6 +1144,13 @@ func (x *SetPolicyRequest) GetExpectedRevision() uint64 {
 		return *x.ExpectedRevision
 	}
 	return 0
+}
+
+func (x *SetPolicyRequest) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
 }
 
 // SetPolicyResponse confirms that the policy is in effect.
@@ -1635,13 +1664,17 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x12\n" +
-	"\x10GetPolicyRequest\"\\\n" +
+	"\x10GetPolicyRequest\"\xae\x01\n" +
 	"\x11GetPolicyResponse\x12+\n" +
 	"\x06policy\x18\x01 \x01(\v2\x13.holdfast.v1.PolicyR\x06policy\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\x87\x01\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12/\n" +
+	"\bprevious\x18\x03 \x01(\v2\x13.holdfast.v1.PolicyR\bprevious\x12\x1f\n" +
+	"\vrolled_back\x18\x04 \x01(\bR\n" +
+	"rolledBack\"\xa3\x01\n" +
 	"\x10SetPolicyRequest\x12+\n" +
 	"\x06policy\x18\x01 \x01(\v2\x13.holdfast.v1.PolicyR\x06policy\x120\n" +
-	"\x11expected_revision\x18\x02 \x01(\x04H\x00R\x10expectedRevision\x88\x01\x01B\x14\n" +
+	"\x11expected_revision\x18\x02 \x01(\x04H\x00R\x10expectedRevision\x88\x01\x01\x12\x1a\n" +
+	"\brollback\x18\x03 \x01(\bR\brollbackB\x14\n" +
 	"\x12_expected_revision\"/\n" +
 	"\x11SetPolicyResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\xc7\x01\n" +
@@ -1737,33 +1770,34 @@ var file_holdfast_v1_auth_proto_depIdxs = []int32{
 	25, // 11: holdfast.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
 	1,  // 12: holdfast.v1.WhoAmIResponse.roles:type_name -> holdfast.v1.Role
 	0,  // 13: holdfast.v1.GetPolicyResponse.policy:type_name -> holdfast.v1.Policy
-	0,  // 14: holdfast.v1.SetPolicyRequest.policy:type_name -> holdfast.v1.Policy
-	25, // 15: holdfast.v1.ApiToken.create_time:type_name -> google.protobuf.Timestamp
-	25, // 16: holdfast.v1.ApiToken.expire_time:type_name -> google.protobuf.Timestamp
-	24, // 17: holdfast.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	17, // 18: holdfast.v1.CreateTokenResponse.token:type_name -> holdfast.v1.ApiToken
-	17, // 19: holdfast.v1.ListTokensResponse.tokens:type_name -> holdfast.v1.ApiToken
-	6,  // 20: holdfast.v1.AuthService.GetSignInOptions:input_type -> holdfast.v1.GetSignInOptionsRequest
-	9,  // 21: holdfast.v1.AuthService.WhoAmI:input_type -> holdfast.v1.WhoAmIRequest
-	11, // 22: holdfast.v1.AuthService.CheckAccess:input_type -> holdfast.v1.CheckAccessRequest
-	13, // 23: holdfast.v1.AuthService.GetPolicy:input_type -> holdfast.v1.GetPolicyRequest
-	15, // 24: holdfast.v1.AuthService.SetPolicy:input_type -> holdfast.v1.SetPolicyRequest
-	18, // 25: holdfast.v1.AuthService.CreateToken:input_type -> holdfast.v1.CreateTokenRequest
-	20, // 26: holdfast.v1.AuthService.ListTokens:input_type -> holdfast.v1.ListTokensRequest
-	22, // 27: holdfast.v1.AuthService.RevokeToken:input_type -> holdfast.v1.RevokeTokenRequest
-	7,  // 28: holdfast.v1.AuthService.GetSignInOptions:output_type -> holdfast.v1.GetSignInOptionsResponse
-	10, // 29: holdfast.v1.AuthService.WhoAmI:output_type -> holdfast.v1.WhoAmIResponse
-	12, // 30: holdfast.v1.AuthService.CheckAccess:output_type -> holdfast.v1.CheckAccessResponse
-	14, // 31: holdfast.v1.AuthService.GetPolicy:output_type -> holdfast.v1.GetPolicyResponse
-	16, // 32: holdfast.v1.AuthService.SetPolicy:output_type -> holdfast.v1.SetPolicyResponse
-	19, // 33: holdfast.v1.AuthService.CreateToken:output_type -> holdfast.v1.CreateTokenResponse
-	21, // 34: holdfast.v1.AuthService.ListTokens:output_type -> holdfast.v1.ListTokensResponse
-	23, // 35: holdfast.v1.AuthService.RevokeToken:output_type -> holdfast.v1.RevokeTokenResponse
-	28, // [28:36] is the sub-list for method output_type
-	20, // [20:28] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	0,  // 14: holdfast.v1.GetPolicyResponse.previous:type_name -> holdfast.v1.Policy
+	0,  // 15: holdfast.v1.SetPolicyRequest.policy:type_name -> holdfast.v1.Policy
+	25, // 16: holdfast.v1.ApiToken.create_time:type_name -> google.protobuf.Timestamp
+	25, // 17: holdfast.v1.ApiToken.expire_time:type_name -> google.protobuf.Timestamp
+	24, // 18: holdfast.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	17, // 19: holdfast.v1.CreateTokenResponse.token:type_name -> holdfast.v1.ApiToken
+	17, // 20: holdfast.v1.ListTokensResponse.tokens:type_name -> holdfast.v1.ApiToken
+	6,  // 21: holdfast.v1.AuthService.GetSignInOptions:input_type -> holdfast.v1.GetSignInOptionsRequest
+	9,  // 22: holdfast.v1.AuthService.WhoAmI:input_type -> holdfast.v1.WhoAmIRequest
+	11, // 23: holdfast.v1.AuthService.CheckAccess:input_type -> holdfast.v1.CheckAccessRequest
+	13, // 24: holdfast.v1.AuthService.GetPolicy:input_type -> holdfast.v1.GetPolicyRequest
+	15, // 25: holdfast.v1.AuthService.SetPolicy:input_type -> holdfast.v1.SetPolicyRequest
+	18, // 26: holdfast.v1.AuthService.CreateToken:input_type -> holdfast.v1.CreateTokenRequest
+	20, // 27: holdfast.v1.AuthService.ListTokens:input_type -> holdfast.v1.ListTokensRequest
+	22, // 28: holdfast.v1.AuthService.RevokeToken:input_type -> holdfast.v1.RevokeTokenRequest
+	7,  // 29: holdfast.v1.AuthService.GetSignInOptions:output_type -> holdfast.v1.GetSignInOptionsResponse
+	10, // 30: holdfast.v1.AuthService.WhoAmI:output_type -> holdfast.v1.WhoAmIResponse
+	12, // 31: holdfast.v1.AuthService.CheckAccess:output_type -> holdfast.v1.CheckAccessResponse
+	14, // 32: holdfast.v1.AuthService.GetPolicy:output_type -> holdfast.v1.GetPolicyResponse
+	16, // 33: holdfast.v1.AuthService.SetPolicy:output_type -> holdfast.v1.SetPolicyResponse
+	19, // 34: holdfast.v1.AuthService.CreateToken:output_type -> holdfast.v1.CreateTokenResponse
+	21, // 35: holdfast.v1.AuthService.ListTokens:output_type -> holdfast.v1.ListTokensResponse
+	23, // 36: holdfast.v1.AuthService.RevokeToken:output_type -> holdfast.v1.RevokeTokenResponse
+	29, // [29:37] is the sub-list for method output_type
+	21, // [21:29] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_auth_proto_init() }

@@ -97,7 +97,9 @@ type ListNamespacesResponse struct {
 	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,3,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Identity and epoch of the cluster that produced this message.
-	Cluster       *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// True if other clusters may serve further namespaces; see NamespaceService.GetDirectory.
+	Sharded       bool `protobuf:"varint,5,opt,name=sharded,proto3" json:"sharded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *ListNamespacesResponse) GetCluster() *ClusterRef {
 		return x.Cluster
 	}
 	return nil
+}
+
+func (x *ListNamespacesResponse) GetSharded() bool {
+	if x != nil {
+		return x.Sharded
+	}
+	return false
 }
 
 // NamespaceInfo summarizes a namespace.
@@ -1646,14 +1655,15 @@ const file_holdfast_v1_browse_proto_rawDesc = "" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x14\n" +
-	"\x05stale\x18\x03 \x01(\bR\x05stale\"\xd9\x01\n" +
+	"\x05stale\x18\x03 \x01(\bR\x05stale\"\xf3\x01\n" +
 	"\x16ListNamespacesResponse\x12:\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\v2\x1a.holdfast.v1.NamespaceInfoR\n" +
 	"namespaces\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x8f\x01\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12\x18\n" +
+	"\asharded\x18\x05 \x01(\bR\asharded\"\x8f\x01\n" +
 	"\rNamespaceInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +

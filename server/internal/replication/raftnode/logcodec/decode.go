@@ -220,6 +220,7 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 			Policy:           d.policy(m.Policy),
 			CheckRevision:    m.CheckRevision,
 			ExpectedRevision: m.ExpectedRevision,
+			Rollback:         m.Rollback,
 		}
 	case *logv1.Command_CreateToken:
 		m := c.CreateToken

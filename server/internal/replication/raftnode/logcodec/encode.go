@@ -184,6 +184,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Policy:           e.policy(c.Policy),
 			CheckRevision:    c.CheckRevision,
 			ExpectedRevision: c.ExpectedRevision,
+			Rollback:         c.Rollback,
 		}}
 	case *locktable.CreateToken:
 		m.Command = &logv1.Command_CreateToken{CreateToken: &logv1.CreateToken{

@@ -2121,8 +2121,10 @@ type SetPolicy struct {
 	CheckRevision bool `protobuf:"varint,2,opt,name=check_revision,json=checkRevision,proto3" json:"check_revision,omitempty"`
 	// Revision that the new policy replaces.
 	ExpectedRevision uint64 `protobuf:"varint,3,opt,name=expected_revision,json=expectedRevision,proto3" json:"expected_revision,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Whether the change is a return to the previous policy.
+	Rollback      bool `protobuf:"varint,4,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetPolicy) Reset() {
@@ -2174,6 +2176,13 @@ func (x *SetPolicy) GetExpectedRevision() uint64 {
 		return x.ExpectedRevision
 	}
 	return 0
+}
+
+func (x *SetPolicy) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
 }
 
 // CreateToken stores an API token (HF-15.4).
@@ -3372,11 +3381,12 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\"@\n" +
 	"\vSetCapacity\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x1b\n" +
-	"\tmin_share\x18\x02 \x01(\x04R\bminShare\"w\n" +
+	"\tmin_share\x18\x02 \x01(\x04R\bminShare\"\x93\x01\n" +
 	"\tSetPolicy\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\x12%\n" +
 	"\x0echeck_revision\x18\x02 \x01(\bR\rcheckRevision\x12+\n" +
-	"\x11expected_revision\x18\x03 \x01(\x04R\x10expectedRevision\"\x8d\x01\n" +
+	"\x11expected_revision\x18\x03 \x01(\x04R\x10expectedRevision\x12\x1a\n" +
+	"\brollback\x18\x04 \x01(\bR\brollback\"\x8d\x01\n" +
 	"\vCreateToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

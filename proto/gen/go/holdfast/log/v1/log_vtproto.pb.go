@@ -1910,6 +1910,16 @@ func (m *SetPolicy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Rollback {
+		i--
+		if m.Rollback {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.ExpectedRevision != 0 {
 		i = encodeVarint(dAtA, i, uint64(m.ExpectedRevision))
 		i--
@@ -3697,6 +3707,9 @@ func (m *SetPolicy) SizeVT() (n int) {
 	}
 	if m.ExpectedRevision != 0 {
 		n += 1 + sov(uint64(m.ExpectedRevision))
+	}
+	if m.Rollback {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8489,6 +8502,26 @@ func (m *SetPolicy) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Rollback", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Rollback = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := skip(dAtA[iNdEx:])
