@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -96,4 +97,39 @@ func TestPolicyDeletionIsConfirmed(t *testing.T) {
 			t.Errorf("answer %q: got exit code %d and %q, want %d, the difference and %q", step.answer, code, out, step.code, step.want)
 		}
 	}
+}
+
+// HF-15.4: the deletion starts over from the policy that someone else has written, and asks again.
+func TestRoleEditKeepsConcurrentChange(t *testing.T) {
+	t.Parallel()
+	url, asked := holdfasttest.Start(t).URL(), 0
+	mustRunAt(t, url, "role set a --subject token:a --rule monitor")
+	out, code := runOnTerminal(t, url, "role delete a", func() string {
+		if asked++; asked == 1 {
+			mustRunAt(t, url, "quota set namespace other --rate 5")
+		}
+		return "y\n"
+	})
+	const want = "# revision 3\nquotas:\n  - namespace: other\n    rate: 5\n"
+	if got := mustRunAt(t, url, "policy get"); code != exit.OK || asked != 2 || got != want {
+		t.Errorf("got exit code %d, %d questions and %q, want 0, 2 and %q; output: %s", code, asked, got, want, out)
+	}
+}
+
+func TestRevokeLockSparesNewHolder(t *testing.T) {
+	t.Parallel()
+	url := holdfasttest.Start(t).URL()
+	acquire := func() string {
+		return regexp.MustCompile(`grant=(\S+)`).FindStringSubmatch(mustRunAt(t, url, "acquire job --ttl 1h"))[1]
+	}
+	holder := acquire()
+	out, code := runOnTerminal(t, url, "revoke lock job", func() string {
+		mustRunAt(t, url, "release "+holder)
+		holder = acquire()
+		return "y\n"
+	})
+	if code != exit.Failed || !strings.Contains(out, "already ended") || !strings.Contains(out, "job is held by grant="+holder) {
+		t.Errorf("got exit code %d and %q, want 1 and the new holder", code, out)
+	}
+	mustRunAt(t, url, "renew "+holder)
 }

@@ -7,7 +7,7 @@
 //	control    intervene in other clients' locks: revoke, request-release, freeze, clear, ...
 //	cluster    manage clusters: cluster, standby, namespace
 //	backups    backup
-//	security   auth, policy, cert, audit, encryption
+//	security   auth, policy, role, quota, cert, audit, encryption
 //	node       run nodes or read their files: server, dev, config, debug
 //	bench      generate load: bench
 //

@@ -20,8 +20,8 @@ func newNamespaceCommand(env *cmdutil.Env) *cobra.Command {
 		Use:   "namespace",
 		Short: "Place namespaces in clusters",
 		Long: `Spread namespaces over several clusters. One of them, the directory cluster, records the
-home of each namespace, and clients are redirected there. A single cluster needs none of
-these commands: its namespaces exist as soon as they are used. See docs/guides/sharding.md.`,
+home of each namespace, and clients are redirected there. A single cluster needs only
+'list': its namespaces exist as soon as they are used. See docs/guides/sharding.md.`,
 		Example: `  holdfast namespace create billing --cluster west
   holdfast namespace list
   holdfast namespace move billing --to east`,
@@ -34,25 +34,48 @@ these commands: its namespaces exist as soon as they are used. See docs/guides/s
 
 func newNamespaceListCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the clusters and their namespaces", Args: cobra.NoArgs,
-		Long: `List the clusters, the namespaces that have been created or moved, and the last move of
-each. All other namespaces live in the directory cluster. A member cluster responds from
-its copy of the directory, which may be stale. Requires the monitor action.`,
+		Use: "list", Aliases: []string{"ls"}, Short: "List the namespaces, and the clusters that serve them", Args: cobra.NoArgs,
+		Long: `On a single cluster, list the namespaces that are in use and that you may read.
+
+In a sharded deployment, list the clusters, the namespaces that have been created or moved,
+and the last move of each. All other namespaces live in the directory cluster. A member cluster
+responds from its copy of the directory, which may be stale. This requires the monitor action.`,
 		Example: `  holdfast namespace list`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			directory, err := cmdutil.Invoke(cmd.Context(), env, true, cmdutil.GetDirectory)
 			switch {
-			case err != nil:
+			case err != nil && !cmdutil.IsDenied(err):
 				return err
+			case directory.GetCluster() == "":
+				return listNamespaces(cmd.Context(), env, err)
 			case env.Format == output.JSON:
 				return output.PrintJSON(env.Stdout, directory)
-			case directory.GetCluster() == "":
-				fmt.Fprintln(env.Stderr, "this cluster is not sharded, and serves every namespace")
-				return nil
 			}
 			return printDirectory(env, directory)
 		},
 	}
+}
+
+// listNamespaces lists the namespaces of a single cluster. For a sharded one, it returns directoryErr.
+func listNamespaces(ctx context.Context, env *cmdutil.Env, directoryErr error) error {
+	res, err := env.FetchNamespaces(ctx, false)
+	switch {
+	case err != nil:
+		return err
+	case res.GetSharded() && directoryErr != nil:
+		return directoryErr
+	case env.Format == output.JSON:
+		return output.PrintJSON(env.Stdout, res)
+	}
+	t := output.NewTable(env.Stdout, "NAMESPACE", "LOCKS", "SESSIONS", "WAITING")
+	for _, ns := range res.GetNamespaces() {
+		if ns.GetRestricted() {
+			t.Row(ns.GetName(), "", "", "")
+		} else {
+			t.Row(ns.GetName(), fmt.Sprint(ns.GetLocks()), fmt.Sprint(ns.GetSessions()), fmt.Sprint(ns.GetWaiters()))
+		}
+	}
+	return t.Flush()
 }
 
 func printDirectory(env *cmdutil.Env, d *holdfastv1.GetDirectoryResponse) error {

@@ -90,7 +90,7 @@ func (d *drain) ask(ctx context.Context, listed *holdfastv1.ListLocksResponse, m
 			d.asked[h.GetGrant().GetId()] = true
 			d.request.GrantId, d.request.SessionId = h.GetGrant().GetId(), h.GetSessionId()
 			_, err := requestRelease(ctx, d.Env, d.request)
-			if isDenied(err) {
+			if cmdutil.IsDenied(err) {
 				d.denied = err
 			} else if err != nil && apierror.Detail(err).GetReason() != holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER {
 				return err

@@ -2,10 +2,10 @@ package control
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -81,32 +81,24 @@ func newThawCommand(env *cmdutil.Env) *cobra.Command {
 }
 
 func newFreezesCommand(env *cmdutil.Env) *cobra.Command {
-	var stale bool
+	list := &cmdutil.Listing{Env: env, Nothing: "no freezes", Header: []string{"PREFIX", "BY", "REASON"}}
 	cmd := &cobra.Command{
 		Use:     "freezes",
 		Short:   "List the frozen prefixes",
-		Example: `  holdfast freezes`,
+		Example: `  holdfast freezes --all-namespaces`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListFreezesResponse, error) {
-				return n.Admin().ListFreezes(ctx, &holdfastv1.ListFreezesRequest{Namespace: env.Namespace, Stale: stale})
+			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListFreezesResponse, error) {
+					return n.Admin().ListFreezes(ctx, &holdfastv1.ListFreezesRequest{Namespace: namespace, Stale: list.Stale})
+				})
+				for _, f := range res.GetFreezes() {
+					list.Row(output.Prefix(f.GetPrefix()), f.GetPrincipal(), f.GetReason())
+				}
+				return res, err
 			})
-			switch {
-			case err != nil:
-				return err
-			case env.Format == output.JSON:
-				return output.PrintJSON(env.Stdout, res)
-			case len(res.GetFreezes()) == 0:
-				fmt.Fprintln(env.Stderr, "no freezes", env.InNamespace())
-				return nil
-			}
-			t := output.NewTable(env.Stdout, "PREFIX", "BY", "REASON")
-			for _, f := range res.GetFreezes() {
-				t.Row(output.Prefix(f.GetPrefix()), f.GetPrincipal(), f.GetReason())
-			}
-			return t.Flush()
 		},
 	}
-	cmdutil.AddStaleFlag(cmd, &stale)
+	list.AddFlags(cmd)
 	return cmd
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // A command that takes locks away reads them again afterwards. It fails with a list of what remains, so that
@@ -111,10 +110,6 @@ func getLock(ctx context.Context, env *cmdutil.Env, name string) (*holdfastv1.Ge
 	})
 }
 
-func isDenied(err error) bool {
-	return apierror.Detail(err).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED
-}
-
 func isIntention(m holdfastv1.Mode) bool {
 	return m == holdfastv1.Mode_MODE_INTENTION_SHARED || m == holdfastv1.Mode_MODE_INTENTION_EXCLUSIVE
 }
@@ -134,7 +129,7 @@ func ancestorsOf(name string) (ancestors []string) {
 func subtreeLocksAbove(ctx context.Context, env *cmdutil.Env, name string, left, denied *remaining) (locks []*holdfastv1.Lock, err error) {
 	for _, ancestor := range ancestorsOf(name) {
 		res, err := getLock(ctx, env, ancestor)
-		if isDenied(err) {
+		if cmdutil.IsDenied(err) {
 			denied.add("the check needs the read action on those names", "%s may have a subtree lock", ancestor)
 			continue
 		}

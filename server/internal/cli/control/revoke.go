@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
@@ -20,14 +22,15 @@ func newRevokeCommand(env *cmdutil.Env) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "revoke",
-		Short: "Forcibly end a grant or a session",
+		Short: "Forcibly end grants or sessions",
 		Long: `Forcibly end another client's grant or session. The lock passes to the next waiter
 immediately, unless the grant has a lock delay. The holder is notified, but it may still
 have writes in flight, which only a fencing token check can reject.
 
 If the client still holds the same names through other grants, such as nested ones, the
 command lists them and exits with 1.`,
-		Example: `  holdfast revoke grant 1799049600250035-7301948265530412877 --reason "stuck since noon"
+		Example: `  holdfast revoke lock nightly-report --reason "stuck since noon"
+  holdfast revoke grant 1799049600250035-7301948265530412877
   holdfast revoke session 7301948265530412877`,
 	}
 	cmdutil.HelpOnly(cmd)
@@ -45,16 +48,7 @@ command lists them and exits with 1.`,
 			}
 			// Only the preview has the grant's claims. Its failure must not prevent the revocation.
 			preview, previewErr := fetchPreview(cmd.Context(), env, grant.SessionID, grant.GrantID)
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeGrantResponse, error) {
-					return n.Admin().RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
-						GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, Reason: reason,
-					})
-				}))
-			if err != nil {
-				return err
-			}
-			if err := env.PrintResult(res, "%s grant=%s", revokedOrEnded(res.GetStamp()), grant); err != nil {
+			if err := revokeGrant(cmd.Context(), env, grant, reason); err != nil {
 				return err
 			}
 			return checkRevoked(cmd.Context(), env, preview, previewErr)
@@ -87,8 +81,21 @@ command lists them and exits with 1.`,
 	for _, sub := range cmd.Commands() {
 		sub.Flags().BoolVar(&dryRun, "dry-run", false, "only show who would lose locks and who would be next")
 	}
-	cmd.AddCommand(newRevokePrincipalCommand(env, &reason))
+	cmd.AddCommand(newRevokeLockCommand(env, &reason), newRevokePrincipalCommand(env, &reason))
 	return cmd
+}
+
+func revokeGrant(ctx context.Context, env *cmdutil.Env, grant holdfast.GrantRef, reason string) error {
+	res, err := cmdutil.Invoke(ctx, env, true,
+		cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeGrantResponse, error) {
+			return n.Admin().RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
+				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, Reason: reason,
+			})
+		}))
+	if err != nil {
+		return err
+	}
+	return env.PrintResult(res, "%s grant=%s", revokedOrEnded(res.GetStamp()), grant)
 }
 
 // revokedOrEnded describes the result of a revocation. It has no stamp if a retry found that the target had ended,
@@ -115,16 +122,7 @@ func previewRevoke(ctx context.Context, env *cmdutil.Env, session uint64, grant 
 	if env.Format == output.JSON {
 		return output.PrintJSON(env.Stdout, res)
 	}
-	t := output.NewTable(env.Stdout, "EFFECT", "AFTER", "LOCK", "OWNER")
-	for _, lost := range res.GetLost() {
-		h := lost.GetHolder()
-		t.Row("loses", "0s", output.Claims(h.GetGrant().GetClaims()), output.OwnerName(h.GetSessionId(), h.GetOwner())+output.Who(h))
-	}
-	for _, p := range slices.Concat(res.GetNext(), res.GetAborted()) {
-		w, effect := p.GetWaiter(), strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(p.GetOutcome().String(), "OUTCOME_"), "_", " "))
-		t.Row(effect, output.Duration(p.GetDelay()), output.Claims(w.GetClaims()), output.OwnerName(w.GetSessionId(), w.GetOwner())+output.Who(w))
-	}
-	if err := t.Flush(); err != nil {
+	if err := printEffects(env.Stdout, res); err != nil {
 		return err
 	}
 	next := "and grant " + output.Pluralize(int(res.GetNextTotal()), "waiting request")
@@ -136,6 +134,19 @@ func previewRevoke(ctx context.Context, env *cmdutil.Env, session uint64, grant 
 		fmt.Fprintln(env.Stdout, "You are not allowed to perform it.")
 	}
 	return nil
+}
+
+func printEffects(w io.Writer, res *holdfastv1.PreviewRevokeResponse) error {
+	t := output.NewTable(w, "EFFECT", "AFTER", "LOCK", "OWNER")
+	for _, lost := range res.GetLost() {
+		h := lost.GetHolder()
+		t.Row("loses", "0s", output.Claims(h.GetGrant().GetClaims()), output.OwnerName(h.GetSessionId(), h.GetOwner())+output.Who(h))
+	}
+	for _, p := range slices.Concat(res.GetNext(), res.GetAborted()) {
+		w := p.GetWaiter()
+		t.Row(output.Outcome(p.GetOutcome()), output.Duration(p.GetDelay()), output.Claims(w.GetClaims()), output.OwnerName(w.GetSessionId(), w.GetOwner())+output.Who(w))
+	}
+	return t.Flush()
 }
 
 func parseSession(s string) (uint64, error) {

@@ -100,7 +100,7 @@ func confirmSessions(ctx context.Context, env *cmdutil.Env, principal string, se
 	return env.Confirm(ctx, "revoke the sessions of "+principal, lost.list()...)
 }
 
-// allNamespaces returns the namespaces that are in use, including those in the other clusters of a sharded deployment.
+// allNamespaces is like Env.AllNamespaces, but fails instead of omitting a namespace.
 func allNamespaces(ctx context.Context, env *cmdutil.Env) (names []string, err error) {
 	// Unlike ListNamespaces, this fails if the caller cannot see every namespace.
 	_, err = cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListSessionsResponse, error) {
@@ -109,34 +109,8 @@ func allNamespaces(ctx context.Context, env *cmdutil.Env) (names []string, err e
 	if err != nil {
 		return nil, err
 	}
-	directory, err := cmdutil.Invoke(ctx, env, true, cmdutil.GetDirectory)
-	switch {
-	case isDenied(err):
-		return nil, exit.Errorf(exit.Denied, "use --namespace instead", "--all-namespaces requires the monitor action, to find other clusters")
-	case err != nil:
-		return nil, err
-	case directory.GetCluster() != directory.GetDirectory():
-		return nil, exit.Usagef("use the endpoints of cluster "+directory.GetDirectory(), "--all-namespaces needs the directory cluster")
-	}
-	for _, e := range directory.GetNamespaces() {
-		names = append(names, e.GetNamespace())
-	}
-	for request := (&holdfastv1.ListNamespacesRequest{PageSize: cmdutil.PageSize}); ; {
-		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListNamespacesResponse, error) {
-			return n.Browse().ListNamespaces(ctx, request)
-		})
-		if err != nil {
-			return nil, err
-		}
-		for _, info := range page.GetNamespaces() {
-			names = append(names, info.GetName())
-		}
-		request.PageToken = page.GetNextPageToken()
-		if request.GetPageToken() == "" {
-			slices.Sort(names)
-			return slices.Compact(names), nil
-		}
-	}
+	all, err := env.AllNamespaces(ctx, false)
+	return all.Names, cmp.Or(err, all.Incomplete)
 }
 
 func sessionsOf(ctx context.Context, env *cmdutil.Env, principal, namespace string) ([]*holdfastv1.SessionInfo, error) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -18,6 +19,7 @@ import (
 
 func newDeadlocksCommand(env *cmdutil.Env) *cobra.Command {
 	request := &holdfastv1.ListDeadlocksRequest{}
+	list := &cmdutil.Listing{Env: env, Nothing: "no deadlocks", Header: []string{"AGE", "RESOLUTION", "CYCLE"}}
 	cmd := &cobra.Command{
 		Use:   "deadlocks",
 		Short: "List suspected and recently resolved deadlocks",
@@ -36,38 +38,28 @@ Use 'holdfast inversions' to find the deadlocks that have not happened yet.`,
 			if request.GetPageSize() == 0 || request.GetPageSize() > cmdutil.PageSize {
 				return exit.Usagef("for example --limit 100", "--limit must be between 1 and %d", cmdutil.PageSize)
 			}
-			request.Namespace = env.Namespace
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListDeadlocksResponse, error) {
-				return n.Admin().ListDeadlocks(ctx, request)
+			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
+				request.Namespace, request.Stale = namespace, list.Stale
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListDeadlocksResponse, error) {
+					return n.Admin().ListDeadlocks(ctx, request)
+				})
+				addDeadlocks(list, res)
+				return res, err
 			})
-			if err != nil {
-				return err
-			}
-			return printDeadlocks(env, res)
 		},
 	}
-	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of deadlocks of each kind to list")
-	cmdutil.AddStaleFlag(cmd, &request.Stale)
+	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of deadlocks of each kind to list in each namespace")
+	list.AddFlags(cmd)
 	return cmd
 }
 
-func printDeadlocks(env *cmdutil.Env, res *holdfastv1.ListDeadlocksResponse) error {
-	if env.Format == output.JSON {
-		return output.PrintJSON(env.Stdout, res)
-	}
+func addDeadlocks(list *cmdutil.Listing, res *holdfastv1.ListDeadlocksResponse) {
 	if res.GetSuspectedIncomplete() {
-		fmt.Fprintln(env.Stderr, "there may be more suspected deadlocks: the list or the search reached its limit")
+		list.Note("there may be more suspected deadlocks: the list or the search reached its limit")
 	}
 	for _, d := range res.GetSuspected() {
-		fmt.Fprintln(env.Stdout, formatSuspected(d))
+		list.Text(formatSuspected(d) + "\n")
 	}
-	if len(res.GetDeadlocks()) == 0 {
-		if len(res.GetSuspected()) == 0 {
-			fmt.Fprintln(env.Stderr, "no deadlocks", env.InNamespace())
-		}
-		return nil
-	}
-	t := output.NewTable(env.Stdout, "AGE", "RESOLUTION", "CYCLE")
 	for _, d := range res.GetDeadlocks() {
 		resolution := "reordered the queue"
 		if v := d.GetVictim(); v.GetName() == redact.Name {
@@ -75,9 +67,8 @@ func printDeadlocks(env *cmdutil.Env, res *holdfastv1.ListDeadlocksResponse) err
 		} else if v != nil {
 			resolution = "aborted " + output.OwnerName(v.GetSessionId(), output.Printable(v.GetOwner()))
 		}
-		t.Row(output.Duration(d.GetAge()), resolution, output.Cycle(d.GetCycle()))
+		list.Row(output.Duration(d.GetAge()), resolution, output.Cycle(d.GetCycle()))
 	}
-	return t.Flush()
 }
 
 func formatSuspected(d *holdfastv1.SuspectedDeadlock) string {
@@ -113,6 +104,7 @@ func formatSuspected(d *holdfastv1.SuspectedDeadlock) string {
 
 func newInversionsCommand(env *cmdutil.Env) *cobra.Command {
 	request := &holdfastv1.ListInversionsRequest{}
+	list := &cmdutil.Listing{Env: env, Nothing: "no inversions or rank violations"}
 	var check bool
 	cmd := &cobra.Command{
 		Use:   "inversions",
@@ -125,33 +117,30 @@ orders/2, form one class. Each step shows its first occurrence.`,
   ./integration-tests && holdfast inversions --check`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			request.Namespace = env.Namespace
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListInversionsResponse, error) {
-				return n.Stats().ListInversions(ctx, request)
+			found := 0
+			err := list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
+				request.Namespace, request.Stale = namespace, list.Stale
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListInversionsResponse, error) {
+					return n.Stats().ListInversions(ctx, request)
+				})
+				found += len(res.GetInversions()) + len(res.GetViolations())
+				addInversions(list, res)
+				return res, err
 			})
-			if err == nil {
-				err = printInversions(env, res)
-			}
-			if err == nil && check && len(res.GetInversions())+len(res.GetViolations()) > 0 {
+			if err == nil && check && found > 0 {
 				return exit.With(1)
 			}
 			return err
 		},
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if there is an inversion or a rank violation")
-	cmdutil.AddStaleFlag(cmd, &request.Stale)
+	list.AddFlags(cmd)
 	return cmd
 }
 
-func printInversions(env *cmdutil.Env, res *holdfastv1.ListInversionsResponse) error {
-	if env.Format == output.JSON {
-		return output.PrintJSON(env.Stdout, res)
-	}
+func addInversions(list *cmdutil.Listing, res *holdfastv1.ListInversionsResponse) {
 	if res.GetIncomplete() {
-		fmt.Fprintln(env.Stderr, "the report may be incomplete, because too many lock classes or namespaces are in use")
-	}
-	if len(res.GetInversions())+len(res.GetViolations()) == 0 {
-		fmt.Fprintln(env.Stderr, "no inversions or rank violations", env.InNamespace())
+		list.Note("the report may be incomplete, because too many lock classes or namespaces are in use")
 	}
 	for _, inversion := range res.GetInversions() {
 		var classes, last, details string
@@ -159,17 +148,16 @@ func printInversions(env *cmdutil.Env, res *holdfastv1.ListInversionsResponse) e
 			classes, last = classes+output.Printable(d.GetHeldClass())+" -> ", output.Printable(d.GetRequestedClass())
 			details += formatDependency(d)
 		}
-		fmt.Fprintf(env.Stdout, "Inversion: %s%s\n%s", classes, last, details)
+		list.Text(fmt.Sprintf("Inversion: %s%s\n%s", classes, last, details))
 	}
 	for _, d := range res.GetViolations() {
 		action := "allowed"
 		if d.GetRejected() {
 			action = "rejected"
 		}
-		fmt.Fprintf(env.Stdout, "Rank violation (%s): %s (rank %d) -> %s (rank %d)\n%s", action,
-			output.Printable(d.GetHeldClass()), d.GetHeldRank(), output.Printable(d.GetRequestedClass()), d.GetRequestedRank(), formatDependency(d))
+		list.Text(fmt.Sprintf("Rank violation (%s): %s (rank %d) -> %s (rank %d)\n%s", action,
+			output.Printable(d.GetHeldClass()), d.GetHeldRank(), output.Printable(d.GetRequestedClass()), d.GetRequestedRank(), formatDependency(d)))
 	}
-	return nil
 }
 
 func formatDependency(d *holdfastv1.LockDependency) string {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -40,7 +42,12 @@ Suspected deadlock for 12s: a session waits for its own grant
 
 `
 	var stdout, stderr strings.Builder
-	if err := printDeadlocks(&cmdutil.Env{Stdout: &stdout, Stderr: &stderr}, res); err != nil || stdout.String() != want {
+	list := &cmdutil.Listing{Env: &cmdutil.Env{Stdout: &stdout, Stderr: &stderr}, Nothing: "no deadlocks"}
+	err := list.Run(t.Context(), func(string) (proto.Message, error) {
+		addDeadlocks(list, res)
+		return res, nil
+	})
+	if err != nil || stdout.String() != want {
 		t.Errorf("got %v and\n%s\nwant\n%s", err, &stdout, want)
 	}
 	if got := stderr.String(); !strings.Contains(got, "there may be more") || strings.Contains(got, "no deadlocks") {

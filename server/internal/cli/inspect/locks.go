@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -17,7 +18,7 @@ import (
 )
 
 func newListCommand(env *cmdutil.Env) *cobra.Command {
-	var stale bool
+	list := &cmdutil.Listing{Env: env, Nothing: "no locks", Header: []string{"NAME", "MODE", "HOLDERS", "WAITING", "TOKEN", "AGE", "HOLDER"}}
 	var limit int
 	cmd := &cobra.Command{
 		Use:     "ls [PREFIX]",
@@ -29,45 +30,36 @@ PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
   holdfast ls orders --output json | jq -r '.locks[].name'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &holdfastv1.ListLocksRequest{Namespace: env.Namespace, Stale: stale}
-			if len(args) == 1 {
-				request.Prefix = strings.TrimSuffix(args[0], "/")
-			}
 			if limit < 0 {
 				return exit.Usagef("omit --limit to list all locks", "--limit must not be negative")
 			}
-			return listLocks(cmd.Context(), env, request, limit)
+			prefix := strings.TrimSuffix(strings.Join(args, ""), "/")
+			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
+				res, err := env.FetchLocks(cmd.Context(), &holdfastv1.ListLocksRequest{Namespace: namespace, Prefix: prefix, Stale: list.Stale}, limit)
+				for _, l := range res.GetLocks() {
+					list.Row(lockRow(l)...)
+				}
+				if err == nil && prefix != "" && env.Format == output.Text {
+					noteCover(cmd.Context(), list, namespace, prefix)
+				}
+				return res, err
+			})
 		},
 	}
-	cmdutil.AddStaleFlag(cmd, &stale)
-	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of locks to list (default: all)")
+	list.AddFlags(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of locks to list in each namespace (default: all)")
 	return cmd
 }
 
-// listLocks prints the locks as one table or JSON object.
-func listLocks(ctx context.Context, env *cmdutil.Env, request *holdfastv1.ListLocksRequest, limit int) error {
-	all, err := env.FetchLocks(ctx, request, limit)
-	if err != nil {
-		return err
+// noteCover points out what blocks a prefix from above. A caller that may list only some names below the
+// prefix cannot read it, and gets just the list.
+func noteCover(ctx context.Context, list *cmdutil.Listing, namespace, prefix string) {
+	res, err := getLock(ctx, list.Env, namespace, prefix, list.Stale)
+	if err == nil && len(res.GetLock().GetCoveredBy()) > 0 {
+		var text strings.Builder
+		printCover(&text, res.GetLock())
+		list.Note(strings.TrimSpace(text.String()))
 	}
-	if env.Format == output.JSON {
-		return output.PrintJSON(env.Stdout, all)
-	}
-	if request.GetPrefix() != "" {
-		// A caller that may list only some names below the prefix cannot read it, and gets just the list.
-		if res, err := getLock(ctx, env, request.GetPrefix(), request.GetStale()); err == nil {
-			defer printCover(env.Stderr, res.GetLock())
-		}
-	}
-	if len(all.GetLocks()) == 0 {
-		fmt.Fprintln(env.Stderr, "no locks", env.InNamespace())
-		return nil
-	}
-	t := output.NewTable(env.Stdout, "NAME", "MODE", "HOLDERS", "WAITING", "TOKEN", "AGE", "HOLDER")
-	for _, l := range all.GetLocks() {
-		t.Row(lockRow(l)...)
-	}
-	return t.Flush()
 }
 
 // lockRow summarizes a lock using its first explicit holder, or else its first implied holder.
@@ -118,7 +110,7 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 		Example: `  holdfast get orders/42`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			res, err := getLock(cmd.Context(), env, args[0], stale)
+			res, err := getLock(cmd.Context(), env, env.Namespace, args[0], stale)
 			if err != nil {
 				return err
 			}
@@ -135,8 +127,8 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
-func getLock(ctx context.Context, env *cmdutil.Env, name string, stale bool) (*holdfastv1.GetLockResponse, error) {
-	request := &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace, Stale: stale}
+func getLock(ctx context.Context, env *cmdutil.Env, namespace, name string, stale bool) (*holdfastv1.GetLockResponse, error) {
+	request := &holdfastv1.GetLockRequest{Name: name, Namespace: namespace, Stale: stale}
 	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
 		return n.Locks().GetLock(ctx, request)
 	})

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,8 +21,24 @@ func newSessionsCommand(env *cmdutil.Env) *cobra.Command {
 		Example: `  holdfast sessions`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return listSessions(cmd.Context(), env,
-				&holdfastv1.ListSessionsRequest{Namespace: env.NamespaceOrAll(all), PageSize: cmdutil.PageSize, Stale: stale})
+			fetch := func(namespace string) (*holdfastv1.ListSessionsResponse, error) {
+				return env.FetchSessions(cmd.Context(), &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize, Stale: stale})
+			}
+			res, err := fetch(env.NamespaceOrAll(all))
+			if err != nil {
+				return err
+			}
+			if all { // the wildcard covers only one cluster
+				err = env.EachNamespace(cmd.Context(), stale, func(namespace string, remote bool) error {
+					if !remote {
+						return nil
+					}
+					more, err := fetch(namespace)
+					res.Sessions = append(res.Sessions, more.GetSessions()...)
+					return err
+				})
+			}
+			return cmp.Or(printSessions(env, res), err)
 		},
 	}
 	cmdutil.AddStaleFlag(cmd, &stale)
@@ -31,11 +46,7 @@ func newSessionsCommand(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
-func listSessions(ctx context.Context, env *cmdutil.Env, request *holdfastv1.ListSessionsRequest) error {
-	all, err := env.FetchSessions(ctx, request)
-	if err != nil {
-		return err
-	}
+func printSessions(env *cmdutil.Env, all *holdfastv1.ListSessionsResponse) error {
 	if env.Format == output.JSON {
 		return output.PrintJSON(env.Stdout, all)
 	}

@@ -32,14 +32,23 @@ func (f *statsFlags) register(cmd *cobra.Command, window time.Duration) {
 	cmdutil.AddAllNamespacesFlag(cmd, &f.all)
 }
 
-func (f *statsFlags) request(env *cmdutil.Env, args []string) *holdfastv1.GetStatsRequest {
+func (f *statsFlags) request(ctx context.Context, env *cmdutil.Env, args []string) (*holdfastv1.GetStatsRequest, error) {
+	if f.all {
+		namespaces, err := env.FetchNamespaces(ctx, f.stale)
+		if err != nil {
+			return nil, err
+		}
+		if namespaces.GetSharded() {
+			fmt.Fprintln(env.Stderr, "note: statistics cover one cluster; 'holdfast namespace list' shows the endpoints of the others")
+		}
+	}
 	request := &holdfastv1.GetStatsRequest{
 		Namespace: env.NamespaceOrAll(f.all), Window: durationpb.New(f.window), Limit: f.limit, Stale: f.stale,
 	}
 	if len(args) == 1 {
 		request.Prefix = strings.TrimSuffix(args[0], "/")
 	}
-	return request
+	return request, nil
 }
 
 func newStatsCommand(env *cmdutil.Env) *cobra.Command {
@@ -58,7 +67,10 @@ means that the node did not track the name, because too many others were in use.
   holdfast stats --output json | jq '.worstBlockers[0]'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := flags.request(env, args)
+			request, err := flags.request(cmd.Context(), env, args)
+			if err != nil {
+				return err
+			}
 			request.IncludeSeries = series
 			resp, err := fetchStats(cmd.Context(), env, request)
 			if err != nil {
@@ -98,7 +110,11 @@ the command keeps running through an outage.`,
 			}
 			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
 			defer stop()
-			if err := runTop(ctx, env, flags.request(env, args), interval, count); ctx.Err() == nil {
+			request, err := flags.request(ctx, env, args)
+			if err == nil {
+				err = runTop(ctx, env, request, interval, count)
+			}
+			if ctx.Err() == nil {
 				return err
 			}
 			return nil // Ctrl-C is the normal way to stop

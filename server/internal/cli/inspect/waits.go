@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -21,12 +22,12 @@ func shortWho(p output.Party, session uint64) string {
 
 func newWaitsCommand(env *cmdutil.Env) *cobra.Command {
 	request := &holdfastv1.ListWaitsRequest{}
+	list := &cmdutil.Listing{Env: env, Nothing: "no waiting requests", Header: []string{"WAITED", "LOCK", "WAITER", "BLOCKED BY"}}
 	cmd := &cobra.Command{
 		Use:   "waits [PREFIX]",
 		Short: "List the longest current waits and their blockers",
 		Long: `List the requests that have waited longest, each with its first blocker.
-Use 'holdfast explain NAME' to follow a chain of blockers to its cause, and
-'holdfast stats --all-namespaces' to find the namespaces in which requests wait.`,
+Use 'holdfast explain NAME' to follow a chain of blockers to its cause.`,
 		Example: `  holdfast waits
   holdfast waits orders --limit 5`,
 		Args: cobra.MaximumNArgs(1),
@@ -34,44 +35,33 @@ Use 'holdfast explain NAME' to follow a chain of blockers to its cause, and
 			if request.GetPageSize() == 0 || request.GetPageSize() > cmdutil.PageSize {
 				return exit.Usagef("narrow the list with PREFIX", "--limit must be between 1 and %d", cmdutil.PageSize)
 			}
-			request.Namespace = env.Namespace
-			if len(args) == 1 {
-				request.Prefix = strings.TrimSuffix(args[0], "/")
-			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {
-				return n.Browse().ListWaits(ctx, request)
+			request.Prefix, request.Stale = strings.TrimSuffix(strings.Join(args, ""), "/"), list.Stale
+			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
+				request.Namespace = namespace
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {
+					return n.Browse().ListWaits(ctx, request)
+				})
+				addWaits(list, res)
+				return res, err
 			})
-			if err != nil {
-				return err
-			}
-			if env.Format == output.JSON {
-				return output.PrintJSON(env.Stdout, res)
-			}
-			return printWaits(env, res)
 		},
 	}
-	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of waits to list")
-	cmdutil.AddStaleFlag(cmd, &request.Stale)
+	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of waits to list in each namespace")
+	list.AddFlags(cmd)
 	return cmd
 }
 
-func printWaits(env *cmdutil.Env, res *holdfastv1.ListWaitsResponse) error {
+func addWaits(list *cmdutil.Listing, res *holdfastv1.ListWaitsResponse) {
 	if res.GetIncomplete() {
-		fmt.Fprintln(env.Stderr, "the namespace has too many waits to examine them all")
-	}
-	if len(res.GetWaits()) == 0 {
-		fmt.Fprintln(env.Stderr, "no waiting requests", env.InNamespace())
-		return nil
+		list.Note("the namespace has too many waits to examine them all")
 	}
 	if len(res.GetWaits()) < int(res.GetWaitsTotal()) {
-		fmt.Fprintf(env.Stderr, "showing %d of %d waits\n", len(res.GetWaits()), res.GetWaitsTotal())
+		list.Note(fmt.Sprintf("showing %d of %d waits", len(res.GetWaits()), res.GetWaitsTotal()))
 	}
-	t := output.NewTable(env.Stdout, "WAITED", "LOCK", "WAITER", "BLOCKED BY")
 	for _, wait := range res.GetWaits() {
 		w := wait.GetWaiter()
-		t.Row(output.Duration(w.GetAge()), output.Claims(w.GetClaims()), shortWho(w, w.GetSessionId()), formatFirstBlocker(wait))
+		list.Row(output.Duration(w.GetAge()), output.Claims(w.GetClaims()), shortWho(w, w.GetSessionId()), formatFirstBlocker(wait))
 	}
-	return t.Flush()
 }
 
 func formatFirstBlocker(wait *holdfastv1.Wait) string {

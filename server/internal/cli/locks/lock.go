@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -46,13 +47,16 @@ type lockFlags struct {
 func newLockCommand(env *cmdutil.Env) *cobra.Command {
 	f := &lockFlags{acquireFlags: acquireFlags{ttl: 30 * time.Second, wait: waitForever}, workers: workersWait}
 	cmd := &cobra.Command{
-		Use:   "lock NAME [flags] -- COMMAND [ARGS...]",
+		Use:   "lock NAME... [flags] -- COMMAND [ARGS...]",
 		Short: "Run a command under a lock",
 		Long: `Wait for a lock, run a command while renewing it, and release it when the command
 and every process it started (its workers) have exited. Exits with the command's
 status, or with 75 if the wait times out.
 
-The command's environment has HOLDFAST_NAME and HOLDFAST_TOKEN (the fencing token).
+Several names are acquired atomically, with one fencing token, so their order cannot
+cause a deadlock.
+
+The command's environment has HOLDFAST_NAME (the first name) and HOLDFAST_TOKEN (the token).
 It runs in its own process group, which gets the terminal when it needs it. HUP,
 INT, QUIT, TERM, USR1, USR2, ALRM, WINCH, TSTP and CONT are forwarded to the group.
 A suspended command keeps its lock. If holdfast is killed, so are the workers.
@@ -74,13 +78,14 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
   holdfast lock db/migrate --wait 0 -- ./migrate         # try once, 75 if held
   holdfast lock cron/mail --wait 0 --min-hold 5m -- ./mail   # once, on one of many hosts
   holdfast lock encoders --permits 3 -- ./encode         # at most three at a time
+  holdfast lock accounts/1 accounts/2 -- ./transfer      # both or neither
   holdfast lock cache --shared -- ./read-cache
   holdfast lock orders/42 --wait 10s --ttl 10s -- sh -c 'curl -H "token: $HOLDFAST_TOKEN" ...'`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
-			if dash != 1 || len(args) < 2 {
-				return exit.Usagef("holdfast lock NAME -- COMMAND ARGS", "expected one lock name, followed by -- and a command")
+			if dash < 1 || dash == len(args) {
+				return exit.Usagef("holdfast lock NAME -- COMMAND ARGS", "expected one or more lock names, followed by -- and a command")
 			}
 			if cmd.Flags().Changed("wait") && f.wait < 0 {
 				return exit.Usagef("omit --wait to wait indefinitely", "--wait must not be negative")
@@ -88,7 +93,7 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
 			if f.killAfter < 0 {
 				return exit.Usagef("use 0 to kill immediately", "--kill-after must not be negative")
 			}
-			return runLock(cmd.Context(), env, args[0], args[1:], f)
+			return runLock(cmd.Context(), env, args[:dash], args[dash:], f)
 		},
 	}
 	f.register(env, cmd, "maximum time to wait for the lock; 0 tries once (default: wait indefinitely)")
@@ -107,7 +112,7 @@ const waitForever = time.Duration(-1)
 
 // runLock runs in two processes: the wrapper that the user started, and the supervisor that the
 // wrapper spawns (ADR 41).
-func runLock(ctx context.Context, env *cmdutil.Env, name string, command []string, f *lockFlags) error {
+func runLock(ctx context.Context, env *cmdutil.Env, names, command []string, f *lockFlags) error {
 	if !supervise.IsSupervisor() {
 		code, err := supervise.Wrap()
 		if err != nil {
@@ -119,14 +124,14 @@ func runLock(ctx context.Context, env *cmdutil.Env, name string, command []strin
 	if err != nil {
 		return err
 	}
-	err = runLocked(ctx, env, s, name, command, f)
+	err = runLocked(ctx, env, s, names, command, f)
 	s.Done()
 	return err
 }
 
 // runLocked waits for the lock and runs the command under it. Closing the client releases the
 // lock, so it is not deferred: a panic must not release it while workers are running.
-func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, name string, command []string, f *lockFlags) error {
+func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, names, command []string, f *lockFlags) error {
 	conn, err := env.Connection()
 	if err != nil {
 		return err
@@ -136,9 +141,9 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 		return err
 	}
 	var tree *supervise.Tree
-	h, err := waitForLock(ctx, env, client, name, f.acquireFlags, s.Signals)
+	h, err := waitForLock(ctx, env, client, names, f.acquireFlags, s.Signals)
 	if err == nil {
-		if tree, err = startCommand(s, h, command, f); err != nil {
+		if tree, err = startCommand(s, h, names[0], command, f); err != nil {
 			waiveMinHold(env, h)
 		}
 	}
@@ -152,6 +157,7 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 	if f.lease > 0 {
 		go renewLease(ctx, h, f.lease)
 	}
+	name := strings.Join(names, " ")
 	w := newWatchdog(h, tree, name, f, env.Stderr)
 	w.grace = min(w.grace, max(h.Remaining()/2, w.margin)) // a lock policy may have set a short maximum hold time
 	code := supervise.ExitCode(w.run(s.Signals))
@@ -167,12 +173,12 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 	return exit.With(code)
 }
 
-func startCommand(s *supervise.Supervisor, h *holdfast.Handle, command []string, f *lockFlags) (*supervise.Tree, error) {
+func startCommand(s *supervise.Supervisor, h *holdfast.Handle, name string, command []string, f *lockFlags) (*supervise.Tree, error) {
 	if err := h.Check(); err != nil { // this process may have been frozen since the grant
 		return nil, exit.Errorf(exit.Lost, "the command was not started; try again", "%v", err)
 	}
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+h.Name(), f.parentsVariable(h), f.declarationVariable())
+	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+name, f.parentsVariable(h), f.declarationVariable())
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	tree, err := s.Start(cmd)
 	if err != nil {
@@ -185,7 +191,7 @@ var errSuspended = errors.New("suspended while waiting")
 
 // waitForLock blocks until the lock is held. A suspended job leaves the queue, so that its command
 // does not start, and rejoins it when resumed.
-func waitForLock(ctx context.Context, env *cmdutil.Env, client *holdfast.Client, name string, f acquireFlags,
+func waitForLock(ctx context.Context, env *cmdutil.Env, client *holdfast.Client, names []string, f acquireFlags,
 	signals <-chan os.Signal,
 ) (*holdfast.Handle, error) {
 	ctx, err := f.withDeclaration(ctx, client)
@@ -195,7 +201,7 @@ func waitForLock(ctx context.Context, env *cmdutil.Env, client *holdfast.Client,
 	deadline := time.Now().Add(f.wait)
 	var noticeOnce sync.Once
 	for {
-		h, err := waitUntilSignal(ctx, env, client, name, &f, signals, &noticeOnce)
+		h, err := waitUntilSignal(ctx, env, client, names, &f, signals, &noticeOnce)
 		if !errors.Is(err, errSuspended) {
 			return h, err
 		}
@@ -220,10 +226,10 @@ func exitOnSignal(sig os.Signal) error {
 }
 
 // waitUntilSignal makes one acquire, and cancels it if a signal ends or suspends the job.
-func waitUntilSignal(ctx context.Context, env *cmdutil.Env, client *holdfast.Client, name string, f *acquireFlags,
+func waitUntilSignal(ctx context.Context, env *cmdutil.Env, client *holdfast.Client, names []string, f *acquireFlags,
 	signals <-chan os.Signal, noticeOnce *sync.Once,
 ) (*holdfast.Handle, error) {
-	lock, err := f.sdkLock(client, name)
+	lock, err := f.sdkLock(client, names)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +251,7 @@ func waitUntilSignal(ctx context.Context, env *cmdutil.Env, client *holdfast.Cli
 		case r := <-results:
 			return r.h, r.err
 		case <-notice.C:
-			go noticeOnce.Do(func() { printWaitNotice(ctx, env, name) })
+			go noticeOnce.Do(func() { printWaitNotice(ctx, env, names) })
 		case sig := <-signals:
 			err := exitOnSignal(sig)
 			if sig == syscall.SIGTSTP {
@@ -265,14 +271,17 @@ func waitUntilSignal(ctx context.Context, env *cmdutil.Env, client *holdfast.Cli
 
 // printWaitNotice explains a slow acquire. If the cluster is unreachable, cmdutil.CallWithRetry prints its
 // retry notice. Contention is reported only on a terminal, because cron emails any output.
-func printWaitNotice(ctx context.Context, env *cmdutil.Env, name string) {
+func printWaitNotice(ctx context.Context, env *cmdutil.Env, names []string) {
+	name := names[0]
 	request := &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace, Stale: true}
 	// Avoid cmdutil.Invoke: it installs a SIGINT handler, so the command would not inherit an ignored
 	// SIGINT.
 	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
 		return n.Locks().GetLock(ctx, request)
 	})
-	if f := res.GetLock().GetFreeze(); f != nil && output.IsTerminal(env.Stderr) {
+	if len(names) > 1 && err == nil && output.IsTerminal(env.Stderr) {
+		fmt.Fprintf(env.Stderr, "waiting for %s; 'holdfast waits' shows what blocks them\n", output.Printable(strings.Join(names, " ")))
+	} else if f := res.GetLock().GetFreeze(); f != nil && output.IsTerminal(env.Stderr) {
 		fmt.Fprintf(env.Stderr, "waiting for %s, which is frozen: %s\n", output.Printable(name), output.Printable(f.GetReason()))
 	} else if cover := res.GetLock().GetCoveredBy(); len(cover) > 0 && output.IsTerminal(env.Stderr) {
 		fmt.Fprintf(env.Stderr, "waiting for %s; %s\n", output.Printable(name), output.Blocker(cover[0].GetBlocker()))

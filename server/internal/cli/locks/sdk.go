@@ -36,13 +36,18 @@ func closeSDK(client *holdfast.Client, timeout time.Duration) {
 	_ = client.Close(ctx, holdfast.ReleaseLocks())
 }
 
-// sdkLock returns the lock or semaphore that the flags select.
-func (f *acquireFlags) sdkLock(client *holdfast.Client, name string) (holdfast.Lockable, error) {
-	if f.take > 0 {
-		return client.Semaphore(name, f.permits).Take(f.take), nil
-	}
+// sdkLock combines the locks or semaphores that the flags select.
+func (f *acquireFlags) sdkLock(client *holdfast.Client, names []string) (holdfast.Lockable, error) {
 	mode, err := f.sdkMode()
-	return client.Lock(name).Mode(mode), err
+	var locks []holdfast.Lockable
+	for _, name := range names {
+		if f.take > 0 {
+			locks = append(locks, client.Semaphore(name, f.permits).Take(f.take))
+		} else {
+			locks = append(locks, client.Lock(name).Mode(mode))
+		}
+	}
+	return client.All(locks...), err
 }
 
 func (f *acquireFlags) sdkMode() (holdfast.Mode, error) {

@@ -39,6 +39,7 @@ operations on the locks that the policy selects. See docs/guides/audit.md.`,
 func newAuditListCommand(env *cmdutil.Env) *cobra.Command {
 	req := &holdfastv1.ListAuditRecordsRequest{}
 	var limit uint32
+	var all bool
 	cmd := &cobra.Command{
 		Use:   "list [admin|denials|locks]",
 		Short: "List audit records, newest first",
@@ -58,7 +59,7 @@ each record is printed in full on its own line.`,
 			if req.Principal != "" && !cmdutil.IsPrincipal(req.Principal) {
 				return exit.Usagef("for example --principal token:billing", "--principal must name a principal")
 			}
-			if cmd.Flags().Changed("namespace") { // HOLDFAST_NAMESPACE would silently hide records
+			if cmd.Flags().Changed("namespace") && !all { // HOLDFAST_NAMESPACE would silently hide records
 				req.Namespace = env.Namespace
 			}
 			req.Category = strings.Join(args, "")
@@ -73,6 +74,7 @@ each record is printed in full on its own line.`,
 	flags.Func("since", "only records from this `time` on, in RFC 3339 or as an age such as 2h", cmdutil.SetTime(&req.StartTime))
 	flags.Func("until", "only records before this `time`, in the same form", cmdutil.SetTime(&req.EndTime))
 	flags.Uint32Var(&limit, "limit", 100, "maximum number of records")
+	cmdutil.AddAllNamespacesFlag(cmd, &all)
 	return cmd
 }
 

@@ -1,4 +1,4 @@
-// Package security implements the commands auth, policy, cert, audit and encryption.
+// Package security implements the commands auth, policy, role, quota, cert, audit and encryption.
 package security
 
 import (
@@ -12,6 +12,8 @@ func Commands(env *cmdutil.Env) []*cobra.Command {
 	return []*cobra.Command{
 		newAuthCommand(env),
 		newPolicyCommand(env),
+		newRoleCommand(env),
+		newQuotaCommand(env),
 		newCertCommand(env),
 		newAuditCommand(env),
 		newEncryptionCommand(env),

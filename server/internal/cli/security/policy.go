@@ -29,37 +29,90 @@ func newPolicyCommand(env *cmdutil.Env) *cobra.Command {
   audit:
     - {namespace: default, prefix: invoices}
   locks:
-    - {namespace: default, prefix: invoices, max_hold: 10m, lock_delay: 5s}`,
+    - {namespace: default, prefix: invoices, max_hold: 10m, lock_delay: 5s}
+
+To change one entry, use 'holdfast role' or 'holdfast quota'.`,
 		Example: `  holdfast policy get > policy.yaml
-  holdfast policy apply -f policy.yaml`,
+  holdfast policy apply -f policy.yaml
+  holdfast policy rollback`,
 	}
 	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newPolicyApplyCommand(env), newPolicyGetCommand(env), newPolicyCheckCommand(env))
+	cmd.AddCommand(newPolicyApplyCommand(env), newPolicyGetCommand(env), newPolicyCheckCommand(env), newPolicyRollbackCommand(env))
 	return cmd
 }
 
 func newPolicyGetCommand(env *cmdutil.Env) *cobra.Command {
-	return &cobra.Command{
+	var previous bool
+	cmd := &cobra.Command{
 		Use:     "get",
 		Short:   "Print the policy in a form that 'apply' accepts",
 		Example: `  holdfast policy get > policy.yaml`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := getPolicy(cmd.Context(), env)
-			if err != nil {
+			switch {
+			case err != nil:
 				return err
+			case !previous:
+				return printPolicy(env, res.GetPolicy(), res.GetRevision())
+			case res.GetPrevious() == nil:
+				return errNoPreviousPolicy
 			}
-			if env.Format == output.JSON {
-				return output.PrintJSON(env.Stdout, res)
+			return printPolicy(env, res.GetPrevious(), res.GetRevision())
+		},
+	}
+	cmd.Flags().BoolVar(&previous, "previous", false, "print the policy that the last change replaced")
+	return cmd
+}
+
+var errNoPreviousPolicy = exit.Errorf(exit.Failed, "check --endpoints", "the policy of this cluster has never been changed")
+
+// printPolicy prints all or part of a policy. revision is always the current one.
+func printPolicy(env *cmdutil.Env, p *holdfastv1.Policy, revision uint64) error {
+	if env.Format == output.JSON {
+		return output.PrintJSON(env.Stdout, &holdfastv1.GetPolicyResponse{Policy: p, Revision: revision})
+	}
+	text, err := policyfile.Format(p)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(env.Stdout, "# revision %d\n%s", revision, text)
+	return err
+}
+
+func newPolicyRollbackCommand(env *cmdutil.Env) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "rollback",
+		Short: "Undo the last change to the policy",
+		Long: `Return to the policy that the last change replaced, and print the difference. The cluster
+keeps that one policy. The entries of namespaces that have moved since then are not affected.
+
+A second rollback is refused, because it would bring back the change that the first one has
+undone. If the change took away your own access, use the admin token.`,
+		Example: `  holdfast policy rollback --dry-run
+  holdfast policy rollback`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			current, err := getPolicy(cmd.Context(), env)
+			switch {
+			case err != nil:
+			case current.GetPrevious() == nil:
+				return errNoPreviousPolicy
+			case current.GetRolledBack():
+				return exit.Errorf(exit.Failed, "nothing was changed; to undo the rollback, apply the output of: holdfast policy get --previous",
+					"the last change has already been rolled back, and no older policy is kept")
+			default:
+				err = applyPolicy(cmd.Context(), env, current, &holdfastv1.SetPolicyRequest{Policy: current.GetPrevious(), Rollback: true}, dryRun)
 			}
-			text, err := policyfile.Format(res.GetPolicy())
-			if err != nil {
-				return err
+			if cmdutil.IsDenied(err) {
+				return exit.Errorf(exit.Denied, "if the change took away your access, use the admin token or a subject in auth.admins", "%s", exit.From(err).Message)
 			}
-			_, err = fmt.Fprintf(env.Stdout, "# revision %d\n%s", res.GetRevision(), text)
 			return err
 		},
 	}
+	addChangeFlags(env, cmd, &dryRun)
+	return cmd
 }
 
 func getPolicy(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetPolicyResponse, error) {
@@ -125,8 +178,7 @@ printed to --expected-revision.`,
 		},
 	}
 	file.addFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the difference, but change nothing")
+	addChangeFlags(env, cmd, &dryRun)
 	cmd.Flags().Uint64Var(&revision, "expected-revision", 0, "fail unless this is the current revision")
-	env.AddYesFlag(cmd)
 	return cmd
 }

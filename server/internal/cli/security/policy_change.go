@@ -3,8 +3,11 @@ package security
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -25,6 +28,33 @@ type policyChange struct {
 	Revision uint64 `json:"revision,string"`
 	Applied  bool   `json:"applied"`
 	Diff     string `json:"diff"`
+}
+
+func addChangeFlags(env *cmdutil.Env, cmd *cobra.Command, dryRun *bool) {
+	cmd.Flags().BoolVar(dryRun, "dry-run", false, "print the difference, but change nothing")
+	env.AddYesFlag(cmd)
+}
+
+// maxEditAttempts bounds the attempts of editPolicy. Each one that fails has lost to another writer.
+const maxEditAttempts = 100
+
+// editPolicy reads the policy, edits it and writes it back. After a concurrent change it starts over, and asks
+// again if the edit needs confirmation.
+func editPolicy(ctx context.Context, env *cmdutil.Env, dryRun bool, edit func(*policy.Document) error) error {
+	for attempt := 1; ; attempt++ {
+		current, err := getPolicy(ctx, env)
+		if err != nil {
+			return err
+		}
+		document := policyproto.FromProto(current.GetPolicy())
+		if err := edit(&document); err != nil {
+			return err
+		}
+		err = applyPolicy(ctx, env, current, &holdfastv1.SetPolicyRequest{Policy: policyproto.ToProto(document)}, dryRun)
+		if !errors.Is(err, errPolicyChanged) || attempt == maxEditAttempts {
+			return err
+		}
+	}
 }
 
 // applyPolicy makes the write conditional on the revision of current. What is printed and confirmed is

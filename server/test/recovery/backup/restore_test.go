@@ -141,6 +141,7 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 	c.start()
 	c.succeeds("token:payroll", "policy", "get")
 	c.succeeds("throttled", "policy", "get")
+	c.succeeds("-  - name: payroll", "policy", "rollback", "--dry-run")
 	c.succeeds("payroll", "auth", "token", "list")
 	restored := c.acquire("fourth")
 	if got, old := restored.GetGrant().GetToken(), last.GetGrant().GetToken(); got <= old {

@@ -68,6 +68,11 @@ func RedirectOf(err error) *holdfastv1.NamespaceHome {
 	return nil
 }
 
+// IsDenied reports whether the policy does not allow a request.
+func IsDenied(err error) bool {
+	return apierror.Detail(err).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED
+}
+
 // TolerateAlreadyEnded wraps a call that ends a grant or a session. If an attempt has an unknown
 // outcome and a retry finds the target gone, the call counts as successful.
 func TolerateAlreadyEnded[Res any](

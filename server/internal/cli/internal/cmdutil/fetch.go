@@ -57,3 +57,21 @@ func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessi
 		}
 	}
 }
+
+// FetchNamespaces returns all pages as one.
+func (env *Env) FetchNamespaces(ctx context.Context, stale bool) (*holdfastv1.ListNamespacesResponse, error) {
+	var all []*holdfastv1.NamespaceInfo
+	for request := (&holdfastv1.ListNamespacesRequest{PageSize: PageSize, Stale: stale}); ; {
+		page, err := Invoke(ctx, env, true, func(ctx context.Context, n *Node) (*holdfastv1.ListNamespacesResponse, error) {
+			return n.Browse().ListNamespaces(ctx, request)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all, request.PageToken = append(all, page.GetNamespaces()...), page.GetNextPageToken()
+		if request.PageToken == "" {
+			page.Namespaces = all
+			return page, nil
+		}
+	}
+}
