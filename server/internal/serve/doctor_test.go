@@ -3,7 +3,6 @@ package serve
 import (
 	"cmp"
 	"context"
-	"math"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -258,7 +257,7 @@ func TestDoctorFollowsTokenRotation(t *testing.T) {
 				t.Errorf("the metric is %v, want %v", got, want)
 			}
 		}
-		wantExpiry(math.Inf(1))
+		wantExpiry(0)
 		w.call(wardToken, "AuthService/SetPolicy", sessionQuota)
 		monitor, first := w.createToken("monitor", "7776000s"), w.createToken("billing", "2s")
 		w.settle()

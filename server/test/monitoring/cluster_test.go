@@ -56,6 +56,7 @@ auth:
 	check(t, nodes.Start(ctx))
 	c := cluster{nodes}
 	c.cli(t, "policy", "apply", "-f", writeFile(t, dir, "policy.yaml", policy))
+	c.cli(t, "auth", "token", "create", canary)
 	return c
 }
 

@@ -109,7 +109,6 @@ tests:
     input_series:
       - {series: 'holdfast_api_token_expiry_timestamp_seconds{cluster="failing", instance="n1"}', values: 1200000x6}
       - {series: 'holdfast_api_token_expiry_timestamp_seconds{cluster="healthy", instance="n1"}', values: 1300000x6}
-      - {series: 'holdfast_api_token_expiry_timestamp_seconds{cluster="no-tokens", instance="n1"}', values: 'Inf Inf Inf Inf Inf Inf Inf'}
     promql_expr_test:
       - expr: count by (cluster) (ALERTS{alertname="HoldfastAPITokenExpiring", alertstate="firing"})
         eval_time: 6m

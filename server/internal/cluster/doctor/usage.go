@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -187,7 +186,7 @@ var (
 	expectedVotersDesc = prometheus.NewDesc("holdfast_expected_voters",
 		"Number of voters that this node's settings expect, or 0 on a gateway or standby.", nil, nil)
 	tokenExpiryDesc = prometheus.NewDesc("holdfast_api_token_expiry_timestamp_seconds",
-		"Unix time at which the first API token without a successor expires, or +Inf if there is none.", nil, nil)
+		"Unix time at which the first API token without a successor expires.", nil, nil)
 	quotaUsageDesc = prometheus.NewDesc("holdfast_quota_usage_ratio",
 		"Usage of the tenant that is closest to a limit in the policy, as a fraction of that limit.", []string{"scope", "quota", "limit"}, nil)
 )
@@ -202,11 +201,10 @@ func (d *Doctor) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (d *Doctor) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(expectedVotersDesc, prometheus.GaugeValue, float64(d.config.ExpectedVoters()))
-	expiry, tokens := math.Inf(1), d.tokens(time.Now())
+	tokens := d.tokens(time.Now())
 	if i := slices.IndexFunc(tokens, func(t Token) bool { return !t.Replaced }); i >= 0 {
-		expiry = float64(tokens[i].Expiry.Unix())
+		out <- prometheus.MustNewConstMetric(tokenExpiryDesc, prometheus.GaugeValue, float64(tokens[i].Expiry.Unix()))
 	}
-	out <- prometheus.MustNewConstMetric(tokenExpiryDesc, prometheus.GaugeValue, expiry)
 	for _, q := range d.config.readQuotas() {
 		out <- prometheus.MustNewConstMetric(quotaUsageDesc, prometheus.GaugeValue, q.ratio(), q.Scope.String(), q.Quota, q.Resource.String())
 	}

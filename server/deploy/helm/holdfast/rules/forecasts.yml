@@ -14,7 +14,7 @@ groups:
 
       # The floor is the lowest usage within a window, and the growth is its rise above all earlier floors.
       # A sawtooth, as from log compaction or garbage collection, therefore has none. The forecast uses the
-      # lowest growth in two windows, which is 0 after a single jump, and is then +Inf.
+      # lowest growth in two windows, which is 0 after a single jump. It is capped at a year.
       - record: cluster:holdfast_usage_floor:ratio
         labels: {window: 10m}
         expr: min_over_time(cluster:holdfast_usage:ratio[10m])
@@ -25,8 +25,11 @@ groups:
           or 0 * cluster:holdfast_usage_floor:ratio{window="10m"}
       - record: cluster:holdfast_exhaustion:seconds
         expr: |
-          600 * clamp_min(1 - cluster:holdfast_usage:ratio, 0) / ignoring (window) group_right ()
-            clamp_min(min_over_time(cluster:holdfast_usage_growth:ratio{window="10m"}[20m]), 0)
+          clamp_max(
+            600 * clamp_min(1 - cluster:holdfast_usage:ratio, 0) / ignoring (window) group_right ()
+              clamp_min(min_over_time(cluster:holdfast_usage_growth:ratio{window="10m"}[20m]), 0),
+            365 * 86400
+          )
 
       - record: cluster:holdfast_usage_floor:ratio
         labels: {window: 2h}
@@ -38,8 +41,11 @@ groups:
           or 0 * cluster:holdfast_usage_floor:ratio{window="2h"}
       - record: cluster:holdfast_exhaustion:seconds
         expr: |
-          7200 * clamp_min(1 - cluster:holdfast_usage:ratio, 0) / ignoring (window) group_right ()
-            clamp_min(min_over_time(cluster:holdfast_usage_growth:ratio{window="2h"}[4h]), 0)
+          clamp_max(
+            7200 * clamp_min(1 - cluster:holdfast_usage:ratio, 0) / ignoring (window) group_right ()
+              clamp_min(min_over_time(cluster:holdfast_usage_growth:ratio{window="2h"}[4h]), 0),
+            365 * 86400
+          )
 
       - alert: HoldfastDiskFillingUp
         expr: |
