@@ -64,14 +64,14 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 			return nil, err
 		}
 		out := outcome{kind: resp.GetOutcome(), ended: resp.GetEnded(), cycle: resp.GetCycle(),
-			detail: resp.GetDetail(), position: resp.GetPosition(),
+			detail: resp.GetDetail(), retryAfter: resp.GetRetryAfter().AsDuration(), position: resp.GetPosition(),
 			blockers: resp.GetBlockers(), blockersTotal: resp.GetBlockersTotal()}
 		switch {
 		case out.kind == v1.Outcome_OUTCOME_GRANTED:
 			return detachedFromProto(resp, l.label())
 		case err != nil, out.ended == v1.EndReason_END_REASON_MOVED && cfg.nonce == "": // continue at the new home
 		case out.kind == v1.Outcome_OUTCOME_CANCELLED && cfg.nonce == "":
-		case out.kind == v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED && cfg.nonce == "" && !cfg.hasLimit:
+		case outcomeFromProto(out.kind).endsWaitLimit() && cfg.nonce == "" && !cfg.hasLimit:
 		default:
 			return nil, (&op{label: l.label()}).outcomeError(out)
 		}
@@ -79,9 +79,8 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 			return nil, contextError(ctx, l.label(), nil)
 		}
 		cfg.waitLimit = time.Until(waitDeadline)
-		if cfg.hasLimit && cfg.waitLimit <= 0 {
-			out.kind = v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED
-			return nil, (&op{label: l.label()}).outcomeError(out)
+		if cfg.hasLimit && cfg.waitLimit <= 0 { // the server has not said that the lock is held
+			return nil, &Error{Reason: ErrUnavailable, Message: l.label() + ": the wait was interrupted, and its limit has passed"}
 		}
 	}
 }

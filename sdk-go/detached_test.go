@@ -58,11 +58,12 @@ func TestDetachedWaitOutlivesItsConnection(t *testing.T) {
 	})
 }
 
+// HF-11.29: the server has cancelled the wait, and has not said that the lock is still held.
 func TestDetachedWaitEndsAtItsLimit(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		disconnectAcquires(f, 1)
-		wantErr(t, <-acquireDetachedAsync(t.Context(), c, WithWaitLimit(time.Second)), ErrWaitLimit)
+		wantErr(t, <-acquireDetachedAsync(t.Context(), c, WithWaitLimit(time.Second)), ErrUnavailable)
 	})
 }
 

@@ -48,7 +48,7 @@
 //
 // A failed call returns an [*Error], or a [*LostError] if the lock was lost. Match them with
 // [errors.Is] and the Err constants. Contention is reported as [ErrHeld] or [ErrWaitLimit], and by
-// TryAcquire as ok == false.
+// TryAcquire as ok == false. A freeze, a move or a recovery is not contention, but [ErrSuspended].
 //
 // The client retries transient failures until the context is done. Retries of a lock operation
 // reuse its request ID, so the server executes it at most once. If the context has no deadline,

@@ -61,7 +61,7 @@ func endsCandidacy(r Reason) bool {
 	case ErrInvalidName, ErrInvalidMode, ErrInvalidTTL, ErrInvalidArgument,
 		ErrPermitsMismatch, ErrLockOrderViolated, ErrDeclarationViolated,
 		ErrUnauthenticated, ErrPermissionDenied,
-		ErrClosed, ErrReleased, ErrHeld, ErrWaitLimit:
+		ErrClosed, ErrReleased, ErrHeld, ErrWaitLimit, ErrSuspended:
 		return true
 	}
 	return false

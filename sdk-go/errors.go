@@ -79,10 +79,13 @@ const (
 	// ErrInternal indicates a server bug or a response that did not come from Holdfast.
 	ErrInternal Reason = "INTERNAL"
 
-	// ErrHeld means that the lock is not available and the wait limit was zero.
+	// ErrHeld means that another owner has the lock and the wait limit was zero.
 	ErrHeld Reason = "HELD"
-	// ErrWaitLimit means that the wait limit expired before the lock was granted.
+	// ErrWaitLimit means that the wait limit expired while another owner had the lock.
 	ErrWaitLimit Reason = "WAIT_LIMIT_REACHED"
+	// ErrSuspended means that the lock was not granted within the wait limit because of a freeze, a
+	// move or a recovery, and not because of another owner (HF-4.14). See Error.RetryAfter.
+	ErrSuspended Reason = "SUSPENDED"
 	// ErrCancelled means that the call was cancelled, usually by its context.
 	ErrCancelled Reason = "CANCELLED"
 	// ErrDeadlockVictim means that the wait was aborted to break the deadlock in Error.Cycle
@@ -93,7 +96,7 @@ const (
 
 	// ErrUnavailable means that no endpoint could serve the request. Errors that match
 	// ErrNotLeader, ErrNoQuorum, ErrOutcomeUnknown, ErrShuttingDown, ErrWrongCluster,
-	// ErrNamespaceUnavailable or ErrCircuitOpen also match ErrUnavailable.
+	// ErrNamespaceUnavailable, ErrCircuitOpen or ErrSuspended also match ErrUnavailable.
 	ErrUnavailable Reason = "UNAVAILABLE"
 	// ErrCircuitOpen means that every endpoint has failed repeatedly and is temporarily skipped
 	// (HF-11.8).
@@ -160,7 +163,10 @@ func (e *Error) Is(target error) bool {
 // Unwrap returns the underlying context or network error, if any.
 func (e *Error) Unwrap() error { return e.cause }
 
-func (r Reason) unavailable() bool { return apierror.Reason(r).IsUnavailable() }
+func (r Reason) unavailable() bool { return r == ErrSuspended || apierror.Reason(r).IsUnavailable() }
+
+// endsWaitLimit reports whether r is an outcome that a request gets when its wait limit expires.
+func (r Reason) endsWaitLimit() bool { return r == ErrWaitLimit || r == ErrSuspended }
 
 // LostReason explains why a lock was lost.
 type LostReason string

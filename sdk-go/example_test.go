@@ -1,7 +1,6 @@
 package holdfast_test
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -284,8 +283,11 @@ func ExampleClient_Semaphore() {
 
 func ExampleWithMinHold() {
 	h, ok, err := c.Lock("jobs/hourly-report").TryAcquire(ctx, holdfast.WithMinHold(5*time.Minute))
+	if err != nil {
+		log.Fatal(err) // the job may not run on any host
+	}
 	if !ok {
-		log.Print("skipped: ", cmp.Or[error](err, holdfast.ErrHeld))
+		log.Print("skipped: another host runs the job")
 		return
 	}
 	defer h.Release(ctx)

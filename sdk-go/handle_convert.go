@@ -100,7 +100,7 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	if lost := h.Check(); lost != nil {
 		return lost
 	}
-	if reasonOf(o.err) == ErrWaitLimit && !cfg.hasLimit && ctx.Err() == nil {
+	if reasonOf(o.err).endsWaitLimit() && !cfg.hasLimit && ctx.Err() == nil {
 		return h.convert(ctx, name, mode, drop, opts) // the server's 24h limit expired, not the caller's
 	}
 	return explainSelfDeadlock(o.err, o.label)

@@ -223,6 +223,8 @@ func TestUnlimitedConversionIsResubmitted(t *testing.T) {
 		synctest.Wait()
 		f.endWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
 		synctest.Wait()
+		f.endWaits(v1.Outcome_OUTCOME_SUSPENDED)
+		synctest.Wait()
 		_ = b.Release(t.Context())
 		if err := <-done; err != nil {
 			t.Fatal(err)

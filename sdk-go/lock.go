@@ -101,8 +101,8 @@ func (l *Lock) Mode(m Mode) *Lock {
 // the wait, and releases the lock if it was granted in the meantime (HF-7.5). Prefer Do unless the
 // lock must outlive the calling function.
 //
-// It returns [ErrWaitLimit] if the limit set by [WithWaitLimit] expires, and [ErrDeadlockVictim] if
-// the wait was aborted to break a deadlock (HF-8.4). While the cluster is unreachable, Acquire
+// It returns [ErrWaitLimit] or [ErrSuspended] if the limit set by [WithWaitLimit] expires, and
+// [ErrDeadlockVictim] if the wait was aborted to break a deadlock (HF-8.4). While the cluster is unreachable, Acquire
 // keeps retrying until the session is lost. If there is no session yet and ctx has no deadline, it
 // returns [ErrUnavailable] after the call timeout.
 //
@@ -114,8 +114,8 @@ func (r *request) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, 
 	return r.acquire(ctx, r.config(opts), false)
 }
 
-// TryAcquire acquires the lock if that is possible without waiting. If the lock is not available,
-// it returns ok == false and a nil error.
+// TryAcquire acquires the lock if that is possible without waiting. If another owner has the lock,
+// it returns ok == false and a nil error. Any other obstacle is an error, such as [ErrSuspended].
 func (r *request) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle, ok bool, err error) {
 	cfg := *r.config(opts)
 	cfg.waitLimit, cfg.hasLimit = 0, true
@@ -287,7 +287,7 @@ func (r *request) send(ctx context.Context, own *owner, cfg *acquireConfig, allo
 			if expiredRetries > 1 { // an orphan is released only while its owner is idle
 				clock.Sleep(ctx, transport.Backoff(expiredRetries-1))
 			}
-		case reasonOf(err) == ErrWaitLimit && !cfg.hasLimit && ctx.Err() == nil:
+		case reasonOf(err).endsWaitLimit() && !cfg.hasLimit && ctx.Err() == nil:
 			// The server's 24h limit expired, but the caller set none. Queue again.
 		default:
 			return nil, err

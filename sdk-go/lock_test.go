@@ -208,6 +208,8 @@ func TestUnlimitedWaitIsResubmitted(t *testing.T) {
 		synctest.Wait()
 		f.endWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
 		synctest.Wait()
+		f.endWaits(v1.Outcome_OUTCOME_SUSPENDED)
+		synctest.Wait()
 		_ = h.Release(t.Context())
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)

@@ -160,8 +160,9 @@ type acquireConfig struct {
 }
 
 // WithWaitLimit limits the time spent in the wait queue, up to 24h. When it expires, the call
-// returns [ErrWaitLimit]. With 0, the call returns [ErrHeld] instead of waiting. By default it
-// waits until its context is done.
+// returns [ErrWaitLimit]. With 0, the call returns [ErrHeld] instead of waiting. [ErrSuspended]
+// replaces both if the service holds the request back. By default the call waits until its context is
+// done.
 func WithWaitLimit(d time.Duration) WaitOption {
 	return lockOption(func(c *acquireConfig) { c.waitLimit, c.hasLimit = d, true })
 }

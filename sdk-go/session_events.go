@@ -104,7 +104,8 @@ func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 		if o != nil {
 			s.markRespondedLocked(o)
 			s.applyOutcomeLocked(o, outcome{kind: e.GetOutcome(), grant: e.GetGrant(),
-				ended: e.GetEnded(), cycle: e.GetCycle(), detail: e.GetDetail(), stamp: e.GetStamp()})
+				ended: e.GetEnded(), cycle: e.GetCycle(), detail: e.GetDetail(), stamp: e.GetStamp(),
+				retryAfter: e.GetRetryAfter().AsDuration()})
 		}
 	case v1.SessionEventKind_SESSION_EVENT_KIND_LOST:
 		if h := s.holds[e.GetGrant().GetId()]; h != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -17,6 +18,7 @@ type outcome struct {
 	ended         v1.EndReason
 	cycle         *v1.Cycle
 	detail        string
+	retryAfter    time.Duration
 	stamp         *v1.Stamp
 	position      uint32
 	blockers      []*v1.Blocker
@@ -34,12 +36,12 @@ func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
 	case opAcquire:
 		a := r.GetAcquire()
 		s.applyOutcomeLocked(o, outcome{kind: a.GetOutcome(), grant: a.GetGrant(), ended: a.GetEnded(),
-			cycle: a.GetCycle(), detail: a.GetDetail(), stamp: a.GetStamp(),
+			cycle: a.GetCycle(), detail: a.GetDetail(), retryAfter: a.GetRetryAfter().AsDuration(), stamp: a.GetStamp(),
 			position: a.GetPosition(), blockers: a.GetBlockers(), blockersTotal: a.GetBlockersTotal()})
 	case opConvert:
 		c := r.GetConvert()
 		s.applyOutcomeLocked(o, outcome{kind: c.GetOutcome(), grant: c.GetGrant(), ended: c.GetEnded(),
-			cycle: c.GetCycle(), detail: c.GetDetail(), stamp: c.GetStamp(),
+			cycle: c.GetCycle(), detail: c.GetDetail(), retryAfter: c.GetRetryAfter().AsDuration(), stamp: c.GetStamp(),
 			position: c.GetPosition(), blockers: c.GetBlockers(), blockersTotal: c.GetBlockersTotal()})
 	case opCancel:
 		c := r.GetCancel()
@@ -185,6 +187,9 @@ func (o *op) outcomeError(out outcome) *Error {
 		if out.kind == v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED {
 			e.Message += "; wait limit reached"
 		}
+	case v1.Outcome_OUTCOME_SUSPENDED:
+		o.describeBlockers(e)
+		e.Message, e.RetryAfter = o.label+": "+out.detail, out.retryAfter
 	case v1.Outcome_OUTCOME_DEADLOCK_VICTIM:
 		e.Cycle = cycleFromProto(out.cycle)
 		e.Message = o.label + ": wait aborted to break a deadlock: " + cmp.Or(out.detail, formatCycle(e.Cycle, o.claims))

@@ -14,7 +14,7 @@ cases:
       - A: sees $a -> lost reason=forked
       - await $w -> SESSION_EXPIRED within=60s
       - A: sees $s -> event kind=COMPACTED
-      - A: acquire orders/42 wait=0s -> HELD blocker-kind=tombstone
+      - A: acquire orders/42 wait=0s -> SUSPENDED blocker-kind=tombstone has-retry-after=true
       - A: acquire bills/1 -> granted $b
       - A: sees $leaders -> leader token=$b
       - A: acquire bills/2 -> granted $c
@@ -30,11 +30,12 @@ cases:
       - A: release $c -> ok
 
   - name: grace period blocks and explains
-    clauses: [HF-11.20]
+    clauses: [HF-11.20, HF-4.14]
     nodes: 1
     steps:
       - recover n1 grace=6s
-      - A: acquire orders/42 wait=0s -> HELD blocker-kind=grace_period mentions="grace period"
+      - A: try orders/42 -> SUSPENDED blocker-kind=grace_period mentions="grace period" has-retry-after=true
+      - A: acquire orders/42 wait=1ms -> SUSPENDED mentions="grace period" has-retry-after=true
       - A: acquire orders/42 -> granted
 
   - name: client never returns to the old epoch

@@ -30,13 +30,14 @@ cases:
       - server lock orders/42 -> 1 holder token=$a
 
   - name: holder can take further locks while a move drains
-    clauses: [HF-30.4]
+    clauses: [HF-30.4, HF-4.14]
     sharded: true
     steps:
       - A: acquire orders/42 -> granted $a
       - move other start
       - A: sees $a -> release-requested
-      - B: try bills -> HELD
+      - B: try bills -> SUSPENDED mentions=moving
+      - B: try orders/42 -> HELD
       - A: try bills -> granted $b
       - A: release $b -> ok
       - A: release $a -> ok

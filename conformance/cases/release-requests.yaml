@@ -59,13 +59,43 @@ cases:
     steps:
       - A: acquire orders/41 -> granted $a
       - call AdminService/Freeze {"namespace":"NAMESPACE","prefix":"orders","reason":"migration"} -> ok
-      - A: acquire orders/42 wait=0s -> HELD blocker-kind=freeze mentions=migration
-      - A: acquire orders/42 wait=100ms -> WAIT_LIMIT_REACHED mentions=migration
+      - A: acquire orders/42 wait=0s -> SUSPENDED blocker-kind=freeze mentions=migration
+      - A: acquire orders/42 wait=100ms -> SUSPENDED mentions=migration
       - A: read lock orders/42 -> lock frozen=true
       - A: acquire orders/42 -> queued $w
       - A: check $a -> held
       - call AdminService/Thaw {"namespace":"NAMESPACE","prefix":"orders"} -> ok
       - await $w -> granted
+
+  - name: suspension is not contention
+    clauses: [HF-4.14, HF-11.29]
+    level: core
+    steps:
+      - A: acquire orders/held -> granted
+      - A: acquire orders/ran min-hold=1h -> granted $ran
+      - A: release $ran -> ok
+      - B: acquire orders/read:S -> granted $b
+      - call AdminService/Freeze {"namespace":"NAMESPACE","prefix":"orders","reason":"migration"} -> ok
+      - B: try orders/42 -> SUSPENDED mentions=migration
+      - B: try orders/42:S -> SUSPENDED
+      - B: try orders/42 stock -> SUSPENDED
+      - B: try orders/pool:1/3 -> SUSPENDED
+      - B: convert $b orders/read X wait=0s -> SUSPENDED mentions=migration
+      - B: convert $b orders/read X wait=1ms -> SUSPENDED mentions=migration
+      - B: try orders/held -> HELD
+      - B: try orders/ran -> HELD
+      - B: acquire orders/42 orders/held wait=0s -> HELD blocker-kind=holder
+      - B: acquire orders/held wait=1ms -> WAIT_LIMIT_REACHED
+      - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42"} -> ok outcome=OUTCOME_SUSPENDED'
+      - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42","wait":"0.001s"} -> ok outcome=OUTCOME_SUSPENDED'
+
+  - name: retried request stays suspended
+    clauses: [HF-4.14, HF-7.2]
+    steps:
+      - call AdminService/Freeze {"namespace":"NAMESPACE","prefix":"orders","reason":"migration"} -> ok
+      - fault A acquire drop-response
+      - A: try orders/42 -> SUSPENDED mentions=migration
+      - wire A acquire -> calls min=2 ids=1
 
   - name: frozen waiter keeps its place and blocks nobody
     clauses: [HF-4.13]

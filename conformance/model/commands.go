@@ -436,7 +436,10 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 		return result, nil
 	}
 	if r.Command.Wait == 0 {
-		return Result{Outcome: "HELD"}.withBlockers(blockers), nil
+		if _, taken := t.obstacles(r); taken && !r.deferred() {
+			r.Suspended = ""
+		}
+		return t.failure(r, "HELD").withBlockers(t.blockers(r, t.insertionIndex(t.Queue, r))), nil
 	}
 	for _, c := range r.Claims {
 		waiters := without(t.Queue, func(w *Request) bool {

@@ -10,7 +10,7 @@ func (t *Table) leaveTombstone(g *Grant) {
 		left.Until = 0
 	}
 	delayed := g.Ending != "RELEASED" && g.Ending != "CLOSED" && g.LockDelay > 0
-	left.Passable = !delayed
+	left.Passable, left.Imposed = !delayed, g.Session.evicted()
 	if delayed && t.T+g.LockDelay > left.Until {
 		left.Until, left.Quota = t.T+g.LockDelay, nil
 	}

@@ -15,6 +15,9 @@ func (t *Table) recoverCluster(c Command) Result {
 	if c.Wait > 0 {
 		t.GraceEnd = max(t.GraceEnd, t.T+c.Wait)
 	}
+	for _, g := range t.Tombstones {
+		g.Imposed = true
+	}
 	for _, s := range t.Sessions {
 		if s.Ended == "" {
 			t.protect(s)
@@ -45,7 +48,7 @@ func (t *Table) protect(s *Session) {
 			end = until(options(r.Converts))
 		}
 		if r.Session == s && end > t.GraceEnd {
-			t.Tombstones = append(t.Tombstones, &Tombstone{ID: t.nextToken(), Namespace: s.Namespace, Claims: r.Claims, Until: end})
+			t.Tombstones = append(t.Tombstones, &Tombstone{ID: t.nextToken(), Namespace: s.Namespace, Claims: r.Claims, Until: end, Imposed: true})
 		}
 	}
 	for _, g := range grants {

@@ -1,5 +1,7 @@
 package model
 
+import "slices"
+
 // suspension returns the reason to hold a request back, or "" (HF-4.13). A declared request is tested if
 // it is new or was held back for another reason.
 func (t *Table) suspension(r *Request, isNew bool) string {
@@ -51,4 +53,56 @@ func (t *Table) suspensionBlockers(r *Request) []blockerInfo {
 		return []blockerInfo{{Blocker: Blocker{Kind: "grace period", Name: first.Name, Mode: X}, ending: true}}
 	}
 	return t.rivals(r)
+}
+
+func (s *Session) evicted() bool { return s.Ended == "RESTORED" || s.Ended == "MOVED" }
+
+// obstacles reports whether a grant or tombstone would block r if it were not suspended, and whether one of
+// r's names is taken (HF-4.14).
+func (t *Table) obstacles(r *Request) (blocked, taken bool) {
+	active := *r
+	active.Suspended = ""
+	for _, b := range t.blockers(&active, 0) {
+		c := claimOn(r.Claims, b.Name)
+		oldest := find(t.Grants, func(g *Grant) bool {
+			return g.Session.Namespace == r.Session.Namespace && modeOf(g.Claims, c.Name) != None
+		})
+		evicting := oldest != nil && oldest.Session.evicted()
+		blocked = true
+		switch {
+		case b.permits:
+			_, permits := t.Semaphore(r.Session.Namespace, c.Name)
+			for _, g := range t.Tombstones {
+				if g.Imposed && g.Namespace == r.Session.Namespace {
+					permits -= claimOn(g.Claims, c.Name).Take
+				}
+			}
+			taken = taken || !evicting && permits+c.Take > c.Permits
+		case b.Kind == "holder":
+			taken = taken || !evicting
+		default:
+			taken = taken || slices.ContainsFunc(t.Tombstones, func(g *Tombstone) bool { return g.ID == b.Grant && !g.Imposed })
+		}
+	}
+	return blocked, taken
+}
+
+// failure returns the outcome of a request that may not wait any longer. It is the given one unless only the
+// service holds the request back (HF-4.14).
+func (t *Table) failure(r *Request, contention string) Result {
+	result := Result{Outcome: "SUSPENDED", Cause: r.Suspended}
+	switch blocked, taken := t.obstacles(r); {
+	case taken:
+		return Result{Outcome: contention}
+	case r.Suspended == "freeze":
+		if _, f := t.firstFreeze(r); f != nil {
+			result.Detail = f.Reason
+		}
+	case r.Suspended != "" && !r.deferred():
+	case blocked:
+		result.Cause = "tombstone"
+	default:
+		return Result{Outcome: contention}
+	}
+	return result
 }

@@ -52,6 +52,7 @@ type (
 		Until     Millis
 		Quota     *Session // for a minimum hold, the session whose quotas it counts toward (HF-28.1)
 		Passable  bool     // it has a minimum hold and no lock delay (HF-28.1)
+		Imposed   bool     // by a recovery or a move (HF-4.14)
 	}
 	// Request is a waiting acquire or conversion.
 	Request struct {
@@ -226,7 +227,7 @@ func (t *Table) expireDeadlines() {
 		case e.tombstone != nil:
 			t.backlog = append(t.backlog, e)
 		case e.waiter != nil:
-			t.decide(e.waiter, Result{Outcome: "WAIT_LIMIT_REACHED"})
+			t.decide(e.waiter, t.failure(e.waiter, "WAIT_LIMIT_REACHED"))
 		}
 	}
 }
@@ -416,7 +417,7 @@ func (t *Table) finish(r *Request, outcome Result) {
 func (t *Table) storeResult(s *Session, request uint64, c Command, r Result) Result {
 	r.At = t.at
 	if request != 0 {
-		s.Dedup = append(s.Dedup, DedupEntry{request, c.Kind, digest(c), Result{First: t.at.Entry, Outcome: r.Outcome, Quota: r.Quota,
+		s.Dedup = append(s.Dedup, DedupEntry{request, c.Kind, digest(c), Result{First: t.at.Entry, Outcome: r.Outcome, Quota: r.Quota, Cause: r.Cause,
 			Rejection: r.Rejection, Ended: r.Ended, Detail: r.Detail, Grant: GrantInfo{ID: r.Grant.ID, Token: r.Grant.Token}}})
 	}
 	if len(s.Dedup) > t.tuning.DedupEntries {

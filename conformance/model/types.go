@@ -112,6 +112,7 @@ type (
 		Blockers                                []Blocker
 		Cycle                                   []Step
 		Limit                                   uint32
+		Cause                                   string // of SUSPENDED (HF-4.14)
 		Quota                                   string // for example, "5 grants per namespace"
 	}
 	Event struct {

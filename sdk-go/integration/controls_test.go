@@ -20,6 +20,14 @@ func TestOperatorControls(t *testing.T) {
 	if got, err := admin.Freezes(ctx); len(got) != 1 || got[0].Prefix != "jobs" || got[0].Reason != "migration" {
 		t.Errorf("Freezes = %v, %v; want the freeze of jobs", got, err)
 	}
+	// HF-4.14, HF-11.29
+	_, _, err = c.Lock("jobs/free").TryAcquire(ctx)
+	wantErr(t, err, holdfast.ErrSuspended)
+	wantErr(t, err, holdfast.ErrUnavailable)
+	_, err = c.AcquireDetached(ctx, c.Lock("jobs/free"), holdfast.WithWaitLimit(time.Millisecond))
+	wantErr(t, err, holdfast.ErrSuspended)
+	wantErr(t, c.Election("jobs/leader", holdfast.WithWaitLimit(0)).Lead(ctx, "", nil), holdfast.ErrSuspended)
+
 	wantErr(t, admin.RequestRelease(ctx, h.Ref(), "drain", time.Hour), nil)
 	select {
 	case <-h.ReleaseRequested():

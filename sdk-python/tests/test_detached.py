@@ -142,6 +142,22 @@ async def test_wait_is_requeued_after_connection_loss(node: tuple[FakeNode, str]
     assert 60 - (time.monotonic() - started) <= remaining < 60
 
 
+async def test_interrupted_wait_is_not_contention(node: tuple[FakeNode, str]) -> None:
+    """HF-11.29."""
+    node[0].handler = outcome(types_pb.Outcome.CANCELLED)
+    async with AsyncClient(node[1]) as client:
+        with fails_with(Reason.UNAVAILABLE):
+            await client.acquire_detached("a", wait=0.001)
+
+
+async def test_unlimited_wait_outlasts_suspension(node: tuple[FakeNode, str]) -> None:
+    """HF-11.29."""
+    steps = outcome(types_pb.Outcome.SUSPENDED), outcome(types_pb.Outcome.GRANTED)
+    node[0].handler = in_sequence(*steps)
+    async with AsyncClient(node[1]) as client:
+        assert (await client.acquire_detached("a")).id == 5
+
+
 async def test_wait_with_caller_nonce_is_not_requeued(node: tuple[FakeNode, str]) -> None:
     node[0].handler = outcome(types_pb.Outcome.CANCELLED)
     async with AsyncClient(node[1]) as client:

@@ -44,6 +44,7 @@ def test_every_reason_has_an_exported_class() -> None:
     wire = {r.name for r in errors_pb.ErrorReason} - {"UNSPECIFIED"}
     assert wire <= set(Reason.__members__)
     rejections = {"HELD", "WAIT_LIMIT_REACHED", "CANCELLED", "DEADLOCK_VICTIM", "REVOKED"}
+    rejections.add("SUSPENDED")
     others = {"UNSPECIFIED", "GRANTED", "QUEUED", "SESSION_ENDED"}
     assert {o.name for o in types_pb.Outcome} == rejections | others
     classes = set()

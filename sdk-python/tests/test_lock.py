@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import json
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator
+from http.client import HTTPConnection
 
 import pytest
 
@@ -216,6 +218,25 @@ def test_locked_decorator(client: Client, other: Client, name: str) -> None:
     assert skip(8) == 8
     with other.lock(f"{name}/8"):
         assert skip(8) is None
+
+
+def test_suspended_request_is_not_busy(client: Client, url: str, name: str) -> None:
+    """HF-4.14, HF-11.29."""
+    body = json.dumps({"prefix": name, "reason": "migration"}).encode()
+    headers = {"content-type": "application/json"}
+    with contextlib.closing(HTTPConnection(url.removeprefix("http://"))) as connection:
+        connection.request("POST", "/holdfast.v1.AdminService/Freeze", body, headers)
+        assert connection.getresponse().status == 200
+    for attempt in (
+        client.lock(name).try_acquire,
+        client.locked(name, on_busy="skip")(lambda: None),
+        lambda: client.rlock(name).acquire(blocking=False),
+        lambda: client.rlock(name).acquire(timeout=0.001),
+        lambda: client.acquire_detached(name, wait=0),
+    ):
+        with pytest.raises(holdfast.UnavailableError, match="migration") as raised:
+            attempt()
+        assert raised.value.reason is Reason.SUSPENDED
 
 
 def test_deadlock_error_describes_cycle(client: Client, other: Client, name: str) -> None:

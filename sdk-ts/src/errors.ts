@@ -34,7 +34,7 @@ export const SERVER_REASONS = [
 ] as const;
 
 /** Outcomes of an acquire or conversion that was not granted. */
-export const OUTCOME_REASONS = ["HELD", "WAIT_LIMIT_REACHED", "CANCELLED", "DEADLOCK_VICTIM", "REVOKED"] as const;
+export const OUTCOME_REASONS = ["HELD", "WAIT_LIMIT_REACHED", "SUSPENDED", "CANCELLED", "DEADLOCK_VICTIM", "REVOKED"] as const;
 
 /** Errors that originate in the client. */
 export const CLIENT_REASONS = ["UNAVAILABLE", "CIRCUIT_OPEN", "FORKED", "REDIRECT_REFUSED", "LOST", "RELEASED", "CLOSED"] as const;
@@ -43,8 +43,9 @@ export const CLIENT_REASONS = ["UNAVAILABLE", "CIRCUIT_OPEN", "FORKED", "REDIREC
  * The machine-readable cause of a failed call.
  *
  * Server errors are listed in docs/reference/errors.md in the repository. `HELD`,
- * `WAIT_LIMIT_REACHED`, `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a request that
- * was not granted. The remaining reasons originate in the client:
+ * `WAIT_LIMIT_REACHED`, `SUSPENDED`, `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a
+ * request that was not granted. The first two mean that another owner has the lock, and `SUSPENDED`
+ * that a freeze, a move or a recovery holds the request back (HF-4.14). The remaining reasons originate in the client:
  *
  * - `UNAVAILABLE`: no endpoint served the call before it timed out.
  * - `CIRCUIT_OPEN`: the circuit breakers of all endpoints are open.
@@ -78,6 +79,7 @@ const UNAVAILABLE_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   "SHUTTING_DOWN",
   "WRONG_CLUSTER",
   "NAMESPACE_UNAVAILABLE",
+  "SUSPENDED",
 ]);
 
 /** Optional fields of a `HoldfastError`. */
@@ -186,6 +188,11 @@ export function isRetryable(e: unknown): e is HoldfastError {
 /** Reports whether a request failed because its namespace is leaving the cluster (HF-11.31). */
 export function endedByMove(e: unknown): boolean {
   return HoldfastError.is(e, "SESSION_EXPIRED") && e.ended === "MOVED";
+}
+
+/** Reports whether `e` is an outcome that a request gets when its wait limit expires. */
+export function reachedWaitLimit(e: unknown): boolean {
+  return HoldfastError.is(e, "WAIT_LIMIT_REACHED", "SUSPENDED");
 }
 
 /** Returns the error for an argument that fails client-side validation. */

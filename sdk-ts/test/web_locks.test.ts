@@ -61,6 +61,13 @@ test("a steal that may not revoke fails and leaves the queue", async (t) => {
   await holder.release();
 });
 
+test("HF-4.14: ifAvailable rejects a suspended request instead of passing null", async () => {
+  const body = JSON.stringify({ prefix: "web-locks/frozen", reason: "migration" });
+  const headers = { "content-type": "application/json" };
+  assert.ok((await fetch(`${server.url}/holdfast.v1.AdminService/Freeze`, { method: "POST", headers, body })).ok);
+  await assert.rejects(locks.request("frozen", { ifAvailable: true }, Boolean), { reason: "SUSPENDED", unavailable: true });
+});
+
 test("a HELD error from the callback does not call it again", async (t) => {
   const callback = t.mock.fn(() => Promise.reject(new HoldfastError("HELD", "")));
   await assert.rejects(locks.request("inner", { ifAvailable: true }, callback), { reason: "HELD" });

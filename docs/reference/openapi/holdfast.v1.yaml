@@ -326,7 +326,7 @@ components:
           title: wait
           description: |-
             Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
-             Default: 0, which returns HELD if the request cannot be granted immediately.
+             Default: 0, which returns HELD or SUSPENDED if the request cannot be granted immediately.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionId:
           type: string
@@ -483,7 +483,7 @@ components:
           title: blockers
           description: |-
             The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
-             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
+             when the outcome is QUEUED, and when a request fails without waiting, except in a replay.
         blockersTotal:
           type: integer
           title: blockers_total
@@ -501,7 +501,7 @@ components:
         detail:
           type: string
           title: detail
-          description: The operator's explanation for a revocation, if one was provided.
+          description: The cause of SUSPENDED, or the operator's explanation for a revocation, if one was provided.
         stamp:
           title: stamp
           description: Log position and cluster time at which the command was applied.
@@ -518,6 +518,10 @@ components:
             Identity and epoch of the responding cluster. Unset within `Execute`; see
              `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        retryAfter:
+          title: retry_after
+          description: For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: AcquireResponse
       additionalProperties: false
       description: AcquireResponse reports the outcome of an acquire.
@@ -1139,7 +1143,7 @@ components:
           title: wait
           description: |-
             Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
-             Default: 0, which returns HELD if the request cannot be granted immediately.
+             Default: 0, which returns HELD or SUSPENDED if the request cannot be granted immediately.
           $ref: '#/components/schemas/google.protobuf.Duration'
         sessionId:
           type: string
@@ -1217,7 +1221,7 @@ components:
           title: blockers
           description: |-
             The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
-             when the outcome is QUEUED or HELD. Omitted from replays of HELD.
+             when the outcome is QUEUED, and when a request fails without waiting, except in a replay.
         blockersTotal:
           type: integer
           title: blockers_total
@@ -1235,7 +1239,7 @@ components:
         detail:
           type: string
           title: detail
-          description: The operator's explanation for a revocation, if one was provided.
+          description: The cause of SUSPENDED, or the operator's explanation for a revocation, if one was provided.
         stamp:
           title: stamp
           description: Log position and cluster time at which the command was applied.
@@ -1252,6 +1256,10 @@ components:
             Identity and epoch of the responding cluster. Unset within `Execute`; see
              `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        retryAfter:
+          title: retry_after
+          description: For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: ConvertResponse
       additionalProperties: false
       description: ConvertResponse reports the outcome of a conversion.
@@ -1730,7 +1738,7 @@ components:
         detail:
           type: string
           title: detail
-          description: The operator's explanation for a revocation, if one was provided.
+          description: The cause of SUSPENDED, or the operator's explanation for a revocation, if one was provided.
         deadlines:
           title: deadlines
           description: For STATE, the session deadline.
@@ -1749,6 +1757,10 @@ components:
           title: cluster
           description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        retryAfter:
+          title: retry_after
+          description: For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: EventsResponse
       additionalProperties: false
       description: EventsResponse is one session event.
@@ -2715,7 +2727,7 @@ components:
              the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
              `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim`, `restored` or
              `moved`. A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
-             `session_ended` or `revoked`.
+             `session_ended`, `revoked` or `suspended`.
         revokedBy:
           type: string
           title: revoked_by
@@ -3539,7 +3551,7 @@ components:
           type: string
           title: refused
           format: int64
-          description: Requests that did not wait and got the outcome HELD.
+          description: Requests that did not wait and got the outcome HELD or SUSPENDED.
           pattern: ^[0-9]{1,20}$
         timeouts:
           type: string
@@ -4358,6 +4370,7 @@ components:
         - OUTCOME_DEADLOCK_VICTIM
         - OUTCOME_SESSION_ENDED
         - OUTCOME_REVOKED
+        - OUTCOME_SUSPENDED
       description: |-
         Outcome is the result of an acquire or conversion (HF-4.2). Contention is reported as an outcome,
          never as an error. Every outcome except QUEUED is final.

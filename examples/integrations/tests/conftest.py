@@ -52,6 +52,10 @@ def redis_url(tmp_path_factory):
         gc.collect()  # The finalizer of an AsyncResult uses the connection.
 
 
+def freeze(url, prefix):
+    subprocess.run([BINARY, "freeze", prefix, "--reason=migration", f"--endpoints={url}"], check=True)
+
+
 def eventually(condition):
     """Poll until `condition` returns a true value, and return that."""
     deadline = time.monotonic() + TIMEOUT

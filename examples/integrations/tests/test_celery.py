@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from conftest import EXAMPLES, TIMEOUT, Process, eventually
-from holdfast import BusyError, LostError
+from conftest import EXAMPLES, TIMEOUT, Process, eventually, freeze
+from holdfast import BusyError, LostError, UnavailableError
 from holdfast.integrations.celery import current_handle, singleton
 
 
@@ -59,6 +59,12 @@ def test_error_of_another_lock_fails_task_and_releases(tasks, client):
     with client.lock("other"), pytest.raises(BusyError):
         tasks.take_other.delay("error", "other").get(TIMEOUT)
     assert not client.get_lock("error").holders
+
+
+def test_suspended_task_fails_instead_of_being_skipped(tasks, url):
+    freeze(url, "frozen")
+    with pytest.raises(UnavailableError, match="migration"):
+        tasks.block.delay("frozen", ".").get(TIMEOUT)
 
 
 def test_lost_lock_fails_task(tasks, client):

@@ -10,7 +10,7 @@ import tooz
 from tooz import coordination
 from tooz.tests import test_coordination
 
-from conftest import EXAMPLES, TIMEOUT, Process, eventually, node
+from conftest import EXAMPLES, TIMEOUT, Process, eventually, freeze, node
 
 
 @pytest.fixture
@@ -50,6 +50,12 @@ def test_names_are_flat_and_stop_releases_them(tooz_url, client):
             assert coordinator.get_lock(name).acquire(blocking=False)
         assert client.get_lock("flat/a%2Fb").holders
     assert not client.get_lock("flat").holders
+
+
+def test_suspended_request_raises(tooz_url, url):
+    freeze(url, "tooz/frozen")
+    with started(tooz_url) as coordinator, pytest.raises(coordination.ToozConnectionError):
+        coordinator.get_lock(b"frozen").acquire(blocking=False)
 
 
 def test_wait_times_out(tooz_url):

@@ -45,6 +45,7 @@ class Reason(str, enum.Enum):
     # Outcomes of an acquire or conversion that was not granted.
     HELD = "HELD"
     WAIT_LIMIT_REACHED = "WAIT_LIMIT_REACHED"
+    SUSPENDED = "SUSPENDED"
     CANCELLED = "CANCELLED"
     DEADLOCK_VICTIM = "DEADLOCK_VICTIM"
     REVOKED = "REVOKED"
@@ -174,14 +175,16 @@ class InvalidArgumentError(HoldfastError, ValueError):
 class UnavailableError(HoldfastError):
     """No endpoint could serve the request. A later retry may succeed.
 
-    If the reason is `OUTCOME_UNKNOWN`, the request may have taken effect (HF-11.7).
+    If the reason is `OUTCOME_UNKNOWN`, the request may have taken effect (HF-11.7). If it is
+    `SUSPENDED`, a freeze, a move or a recovery kept the lock from being granted within `wait`
+    (HF-4.14).
     """
 
     reason = Reason.UNAVAILABLE
 
 
 class BusyError(HoldfastError):
-    """The lock was not granted within `wait`; `blockers` says why.
+    """Another owner kept the lock from being granted within `wait`; see `blockers`.
 
     The reason is `HELD` if `wait` is 0, and `WAIT_LIMIT_REACHED` otherwise.
     """
@@ -235,6 +238,7 @@ _CLASSES: dict[Reason, type[HoldfastError]] = {
     Reason.WRONG_CLUSTER: UnavailableError,
     Reason.NAMESPACE_UNAVAILABLE: UnavailableError,
     Reason.CIRCUIT_OPEN: UnavailableError,
+    Reason.SUSPENDED: UnavailableError,
     Reason.HELD: BusyError,
     Reason.WAIT_LIMIT_REACHED: BusyError,
     Reason.DEADLOCK_VICTIM: DeadlockVictimError,
@@ -243,6 +247,11 @@ _CLASSES: dict[Reason, type[HoldfastError]] = {
 
 def has_reason(e: BaseException | None, *reasons: Reason) -> bool:
     return isinstance(e, HoldfastError) and e.reason in reasons
+
+
+def reached_wait_limit(e: BaseException | None) -> bool:
+    """Report whether `e` is an outcome that a request gets when its wait limit expires."""
+    return has_reason(e, Reason.WAIT_LIMIT_REACHED, Reason.SUSPENDED)
 
 
 def closed_error() -> HoldfastError:

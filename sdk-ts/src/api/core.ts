@@ -4,7 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 
-import { HoldfastError, invalidArgument } from "../errors.js";
+import { HoldfastError, invalidArgument, reachedWaitLimit } from "../errors.js";
 import { OpenSessionRequestSchema } from "../gen/holdfast/v1/session_pb.js";
 import { type Logger, safeLogger } from "../logger.js";
 import { Deadline, raceAbort, sleep } from "../platform/abort.js";
@@ -365,7 +365,7 @@ export class Core {
         deadline.dispose();
         continue;
       }
-      if (op.error?.reason === "WAIT_LIMIT_REACHED" && !wait.hasWaitLimit) continue;
+      if (reachedWaitLimit(op.error) && !wait.hasWaitLimit) continue;
       if (op.error?.reason === "SELF_DEADLOCK") throw selfDeadlock(claims, enclosing);
       if (op.error !== undefined) throw op.error;
       const { hold } = op;
@@ -474,7 +474,7 @@ export class Core {
         return;
       }
       if (op.error.reason === "SELF_DEADLOCK") throw selfDeadlock(handle.claims, []);
-      if (op.error.reason !== "WAIT_LIMIT_REACHED" || wait.hasWaitLimit) throw op.error;
+      if (!reachedWaitLimit(op.error) || wait.hasWaitLimit) throw op.error;
     }
   }
 

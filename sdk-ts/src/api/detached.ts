@@ -1,7 +1,7 @@
 /** Detached grants, which have an implicit session and are not renewed automatically. */
 import { create } from "@bufbuild/protobuf";
 
-import { endedByMove, HoldfastError } from "../errors.js";
+import { endedByMove, HoldfastError, reachedWaitLimit } from "../errors.js";
 import { type AcquireResponse, AcquireResponseSchema, ReleaseRequestSchema, RenewRequestSchema } from "../gen/holdfast/v1/lock_pb.js";
 import { EndReason, Outcome } from "../gen/holdfast/v1/types_pb.js";
 import { sleep } from "../platform/abort.js";
@@ -37,15 +37,17 @@ export async function acquire(core: Core, claims: readonly Claim[], options: Det
       const response = await sendAcquire(core, op, options, effect, callSignal);
       effect = new Effect(); // the response has settled the earlier attempts
       if (response.outcome === Outcome.GRANTED) return grantFromResponse(op, response);
+      const error = outcomeError(op, response);
       const interrupted =
         response.outcome === Outcome.CANCELLED ||
         response.ended === EndReason.MOVED ||
-        (response.outcome === Outcome.WAIT_LIMIT_REACHED && !wait.hasWaitLimit);
-      if (!interrupted || options.nonce) throw outcomeError(op, response);
+        (reachedWaitLimit(error) && !wait.hasWaitLimit);
+      if (!interrupted || options.nonce) throw error;
       await sleep(backoff(failures), callSignal);
       if (!wait.hasWaitLimit) continue;
       const waitMs = waitDeadline - clock();
-      if (waitMs <= 0) throw outcomeError(op, { ...response, outcome: Outcome.WAIT_LIMIT_REACHED });
+      // The server has not said that the lock is held.
+      if (waitMs <= 0) throw new HoldfastError("UNAVAILABLE", `${op.label}: the wait was interrupted, and its limit has passed`);
       op = acquireOp(undefined, claims, { ...wait, waitMs });
     }
   });

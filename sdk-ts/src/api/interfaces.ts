@@ -37,6 +37,7 @@ export interface Lock {
    *
    * @throws `WAIT_LIMIT_REACHED` if `waitMs` elapses, or `HELD` if `waitMs` is 0 and the lock is
    * taken.
+   * @throws `SUSPENDED` instead of those two if a freeze, a move or a recovery is the cause (HF-4.14).
    * @throws `CANCELLED` if `signal` is aborted.
    * @throws `SELF_DEADLOCK` if it would wait for the lock of an enclosing block (HF-11.5).
    * @throws `DEADLOCK_VICTIM` if the wait is aborted to break a deadlock (HF-8.4).
@@ -45,7 +46,7 @@ export interface Lock {
    */
   acquire(options?: AcquireOptions): Promise<Handle>;
 
-  /** Acquires the lock without waiting. Returns undefined if it is not available. */
+  /** Acquires the lock without waiting. Returns undefined if another owner has it, and otherwise fails like `acquire`. */
   tryAcquire(options?: Omit<AcquireOptions, "waitMs">): Promise<Handle | undefined>;
 
   /**

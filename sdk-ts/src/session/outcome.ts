@@ -1,8 +1,10 @@
 /** Applies responses and events to the operations and holds that they refer to. */
+import type { Duration } from "@bufbuild/protobuf/wkt";
+
 import { HoldfastError, OUTCOME_REASONS, type Reason } from "../errors.js";
 import { SessionEventKind } from "../gen/holdfast/v1/session_pb.js";
 import { type Blocker, type Cycle, EndReason, type Grant, Outcome, type Stamp } from "../gen/holdfast/v1/types_pb.js";
-import { blockersFromProto, cycleFromProto, endReasonName, lostReasonFromProto, outcomeName } from "../protoconv.js";
+import { blockersFromProto, cycleFromProto, durationFromProto, endReasonName, lostReasonFromProto, outcomeName } from "../protoconv.js";
 import { type CycleStep, type Mode, REDACTED_NAME } from "../types.js";
 import type { Batcher, Result } from "./batch.js";
 import type { SessionControl } from "./control.js";
@@ -21,6 +23,7 @@ export interface OutcomeReport {
   blockers?: Blocker[];
   blockersTotal?: number;
   detail?: string;
+  retryAfter?: Duration | undefined;
 }
 
 const KNOWN_OUTCOMES: ReadonlySet<string> = new Set(OUTCOME_REASONS);
@@ -205,6 +208,7 @@ export function outcomeError(op: Op, report: OutcomeReport): HoldfastError {
   let hint = "";
   if (reason === "HELD") message = formatBlockers(op);
   else if (reason === "WAIT_LIMIT_REACHED") message = `wait limit reached: ${formatBlockers(op)}`;
+  else if (reason === "SUSPENDED") message += `: ${report.detail ?? ""}`;
   else if (reason === "CANCELLED") message += ": the wait was cancelled";
   else if (reason === "REVOKED") {
     message += `: the wait was revoked by an operator${report.detail ? `: ${report.detail}` : ""}`;
@@ -215,6 +219,7 @@ export function outcomeError(op: Op, report: OutcomeReport): HoldfastError {
   }
   const e = new HoldfastError(reason, message, { hint });
   e.ended = endReasonName(report.ended);
+  e.retryAfterMs = durationFromProto(report.retryAfter);
   e.cycle = cycleFromProto(report.cycle);
   attachBlockers(op, e);
   return e;

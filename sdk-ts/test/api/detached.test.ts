@@ -198,16 +198,16 @@ describe("detached grants after a connection failure", () => {
 
   test("an unlimited wait is resubmitted after the server's maximum wait", async () => {
     const limitReached = outcome(Outcome.WAIT_LIMIT_REACHED);
-    const node = new ScriptedNode([limitReached, outcome(Outcome.GRANTED)]);
+    const node = new ScriptedNode([limitReached, outcome(Outcome.SUSPENDED), outcome(Outcome.GRANTED)]);
     await node.client.acquireDetached("a");
-    assert.equal(node.acquires.length, 2);
+    assert.equal(node.acquires.length, 3);
     await node.client.close();
   });
 
-  test("a wait with no time left fails with WAIT_LIMIT_REACHED", async () => {
+  test("HF-11.29: an interrupted wait with no time left is not contention", async () => {
     const node = new ScriptedNode([outcome(Outcome.CANCELLED)]);
     const waits = node.client.acquireDetached("a", { waitMs: 0 });
-    await assert.rejects(waits, hasReason("WAIT_LIMIT_REACHED"));
+    await assert.rejects(waits, hasReason("UNAVAILABLE"));
     await node.client.close();
   });
 

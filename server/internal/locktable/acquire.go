@@ -249,12 +249,7 @@ func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	}
 	switch {
 	case wait == 0:
-		t.result.Outcome = Held
-		t.setBlockers(r)
-		t.result.Position = 0
-		if r.converts != 0 {
-			t.result.Converting = r.named[0].Name
-		}
+		t.refuseTry(r)
 	case !t.rejectIfQueueFull(r) && t.checkQueueSize(r) && t.checkDeclaredWait(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
 		t.startWait(r)
 		return

@@ -2,7 +2,7 @@ package locktable
 
 import "strings"
 
-// Cause explains a rejection with a code and its arguments. Package protoconv turns it into a message.
+// Cause explains a rejection or the outcome Suspended with a code and its arguments. Other packages turn it into a message.
 //
 // A cached result is replicated state, so it must not contain text that the server composes. Builds that
 // word the text differently would have different state hashes (HF-10.7). A Cause is never modified.
@@ -42,6 +42,12 @@ const (
 
 	// For SelfDeadlock (HF-5.5). Names[0] is an explicit claim of the enclosing grant Numbers[0].
 	WaitsForEnclosing
+
+	// For the outcome Suspended (HF-4.14). Numbers[0] is the cluster time at which to retry, or 0 if that is unknown.
+	SuspendedByFreeze
+	SuspendedByMove
+	SuspendedByGracePeriod
+	SuspendedByTombstone
 
 	// CauseCodeEnd follows the last code.
 	CauseCodeEnd

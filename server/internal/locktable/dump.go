@@ -106,8 +106,8 @@ func (t *Table) Dump() string {
 			g.LockDelay, reason)
 	}
 	for _, ts := range t.tombstonesByGrant() {
-		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", ts.grant, ts.namespace, ts.claims,
-			ts.deadline, ts.expired)
+		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v imposed=%v\n", ts.grant, ts.namespace, ts.claims,
+			ts.deadline, ts.expired, ts.imposed)
 	}
 	for _, ns := range t.namespacesByName() {
 		for r := ns.order.First; r != nil; r = r.order.Next {

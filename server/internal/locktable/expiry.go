@@ -57,7 +57,7 @@ func (t *Table) fireTimer(d *timer) {
 		t.enqueueBacklog(ts.ns, &backlogItem{kind: itemEndTombstone, grant: ts.grant, tombstone: ts})
 	case waitTimer:
 		r := d.request
-		t.abortWait(r, WaitLimitReached, NotEnded, "")
+		t.expireWait(r)
 		t.enqueueBacklog(r.ns, &backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }

@@ -33,6 +33,7 @@ type contention struct {
 	tombstones *tombstonesByGrant  // nil if empty
 	delayed    modeCounts          // tombstones by mode
 	minHolds   modeCounts          // those of delayed that have minHoldOnly
+	imposed    modeCounts          // those of delayed that are imposed
 	semaphore  *semaphore          // nil unless permits are claimed on this name
 
 	first, last *queueEntry

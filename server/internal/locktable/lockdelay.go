@@ -17,7 +17,8 @@ func (t *Table) addTombstone(g *grant, delay Millis) {
 	s := g.session()
 	ts := &tombstone{grant: g.id, namespace: s.namespace, principal: s.principal, deadline: t.globals.time + delay}
 	ts.minHold = g.ended != RevokedByOperator && delay == g.minHoldLeft()
-	ts.minHoldOnly = ts.minHold && (g.LockDelay == 0 || !g.ended.unclean())
+	ts.imposed = s.isEvicted()
+	ts.minHoldOnly = ts.minHold && !ts.imposed && (g.LockDelay == 0 || !g.ended.unclean())
 	for held := range g.eachHold() {
 		ts.claims = append(ts.claims, t.lockOf(held).claimOf(g, held.mode))
 	}
@@ -37,10 +38,10 @@ func (t *Table) attachTombstone(ts *tombstone) {
 			l.tombstones = new(tombstonesByGrant)
 		}
 		mapOf(l.tombstones).Set(ts.grant, ts)
-		l.countTombstone(ts, c.Mode, +1)
 		if c.takesPermits() {
 			l.ensureSemaphore(c.Permits).addTombstone(ts.grant, c.Take)
 		}
+		l.countTombstone(ts, c, +1)
 	}
 	ts.timer = timer{kind: tombstoneTimer, id: Index{Entry: uint64(ts.grant)}}
 	if !ts.expired {
@@ -61,7 +62,7 @@ func (t *Table) dropTombstone(ts *tombstone) {
 		if c.takesPermits() {
 			l.semaphore.removeTombstone(ts.grant)
 		}
-		l.countTombstone(ts, c.Mode, -1)
+		l.countTombstone(ts, c, -1)
 		l.wake(c.Mode)
 		l.compact()
 	}
@@ -69,11 +70,30 @@ func (t *Table) dropTombstone(ts *tombstone) {
 	t.store.drop(ts)
 }
 
-func (l *lock) countTombstone(ts *tombstone, mode Mode, n int32) {
-	l.delayed[mode] += n
+func (l *lock) countTombstone(ts *tombstone, c Claim, n int32) {
+	l.delayed[c.Mode] += n
 	if ts.minHoldOnly {
-		l.minHolds[mode] += n
+		l.minHolds[c.Mode] += n
 	}
+	if ts.imposed {
+		l.imposed[c.Mode] += n
+		if c.takesPermits() {
+			l.semaphore.imposed += int64(n) * int64(c.Take)
+		}
+	}
+}
+
+// imposeTombstone marks an existing tombstone as imposed (HF-4.14).
+func (t *Table) imposeTombstone(ts *tombstone) {
+	count := func(n int32) {
+		for _, c := range ts.claims {
+			ts.ns.find(c.Name).countTombstone(ts, c, n)
+		}
+	}
+	t.store.touch(ts.header())
+	count(-1)
+	ts.imposed, ts.minHoldOnly = true, false
+	count(+1)
 }
 
 // blockingTombstones counts the tombstones that an unsatisfied entry has to wait for.

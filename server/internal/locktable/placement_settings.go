@@ -77,6 +77,7 @@ func (t *Table) ExportSettings(namespace string) []byte {
 		e.claims(ts.claims)
 		e.Int(ts.deadline - t.globals.time)
 		e.Bool(ts.minHold)
+		e.Bool(ts.imposed)
 	})
 	e.document(t.admission.Policy.Extract(namespace))
 	return e.Encoder
@@ -101,7 +102,7 @@ func (t *Table) planImport(namespace string, settings []byte) (*importPlan, erro
 		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), now - d.Int()}}
 	})
 	plan.tombstones = decodeList(d, func(d *decoder) *tombstone {
-		return &tombstone{namespace: namespace, principal: d.Text(), claims: d.claims(), deadline: now + d.Int(), minHold: d.Bool()}
+		return &tombstone{namespace: namespace, principal: d.Text(), claims: d.claims(), deadline: now + d.Int(), minHold: d.Bool(), imposed: d.Bool()}
 	})
 	entries := d.document()
 	if !d.Done() || !plan.isWellFormed(now) {

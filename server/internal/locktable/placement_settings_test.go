@@ -52,7 +52,7 @@ func allowLocking(namespace string, subjects ...string) *SetPolicy {
 	return &SetPolicy{Policy: policy.Document{Roles: []policy.Role{{Name: "workers", Subjects: subjects, Rules: rules}}}}
 }
 
-// HF-30.5, HF-30.7, HF-30.8
+// HF-30.5, HF-30.7, HF-30.8, HF-4.14
 func TestMoveCarriesTombstones(t *testing.T) {
 	east, west := newClusters(t)
 	job := east.acquireX(1, "", "jobs/daily")
@@ -67,8 +67,8 @@ func TestMoveCarriesTombstones(t *testing.T) {
 		t.Errorf("the source has %d tombstones and the target %d, want 0 and 3", len(east.tombstones), len(west.tombstones))
 	}
 	west.index += 9900
-	west.mustApply(t, tryName("a"), Held)
-	west.mustApply(t, tryClaim(permitsOf("pool", 2, 3)), Held)
+	west.mustApply(t, tryName("a"), Suspended)
+	west.mustApply(t, tryClaim(permitsOf("pool", 2, 3)), Suspended)
 	west.mustApply(t, tryClaim(permitsOf("pool", 1, 3)), Granted)
 	west.index += 100
 	if got := west.mustApply(t, tryName("a"), Granted).Grant.Token; got <= revoked.Token {
@@ -90,7 +90,7 @@ func TestMoveCarriesPolicyAndFreezes(t *testing.T) {
 	for principal, want := range map[string]Outcome{"token:a": Done, "token:prepared": Done, "token:b": Rejected} {
 		west.mustApply(t, &OpenSession{Principal: principal, Namespace: DefaultNamespace, TTL: day}, want)
 	}
-	if got := west.mustApply(t, tryName("db/1"), Held).Blockers[0].Reason; got != "repairs" {
+	if got := west.mustApply(t, tryName("db/1"), Suspended).Blockers[0].Reason; got != "repairs" {
 		t.Errorf("got the reason %q, want that of the freeze", got)
 	}
 	if left := east.admission.Policy.Document(); left.Size() != 0 || east.freezeCount != 0 {
@@ -132,7 +132,7 @@ func TestImportReplacesOutdatedSettings(t *testing.T) {
 	west.moveTo(t, east)
 	east.mustApply(t, &OpenSession{Principal: "token:withdrawn", Namespace: DefaultNamespace, TTL: day}, Rejected)
 	east.mustApply(t, tryName("db"), Granted)
-	east.mustApply(t, tryClaim(permitsOf("pool", 1, 3)), Held)
+	east.mustApply(t, tryClaim(permitsOf("pool", 1, 3)), Suspended)
 }
 
 // HF-30.7

@@ -24,6 +24,9 @@ func (t *Table) recoverCluster(c *Recover) {
 	if c.Grace > t.GraceRemaining() {
 		t.globals.graceEnd = t.globals.time + c.Grace
 	}
+	for _, ts := range t.tombstonesByGrant() { // they may have expired long ago, because cluster time stood still
+		t.imposeTombstone(ts)
+	}
 	for _, s := range t.sessionsByID() {
 		if s.alive() {
 			t.blockNamesOf(s)
@@ -67,7 +70,7 @@ func (t *Table) blockAwaitedNames(r *request, ttl Millis) {
 	claims, _ := t.claimsAndLocks(r)
 	ts := &tombstone{
 		grant: GrantID(t.nextToken()), namespace: r.session.namespace, principal: r.session.principal,
-		claims: slices.Clone(claims), deadline: t.globals.time + delay,
+		claims: slices.Clone(claims), deadline: t.globals.time + delay, imposed: true,
 	}
 	t.attachTombstone(ts)
 	t.store.add(ts)

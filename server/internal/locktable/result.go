@@ -18,6 +18,7 @@ const (
 	DeadlockVictim           // the wait was aborted to break a deadlock
 	SessionEnded             // the session ended during the wait
 	Revoked                  // an operator revoked the session during the wait, or withdrew access if Ended is zero (HF-15.3)
+	Suspended                // replaces Held or WaitLimitReached if only the service holds the request back; see Result.Cause
 )
 
 // Rejection is the reason why a command was not executed. Package rpc maps it to an API error.
@@ -109,15 +110,15 @@ type Result struct {
 
 	Grant  GrantInfo // after a Release, Depth is the remaining depth
 	Ended  EndReason // why the session or grant ended, if known
-	Detail string    // the operator's reason for a revocation
-	Cause  *Cause    // explains some rejections, even in a replay; read-only
+	Detail string    // the operator's reason for a revocation or a freeze
+	Cause  *Cause    // explains Suspended and some rejections, even in a replay; read-only
 	Err    error     // explains InvalidPolicy and PlacementRefused, which are never cached
 
 	Position      int       // if Queued, the one-based position among conflicting waiters
-	Blockers      []Blocker // if Queued or Held, the first 16 blockers
+	Blockers      []Blocker // if Queued or refused (see IsRefusal), the first 16 blockers
 	BlockersTotal int
 	Cycle         []CycleStep // set for DeadlockVictim
-	Converting    string      // if a Convert is Held, the name of its claim, which the command may omit
+	Converting    string      // if a Convert is refused, the name of its claim, which the command may omit
 
 	Name  string // set for QueueFull, and for AccessDenied of an Acquire or Convert unless it is a replay
 	Limit uint32 // set for QueueFull and QuotaExceeded
@@ -198,6 +199,7 @@ type Event struct {
 	Grant     GrantInfo
 	Ended     EndReason
 	Detail    string
+	Cause     *Cause      // explains the outcome Suspended, and has no names; read-only
 	Cycle     []CycleStep // set in EventDeadlock and in the victim's EventOutcome
 	Victim    Index       // in EventDeadlock, the victim's arrival; zero after a reorder
 

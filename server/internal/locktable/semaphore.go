@@ -27,6 +27,7 @@ type semaphore struct {
 	// taken is the sum of holders and tombstones. It exceeds permits only if a recovery has left
 	// tombstones for waiters (HF-23.2).
 	taken      int64
+	imposed    int64             // the part of taken that belongs to imposed tombstones
 	holders    sortedMap[uint32] // includes ending grants
 	tombstones sortedMap[uint32]
 	queue      *sortedSet[*queueEntry] // the lock's entries that take permits

@@ -225,6 +225,7 @@ type request struct {
 	abortOutcome Outcome // set by abortWait, along with the next two fields
 	ended        EndReason
 	detail       string
+	cause        *Cause // set if abortOutcome is Suspended
 
 	// Derived. The owner, grant, entries and label are valid only while the request is queued.
 	ns           *namespace
@@ -255,6 +256,7 @@ type tombstone struct {
 	expired     bool // its removal is in the backlog
 	minHold     bool // the deadline is that of a minimum hold
 	minHoldOnly bool // and no lock delay applies, so a re-entry passes it (HF-28.1)
+	imposed     bool // by a recovery or a move, so it does not prove that the name is in use (HF-4.14)
 
 	// Derived.
 	ns    *namespace

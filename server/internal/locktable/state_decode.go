@@ -209,6 +209,7 @@ func (r *request) decode(d *decoder) SessionID {
 		r.groups = d.strings()
 	}
 	r.inherited = d.operatorDeadline()
+	r.cause = d.cause()
 	return sessionID
 }
 
@@ -223,6 +224,7 @@ func (ts *tombstone) decode(d *decoder) {
 	}
 	ts.minHold = d.extension(extMinHold)
 	ts.minHoldOnly = d.extension(extMinHoldOnly)
+	ts.imposed = d.extension(extImposed)
 }
 
 func (n *nonce) decode(d *decoder) {

@@ -255,6 +255,7 @@ func (r *request) encode(to []byte) []byte {
 		e.strings(r.groups)
 	}
 	e.operatorDeadline(r.inherited)
+	e.cause(r.cause)
 	return e.Encoder
 }
 
@@ -271,6 +272,7 @@ func (ts *tombstone) encode(to []byte) []byte {
 	}
 	e.extension(extMinHold, ts.minHold)
 	e.extension(extMinHoldOnly, ts.minHoldOnly)
+	e.extension(extImposed, ts.imposed)
 	return e.Encoder
 }
 

@@ -55,6 +55,7 @@ const (
 	extMinHoldOnly // has no value
 	extPreviousPolicy
 	extRolledBack // has no value
+	extImposed    // has no value
 
 	firstUnknownTag
 )

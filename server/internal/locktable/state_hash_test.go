@@ -31,7 +31,7 @@ func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
 		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{cause: &Cause{}}},
 		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{operatorDeadline: operatorDeadline{notice: &ReleaseNotice{}}}},
-		&request{session: &session{}, inherited: operatorDeadline{notice: &ReleaseNotice{}}},
+		&request{session: &session{}, cause: &Cause{}, inherited: operatorDeadline{notice: &ReleaseNotice{}}},
 		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{}, &storedPolicy{}, &storedToken{}, &frozenPrefix{},
 		&storedPlacement{}, &storedDirectoryRecord{},
 	} {

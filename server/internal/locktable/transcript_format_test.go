@@ -13,7 +13,7 @@ var outcomes = map[locktable.Outcome]string{
 	locktable.Done: "done", locktable.Rejected: "rejected", locktable.Granted: "granted",
 	locktable.Queued: "queued", locktable.Held: "held", locktable.WaitLimitReached: "wait limit reached",
 	locktable.Cancelled: "cancelled", locktable.DeadlockVictim: "deadlock victim",
-	locktable.SessionEnded: "session ended", locktable.Revoked: "revoked",
+	locktable.SessionEnded: "session ended", locktable.Revoked: "revoked", locktable.Suspended: "suspended",
 }
 
 var rejections = map[locktable.Rejection]string{
@@ -52,7 +52,7 @@ func formatResult(c locktable.Command, r locktable.Result) string {
 		s += formatGrant(c, r)
 	case locktable.Queued:
 		s += fmt.Sprintf(" position=%d%s", r.Position, formatBlockers(" behind ", r))
-	case locktable.Held:
+	case locktable.Held, locktable.Suspended:
 		s += formatBlockers(" by ", r)
 	case locktable.DeadlockVictim:
 		s += formatCycle(": ", r.Cycle)
@@ -148,6 +148,11 @@ var violatedFields = map[locktable.CauseCode]string{
 	locktable.UpgradeNotAllowed: "mode",
 }
 
+var suspensionCauses = map[locktable.CauseCode]string{
+	locktable.SuspendedByFreeze: "freeze", locktable.SuspendedByMove: "move",
+	locktable.SuspendedByGracePeriod: "grace period", locktable.SuspendedByTombstone: "tombstone",
+}
+
 func formatCause(r locktable.Result) string {
 	switch c := r.Cause; {
 	case r.Err != nil:
@@ -156,6 +161,10 @@ func formatCause(r locktable.Result) string {
 		return fmt.Sprintf(" (%s %d %d %s)", nameOf(violatedFields, c.Code), c.Numbers[0], c.Numbers[1], c.Names[0])
 	case r.Rejection == locktable.SelfDeadlock:
 		return fmt.Sprintf(" (%s #%d)", c.Names[0], c.Numbers[0])
+	case r.Outcome == locktable.Suspended && c.Numbers[0] != 0:
+		return fmt.Sprintf(", cause: %s until %s", nameOf(suspensionCauses, c.Code), time.Duration(c.Numbers[0])*time.Millisecond)
+	case r.Outcome == locktable.Suspended:
+		return ", cause: " + nameOf(suspensionCauses, c.Code)
 	case c != nil:
 		return fmt.Sprintf(" %v", *c)
 	}
@@ -165,6 +174,9 @@ func formatCause(r locktable.Result) string {
 func formatEnd(reason locktable.EndReason, detail string) string {
 	if reason == locktable.NotEnded && detail == "" {
 		return ""
+	}
+	if reason == locktable.NotEnded {
+		return " (" + detail + ")"
 	}
 	s := nameOf(reasons, reason)
 	if detail != "" {
@@ -231,7 +243,7 @@ func formatEvent(e locktable.Event) string {
 		if e.Outcome == locktable.Granted {
 			s += formatEventGrant(e)
 		}
-		return s + formatCycle(": ", e.Cycle) + formatEnd(e.Ended, e.Detail)
+		return s + formatCycle(": ", e.Cycle) + formatCause(locktable.Result{Outcome: e.Outcome, Cause: e.Cause}) + formatEnd(e.Ended, e.Detail)
 	case locktable.EventQueued:
 		return sender + " queued"
 	case locktable.EventGranted, locktable.EventConverted:

@@ -33,7 +33,7 @@ func (t *Table) detachWait(r *request) {
 
 // finishAborted delivers the outcome that abortWait recorded.
 func (t *Table) finishAborted(r *request) {
-	t.finishWait(r, Result{Outcome: r.abortOutcome, Ended: r.ended, Detail: r.detail})
+	t.finishWait(r, Result{Outcome: r.abortOutcome, Ended: r.ended, Detail: r.detail, Cause: r.cause})
 }
 
 // finishAbortedNow delivers an aborted request's outcome as the result of the current command. The
@@ -63,14 +63,14 @@ func (t *Table) finishWait(r *request, final Result) {
 	t.emit(Event{
 		Kind: EventOutcome, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
-		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cycle: final.Cycle,
+		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cause: final.Cause, Cycle: final.Cycle,
 		SessionMetadata: s.metadata, Metadata: r.Metadata, Waited: t.globals.time - r.arrivedAt,
 		Blocking: t.blockingOfFinished(r, final.Outcome),
 	})
 	if t.currentRequest == r {
 		res := t.result
 		res.Outcome, res.Grant, res.Cycle = final.Outcome, final.Grant, final.Cycle
-		res.Ended, res.Detail = final.Ended, final.Detail
+		res.Ended, res.Detail, res.Cause = final.Ended, final.Detail, final.Cause
 		res.Blockers, res.BlockersTotal = final.Blockers, final.BlockersTotal
 	}
 	t.endImplicit(s, Closed, "")

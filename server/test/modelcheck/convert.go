@@ -134,7 +134,7 @@ var (
 		locktable.Granted: "GRANTED", locktable.Queued: "QUEUED", locktable.Held: "HELD",
 		locktable.WaitLimitReached: "WAIT_LIMIT_REACHED", locktable.Cancelled: "CANCELLED",
 		locktable.DeadlockVictim: "DEADLOCK_VICTIM", locktable.SessionEnded: "SESSION_ENDED",
-		locktable.Revoked: "REVOKED",
+		locktable.Revoked: "REVOKED", locktable.Suspended: "SUSPENDED",
 	}
 	rejections = [...]string{
 		locktable.NoRejection: "", locktable.SessionExpired: "SESSION_EXPIRED",
@@ -187,6 +187,18 @@ var violatedFields = map[locktable.CauseCode]string{
 	locktable.UpgradeNotAllowed: "mode",
 }
 
+var suspensionCauses = map[locktable.CauseCode]string{
+	locktable.SuspendedByFreeze: "freeze", locktable.SuspendedByMove: "move",
+	locktable.SuspendedByGracePeriod: "grace period", locktable.SuspendedByTombstone: "tombstone",
+}
+
+func suspensionCause(c *locktable.Cause) string {
+	if c == nil {
+		return ""
+	}
+	return suspensionCauses[c.Code]
+}
+
 // FromResult converts a lock table result to the model's representation.
 func FromResult(r locktable.Result) model.Result {
 	m := model.Result{
@@ -195,7 +207,7 @@ func FromResult(r locktable.Result) model.Result {
 		Session: uint64(r.Session), TTL: r.TTL, SessionDeadline: r.SessionDeadline,
 		Grant: grantFromTable(r.Grant), Ended: reasons[r.Ended], Detail: r.Detail,
 		Position: r.Position, BlockersTotal: r.BlockersTotal, Cycle: cycleFromTable(r.Cycle),
-		Name: r.Name, Limit: r.Limit, Floor: r.Floor, Revision: r.Revision,
+		Name: r.Name, Limit: r.Limit, Floor: r.Floor, Revision: r.Revision, Cause: suspensionCause(r.Cause),
 	}
 	if q := r.Quota; q.Resource != locktable.NoResource {
 		m.Quota = fmt.Sprintf("%d %s per %s", q.Max, q.Resource, q.Scope)
@@ -247,6 +259,6 @@ func fromEvent(e locktable.Event) model.Event {
 		Converts: int64(e.Converts), Claims: claims(e.Claims), Victim: model.Index(e.Victim),
 		Result: model.Result{At: model.Index(e.At), Outcome: outcomes[e.Outcome],
 			Grant: grantFromTable(e.Grant), Ended: reasons[e.Ended], Detail: e.Detail,
-			Cycle: cycleFromTable(e.Cycle)},
+			Cycle: cycleFromTable(e.Cycle), Cause: suspensionCause(e.Cause)},
 	}
 }

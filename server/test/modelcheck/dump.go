@@ -52,8 +52,8 @@ func dumpModel(m *model.Table) string {
 			enumValue(reasons[:], g.Ending))
 	}
 	for _, g := range m.Tombstones {
-		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v\n", g.ID, g.Namespace, sortedClaims(g.Claims),
-			g.Until, m.T >= g.Until)
+		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v imposed=%v\n", g.ID, g.Namespace, sortedClaims(g.Claims),
+			g.Until, m.T >= g.Until, g.Imposed)
 	}
 	queue := slices.Clone(m.Queue)
 	slices.SortStableFunc(queue, func(a, b *model.Request) int {

@@ -80,7 +80,7 @@ func (cov *coverage) add(b locktable.Batch, situations []situation, fx locktable
 		if q := r.Quota; q.Resource != locktable.NoResource {
 			cov.rejections[fmt.Sprint(q.Scope, q.Resource)]++
 		}
-		if r.Outcome == locktable.Held && r.First == 0 {
+		if locktable.IsRefusal(b.Commands[i], &r) && r.First == 0 {
 			cov.arrivals++
 			cov.contended++
 		}

@@ -15,7 +15,7 @@ from .._errors import (
     copy_error,
     ended_by_move,
     error,
-    has_reason,
+    reached_wait_limit,
 )
 from .._runtime.engine import Latch, WaitStrategy
 from .._session.requests import acquire_op
@@ -138,7 +138,7 @@ async def _acquire(
                 await strategy.wait(opts.latch, timeout=backoff(retries))
             retries += 1
             continue
-        if has_reason(op.error, Reason.WAIT_LIMIT_REACHED) and opts.limit is None:
+        if reached_wait_limit(op.error) and opts.limit is None:
             continue  # Only the server's max wait has passed.
         if op.error is not None and op.error.reason is Reason.SELF_DEADLOCK:
             raise error(

@@ -192,17 +192,18 @@ class AsyncAcquirable(LockBase):
 
         Raises:
 
-        - `BusyError` if the lock is not granted within `wait`.
+        - `BusyError` if another owner still has the lock after `wait`.
         - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
         - `UnavailableError` if no session can be opened within `call_timeout`, or no response
-          arrives within `wait` plus `call_timeout`. Other network failures are retried.
+          arrives within `wait` plus `call_timeout`. Other network failures are retried. The
+          reason is `SUSPENDED` if a freeze, a move or a recovery outlasts `wait` (HF-4.14).
         - `HoldfastError` with the reason `SELF_DEADLOCK` if it would wait for an enclosing block,
           or `CANCELLED` if `cancel` is triggered.
         """
         return await self._acquire(self._defaults.updated(options, AcquireOptions))
 
     async def try_acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle | None:
-        """Acquire the lock without waiting. Returns None if it is busy."""
+        """Acquire the lock without waiting. Returns None only if another owner has it."""
         try:
             return await self._acquire(
                 self._defaults.updated({**options, "wait": 0}, AcquireOptions)

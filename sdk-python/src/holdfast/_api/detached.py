@@ -10,7 +10,15 @@ import time
 from dataclasses import dataclass, replace
 from typing import Any
 
-from .._errors import HoldfastError, InvalidArgumentError, Reason, ended_by_move, error
+from .._errors import (
+    HoldfastError,
+    InvalidArgumentError,
+    Reason,
+    UnavailableError,
+    ended_by_move,
+    error,
+    reached_wait_limit,
+)
 from .._gen.holdfast.v1 import lock_pb
 from .._gen.holdfast.v1.types_pb import Outcome
 from .._protoconv import claims_to_proto, duration_to_proto, enum_name, grant_from_proto
@@ -91,15 +99,17 @@ async def acquire(
         attempt_opts = opts
         if opts.limit is not None and failures > 0:
             attempt_opts = replace(opts, wait=opts.limit - (time.monotonic() - started))
-            if attempt_opts.wire_wait <= 0:
-                raise error(Reason.WAIT_LIMIT_REACHED, f"{label(claims)}: wait limit reached")
+            if attempt_opts.wire_wait <= 0:  # The server has not said that the lock is held.
+                raise UnavailableError(
+                    f"{label(claims)}: the wait was interrupted, and its limit has passed"
+                )
         try:
             return await _acquire_once(core, strategy, claims, attempt_opts, ttl, nonce)
         except HoldfastError as e:
             requeue = (
                 ended_by_move(e)
                 or e.reason is Reason.CANCELLED
-                or (e.reason is Reason.WAIT_LIMIT_REACHED and opts.limit is None)
+                or (reached_wait_limit(e) and opts.limit is None)
             )
             if nonce or not requeue or (opts.latch is not None and opts.latch.is_set()):
                 raise

@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from .._errors import HoldfastError, LostError, LostReason, Reason, copy_error, error, has_reason
+from .._errors import (
+    HoldfastError,
+    LostError,
+    LostReason,
+    Reason,
+    copy_error,
+    error,
+    has_reason,
+    reached_wait_limit,
+)
 from .._names import overlap
 from .._protoconv import mode_to_proto
 from .._runtime.engine import Latch, WaitStrategy
@@ -147,7 +156,7 @@ async def convert(
             await _convert(core, strategy, state, name, mode, opts, drop)
             return
         except HoldfastError as e:
-            if e.reason is not Reason.WAIT_LIMIT_REACHED or opts.limit is not None:
+            if not reached_wait_limit(e) or opts.limit is not None:
                 raise
             # Only the server's max wait has passed, so queue again.
 

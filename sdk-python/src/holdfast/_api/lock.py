@@ -12,7 +12,7 @@ from typing import Any, Literal, overload
 
 from typing_extensions import Self, Unpack
 
-from .._errors import BusyError, DeadlockVictimError
+from .._errors import BusyError, DeadlockVictimError, UnavailableError, reached_wait_limit
 from .._runtime.engine import BlockingWait, run_blocking
 from .._session.requests import MAX_WAIT
 from .._session.state import HandleState
@@ -171,17 +171,18 @@ class Acquirable(LockBase):
 
         Raises:
 
-        - `BusyError` if the lock is not granted within `wait`.
+        - `BusyError` if another owner still has the lock after `wait`.
         - `DeadlockVictimError` if the wait is aborted to break a deadlock (HF-8.4).
         - `UnavailableError` if no session can be opened within `call_timeout`, or no response
-          arrives within `wait` plus `call_timeout`. Other network failures are retried.
+          arrives within `wait` plus `call_timeout`. Other network failures are retried. The
+          reason is `SUSPENDED` if a freeze, a move or a recovery outlasts `wait` (HF-4.14).
         - `HoldfastError` with the reason `SELF_DEADLOCK` if it would wait for an enclosing block,
           or `CANCELLED` if `cancel` is triggered.
         """
         return self._acquire(self._defaults.updated(options, AcquireOptions))
 
     def try_acquire(self, **options: Unpack[AcquireOptions]) -> Handle | None:
-        """Acquire the lock without waiting. Returns None if it is busy."""
+        """Acquire the lock without waiting. Returns None only if another owner has it."""
         try:
             return self._acquire(self._defaults.updated({**options, "wait": 0}, AcquireOptions))
         except BusyError:
@@ -273,6 +274,9 @@ class RLock(Lock):
             except (BusyError, DeadlockVictimError) as e:
                 if wait <= MAX_WAIT or isinstance(e, DeadlockVictimError):
                     return False
+            except UnavailableError as e:
+                if wait <= MAX_WAIT or not reached_wait_limit(e):
+                    raise
             wait = max(0.0, deadline - time.monotonic())
 
     def release(self) -> None:

@@ -7,7 +7,13 @@ from typing import Any, Protocol
 from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1.session_pb import SessionEventKind
 from .._gen.holdfast.v1.types_pb import Grant, Outcome
-from .._protoconv import blockers_from_proto, cycle_from_proto, enum_name, lost_reason_from_proto
+from .._protoconv import (
+    blockers_from_proto,
+    cycle_from_proto,
+    duration_from_proto,
+    enum_name,
+    lost_reason_from_proto,
+)
 from .._types import REDACTED_NAME, CycleStep, Mode
 from .batch import Batcher
 from .control import SessionControl
@@ -216,6 +222,10 @@ def outcome_error(op: Op, result: Any) -> HoldfastError:
         add_blockers(op, e)
         if reason is Reason.WAIT_LIMIT_REACHED:
             e.message += "; wait limit reached"
+    elif reason is Reason.SUSPENDED:
+        add_blockers(op, e)
+        e.message = f"{op.label}: {_detail(result)}"
+        e.retry_after = duration_from_proto(getattr(result, "retry_after", None))
     elif reason is Reason.DEADLOCK_VICTIM:
         e.cycle = cycle_from_proto(result.cycle)
         why = _detail(result) or _format_cycle(e.cycle)

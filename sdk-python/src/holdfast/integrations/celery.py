@@ -41,7 +41,7 @@ def singleton(
     already being retried is never skipped, because its previous attempt may be what blocks it.
 
     The task fails with `LostError` if it returns after losing the lock (HF-11.3), and with
-    `UnavailableError` if the cluster cannot be reached.
+    `UnavailableError` if the cluster cannot be reached or has suspended the request (HF-4.14).
     """
     if on_busy not in ("skip", "retry"):
         raise ValueError(f"on_busy: must be 'skip' or 'retry', got {on_busy!r}")

@@ -95,7 +95,8 @@ func newAcquireCommand(env *cmdutil.Env) *cobra.Command {
 TTL passes without 'holdfast renew'. Multiple names are acquired atomically.
 
 Prints the grant reference, which 'release' and 'renew' take as their argument, and
-the fencing token. Exits with 75 if the lock is held or the wait times out.
+the fencing token. Exits with 75 if another client still has the lock after --wait,
+and with 69 if a freeze, a move or a recovery keeps it from being granted.
 
 To run a command under a lock that is renewed automatically, use 'holdfast lock'.`,
 		Example: `  holdfast acquire orders/42                       # try once
@@ -215,19 +216,28 @@ func withdraw(env *cmdutil.Env, request *holdfastv1.AcquireRequest) {
 		})
 }
 
-// reportNotAcquired prints the blockers and returns an error with exit code 75.
+// exitCodeOf returns the exit code for an outcome other than GRANTED. Scripts take exit.NotAcquired as proof
+// that another client does the work, so only contention has that code.
+func exitCodeOf(outcome holdfastv1.Outcome) int {
+	switch outcome {
+	case holdfastv1.Outcome_OUTCOME_HELD, holdfastv1.Outcome_OUTCOME_WAIT_LIMIT_REACHED, holdfastv1.Outcome_OUTCOME_DEADLOCK_VICTIM:
+		return exit.NotAcquired
+	case holdfastv1.Outcome_OUTCOME_SUSPENDED:
+		return exit.Unavailable
+	default:
+		return exit.Failed
+	}
+}
+
+// reportNotAcquired prints the blockers and returns an error with the outcome's exit code.
 func reportNotAcquired(env *cmdutil.Env, names string, res *holdfastv1.AcquireResponse) error {
 	if env.Format == output.JSON {
 		if err := output.PrintJSON(env.Stdout, res); err != nil {
 			return err
 		}
-		return exit.With(exit.NotAcquired)
+		return exit.With(exitCodeOf(res.GetOutcome()))
 	}
 	message := fmt.Sprintf("%s: %s", names, output.Outcome(res.GetOutcome()))
-	if b := res.GetBlockers(); res.GetOutcome() == holdfastv1.Outcome_OUTCOME_HELD &&
-		len(b) > 0 && b[0].GetKind() == holdfastv1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD {
-		message = names + ": blocked by the grace period after a recovery"
-	}
 	if d := res.GetDetail(); d != "" {
 		message += " (" + d + ")"
 	}
@@ -245,10 +255,14 @@ func reportNotAcquired(env *cmdutil.Env, names string, res *holdfastv1.AcquireRe
 		blockedName = blockers[0].GetName()
 	}
 	var hint string
-	if res.GetOutcome() == holdfastv1.Outcome_OUTCOME_DEADLOCK_VICTIM {
+	switch res.GetOutcome() {
+	case holdfastv1.Outcome_OUTCOME_DEADLOCK_VICTIM:
 		hint = "release your other locks and retry"
+	case holdfastv1.Outcome_OUTCOME_SUSPENDED:
+		hint = exit.SuspendedHint(res.GetRetryAfter().AsDuration())
+	default:
 	}
-	return &exit.Error{Code: exit.NotAcquired, Message: message, Hint: hint, BlockedOn: blockedName}
+	return &exit.Error{Code: exitCodeOf(res.GetOutcome()), Message: message, Hint: hint, BlockedOn: blockedName}
 }
 
 func claimNames(claims []*holdfastv1.Claim) string {

@@ -51,7 +51,8 @@ func newLockCommand(env *cmdutil.Env) *cobra.Command {
 		Short: "Run a command under a lock",
 		Long: `Wait for a lock, run a command while renewing it, and release it when the command
 and every process it started (its workers) have exited. Exits with the command's
-status, or with 75 if the wait times out.
+status. If the lock is not granted within --wait, it exits with 75 if another client
+has it, and with 69 if a freeze, a move or a recovery is the cause.
 
 Several names are acquired atomically, with one fencing token, so their order cannot
 cause a deadlock.

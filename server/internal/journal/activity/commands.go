@@ -65,7 +65,7 @@ func (d *Deriver) classify(c locktable.Command, result *locktable.Result) (categ
 	if isDenied(result) {
 		return Denials, true
 	}
-	failed := result.Outcome == locktable.Rejected || result.Outcome == locktable.Held
+	failed := result.Outcome == locktable.Rejected || locktable.IsRefusal(c, result)
 	switch c.(type) {
 	case *locktable.Acquire, *locktable.Convert:
 		ok = failed

@@ -41,6 +41,7 @@ var (
 		locktable.DeadlockVictim:   "deadlock_victim",
 		locktable.SessionEnded:     "session_ended",
 		locktable.Revoked:          "revoked",
+		locktable.Suspended:        "suspended",
 	}
 	//exhaustive:enforce
 	rejectionNames = map[locktable.Rejection]string{

@@ -11,8 +11,22 @@ const (
 	searchLimitReason     = "the search for a cycle exceeded its step limit, because the wait depends on too many other waits"
 )
 
+// suspensionReasons explain the outcome Suspended (HF-4.14).
+var suspensionReasons = map[locktable.CauseCode]string{
+	locktable.SuspendedByFreeze:      "frozen by an operator",
+	locktable.SuspendedByMove:        MoveReason,
+	locktable.SuspendedByGracePeriod: "no locks are granted during the grace period after a recovery",
+	locktable.SuspendedByTombstone:   "blocked after a recovery or a move, because an earlier holder may still be running",
+}
+
 // OutcomeReason explains the outcome of a request. detail is the operator's reason, if any.
-func OutcomeReason(outcome locktable.Outcome, ended locktable.EndReason, detail string) string {
+func OutcomeReason(outcome locktable.Outcome, ended locktable.EndReason, detail string, cause *locktable.Cause) string {
+	if outcome == locktable.Suspended && detail != "" {
+		return suspensionReasons[cause.Code] + ": " + detail
+	}
+	if outcome == locktable.Suspended {
+		return suspensionReasons[cause.Code]
+	}
 	if outcome == locktable.Revoked && ended == locktable.NotEnded { // HF-15.3
 		return accessWithdrawnReason
 	}
@@ -35,5 +49,5 @@ func EventReason(e *locktable.Event) string {
 	if e.Kind == locktable.EventReleaseRequested && e.Grant.Notice != nil {
 		return NoticeReason(e.Grant.Notice)
 	}
-	return OutcomeReason(e.Outcome, e.Ended, e.Detail)
+	return OutcomeReason(e.Outcome, e.Ended, e.Detail, e.Cause)
 }

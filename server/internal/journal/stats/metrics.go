@@ -18,8 +18,8 @@ type Metrics struct {
 	requests, contended, timeouts prometheus.Counter
 	warned, rejected              prometheus.Counter
 	aborted, reordered            prometheus.Counter
-	outcomes                      [locktable.Revoked + 1]prometheus.Counter // of acquires
-	ends                          [locktable.Moved + 1]prometheus.Counter   // nil if not counted
+	outcomes                      [locktable.Suspended + 1]prometheus.Counter // of acquires
+	ends                          [locktable.Moved + 1]prometheus.Counter     // nil if not counted
 	wait, hold, queue             prometheus.Histogram
 }
 
@@ -49,6 +49,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			locktable.Granted:          outcome("granted"),
 			locktable.Held:             outcome("held"),
 			locktable.WaitLimitReached: outcome("timeout"),
+			locktable.Suspended:        outcome("suspended"),
 			locktable.DeadlockVictim:   outcome("deadlock"),
 			locktable.Cancelled:        outcome("cancelled"),
 			locktable.SessionEnded:     outcome("cancelled"),
@@ -87,7 +88,7 @@ func (m *Metrics) Applied(e *journal.Entry) {
 			m.requests.Inc()
 			m.contended.Inc()
 			if _, ok := c.(*locktable.Acquire); ok {
-				m.outcomes[locktable.Held].Inc()
+				m.outcomes[effects.Results[i].Outcome].Inc()
 			}
 		}
 	}
@@ -110,7 +111,7 @@ func (m *Metrics) event(e *locktable.Event) {
 		if e.Converts == 0 {
 			increment(m.outcomes[:], int(e.Outcome))
 		}
-		if e.Outcome == locktable.WaitLimitReached {
+		if e.Outcome == locktable.WaitLimitReached || e.Outcome == locktable.Suspended {
 			m.timeouts.Inc()
 		}
 	case locktable.EventGrantEnded:

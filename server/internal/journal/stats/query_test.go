@@ -103,12 +103,23 @@ func TestMetricsMatchScriptedWorkload(t *testing.T) {
 	expect(t, "metrics", got, map[string]float64{
 		"requests_total": 12, "contended_total": 7, "timeouts_total": 1, "revocations_total": 1,
 		"acquisitions_total granted": 7, "acquisitions_total held": 1, "acquisitions_total timeout": 1,
-		"acquisitions_total deadlock": 1, "acquisitions_total cancelled": 1,
+		"acquisitions_total deadlock": 1, "acquisitions_total cancelled": 1, "acquisitions_total suspended": 0,
 		"expirations_total lease": 1, "expirations_total session": 0, "expirations_total max_hold": 0,
 		"deadlocks_total aborted": 1, "deadlocks_total reordered": 0,
 		"order_violations_total allowed": 0, "order_violations_total rejected": 0,
 		"wait_duration_seconds": 26, "hold_duration_seconds": 24, "queue_length": 9,
 	})
+}
+
+// HF-19.1, HF-4.14.
+func TestSuspendedRequestsAreCountedOnce(t *testing.T) {
+	n := newNode()
+	a := n.client("default", "a")
+	n.apply(&locktable.Freeze{Namespace: "default", Reason: "repairs"})
+	a.acquire(0, "doc")
+	a.acquire(second, "doc")
+	n.sleep(second)
+	expect(t, "counts", n.report("doc").Total.Counts, [...]uint64{Requests: 2, Contended: 2, Refused: 1, Timeouts: 1, Deadlocks: 0})
 }
 
 func TestConversionsAreRequestsButNotAcquisitions(t *testing.T) {

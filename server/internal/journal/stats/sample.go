@@ -66,7 +66,7 @@ func countersOfOutcome(e *locktable.Event) counterSet {
 		if e.Converts == 0 {
 			return 1 << Acquisitions
 		}
-	case locktable.WaitLimitReached:
+	case locktable.WaitLimitReached, locktable.Suspended:
 		return 1 << Timeouts
 	case locktable.Cancelled, locktable.SessionEnded, locktable.Revoked:
 		return 1 << Cancellations
@@ -84,10 +84,10 @@ func countersOfEnd(reason locktable.EndReason) counterSet {
 	return 0
 }
 
-// refusedClaims returns the locks of a new request with the outcome Held, for which there is no event.
+// refusedClaims returns the locks of a new request that was refused, for which there is no event.
 // It returns nil for any other command.
 func refusedClaims(command locktable.Command, result *locktable.Result) []locktable.Claim {
-	if result.Outcome != locktable.Held || result.First != 0 {
+	if !locktable.IsRefusal(command, result) || result.First != 0 {
 		return nil
 	}
 	if c, ok := command.(*locktable.Acquire); ok {

@@ -223,7 +223,7 @@ func resultOf(e *locktable.Event) locktable.Result {
 	return locktable.Result{
 		At: e.At, Outcome: e.Outcome, Session: e.Session, Namespace: e.Namespace, Arrival: e.Arrival,
 		SessionDeadline: grant.Deadlines.Session,
-		Grant:           grant, Ended: e.Ended, Detail: e.Detail, Cycle: slices.Clone(e.Cycle),
+		Grant:           grant, Ended: e.Ended, Detail: e.Detail, Cause: e.Cause, Cycle: slices.Clone(e.Cycle),
 	}
 }
 

@@ -19,6 +19,7 @@ const (
 	hasNotice                     // Grant.Notice
 	hasOperatorNotice             // its Reason and Deadline
 	hasMoveNotice                 // its ForMove
+	hasCause                      // Cause
 )
 
 // appendEvent encodes e for storage in a ring. The format never leaves the process, so it is
@@ -55,6 +56,9 @@ func appendEvent(b []byte, e *locktable.Event) []byte {
 	if flags&hasEndReason != 0 {
 		b = append(b, byte(e.Ended))
 		b = appendString(b, e.Detail)
+	}
+	if flags&hasCause != 0 {
+		b = appendFixed64(append(b, byte(e.Cause.Code)), uint64(e.Cause.Numbers[0]))
 	}
 	if flags&hasCycle != 0 {
 		b = appendIndex(b, e.Victim)
@@ -93,6 +97,9 @@ func flagsOf(e *locktable.Event) (flags int) {
 	}
 	if e.Ended != 0 || e.Detail != "" {
 		flags |= hasEndReason
+	}
+	if e.Cause != nil {
+		flags |= hasCause
 	}
 	if len(e.Cycle) > 0 || e.Victim != (locktable.Index{}) {
 		flags |= hasCycle
@@ -187,6 +194,9 @@ func readEvent(data []byte) (e locktable.Event) {
 	}
 	if flags&hasEndReason != 0 {
 		e.Ended, e.Detail = locktable.EndReason(r.byte()), r.string()
+	}
+	if flags&hasCause != 0 {
+		e.Cause = &locktable.Cause{Code: locktable.CauseCode(r.byte()), Numbers: [4]int64{int64(r.fixed64())}}
 	}
 	if flags&hasCycle != 0 {
 		e.Victim, e.Cycle = r.index(), r.cycle()

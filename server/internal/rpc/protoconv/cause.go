@@ -48,6 +48,8 @@ func causeError(c *locktable.Cause) *v1.Error {
 		return declarationLimitError(n[0], "waiting requests with a declaration per namespace, or fewer while other principals have some")
 	case locktable.WaitsForEnclosing:
 		return apierror.New(apierror.SelfDeadlock, name, n[0])
+	case locktable.SuspendedByFreeze, locktable.SuspendedByMove, locktable.SuspendedByGracePeriod, locktable.SuspendedByTombstone:
+		// These explain an outcome, not a rejection.
 	case locktable.CauseCodeEnd:
 	}
 	return apierror.Unsupported("cause", c.Code)

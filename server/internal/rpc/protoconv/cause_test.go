@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -27,6 +28,9 @@ func TestEveryCauseHasMessage(t *testing.T) {
 		locktable.TooManyDeclaredWaiters: "2 waiting requests with a declaration per namespace",
 	}
 	for code := locktable.TTLNotAllowed; code < locktable.CauseCodeEnd; code++ {
+		if activity.OutcomeReason(locktable.Suspended, locktable.NotEnded, "", &locktable.Cause{Code: code}) != "" {
+			continue // it explains an outcome
+		}
 		got := causeError(&locktable.Cause{Code: code, Names: [2]string{"a", "b"}, Numbers: [4]int64{2, 3, 4, 5}})
 		if got.GetReason() == apierror.Internal || !strings.Contains(got.GetMessage(), messages[code]) {
 			t.Errorf("cause %d: got %v, want a message with %q", code, got, messages[code])

@@ -25,16 +25,17 @@ func SessionState(t *locktable.Table, id locktable.SessionID) *v1.EventsResponse
 func SessionEvent(item *watch.Item) *v1.EventsResponse {
 	e := &item.Event
 	return &v1.EventsResponse{
-		Kind:      sessionEventKind(e),
-		RequestId: e.Request,
-		Outcome:   outcomes[e.Outcome],
-		Grant:     toGrant(&e.Grant),
-		Ended:     endReasons[e.Ended],
-		Cycle:     toCycle(e.Cycle),
-		Detail:    activity.EventReason(e),
-		Stamp:     toStamp(e.At, item.Time),
-		Cursor:    item.Cursor(),
-		Cluster:   toClusterRef(item.Incarnation),
+		Kind:       sessionEventKind(e),
+		RequestId:  e.Request,
+		Outcome:    outcomes[e.Outcome],
+		Grant:      toGrant(&e.Grant),
+		Ended:      endReasons[e.Ended],
+		Cycle:      toCycle(e.Cycle),
+		Detail:     activity.EventReason(e),
+		RetryAfter: toRetryAfter(e.Cause, item.Time),
+		Stamp:      toStamp(e.At, item.Time),
+		Cursor:     item.Cursor(),
+		Cluster:    toClusterRef(item.Incarnation),
 	}
 }
 

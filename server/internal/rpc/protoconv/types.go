@@ -32,6 +32,7 @@ var (
 		locktable.DeadlockVictim:   v1.Outcome_OUTCOME_DEADLOCK_VICTIM,
 		locktable.SessionEnded:     v1.Outcome_OUTCOME_SESSION_ENDED,
 		locktable.Revoked:          v1.Outcome_OUTCOME_REVOKED,
+		locktable.Suspended:        v1.Outcome_OUTCOME_SUSPENDED,
 	}
 	endReasons = [...]v1.EndReason{
 		locktable.NotEnded:          v1.EndReason_END_REASON_UNSPECIFIED,
@@ -176,6 +177,14 @@ func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
 		out[i] = &backing[i]
 	}
 	return out
+}
+
+// toRetryAfter returns the time until the cause of the outcome Suspended ends, or nil if that is unknown or past.
+func toRetryAfter(cause *locktable.Cause, now locktable.Millis) *durationpb.Duration {
+	if cause == nil || cause.Numbers[0] <= now {
+		return nil
+	}
+	return toDuration(cause.Numbers[0] - now)
 }
 
 func toCycleStep(s locktable.CycleStep) *v1.CycleStep {

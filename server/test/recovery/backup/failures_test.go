@@ -175,5 +175,5 @@ func TestKillDuringRestore(t *testing.T) {
 	c.succeeds("1 grant", "backup", "restore", file, "--dir", dir, "--grace=0s")
 	c.start()
 	c.acquire("free")
-	c.fails("held", "acquire", "held", "--wait=0")
+	c.fails("held: suspended", "acquire", "held", "--wait=0")
 }

@@ -178,7 +178,7 @@ func TestCopiesOfOneBackupRestoreWithIncreasingTokens(t *testing.T) {
 		c.destroy()
 		c.succeeds("1 grant", "backup", "restore", writeFile(t, data), "--dir", c.Nodes[0].Dir, "--grace=0s")
 		c.start()
-		c.fails("held", "acquire", "held", "--wait=0")
+		c.fails("held: suspended", "acquire", "held", "--wait=0")
 		token := c.acquire("later").GetGrant().GetToken()
 		if token <= previous {
 			t.Fatalf("got token %d after %d", token, previous)

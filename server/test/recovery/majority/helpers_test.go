@@ -98,8 +98,12 @@ func (c cluster) acquire(n *devcluster.Node, name string, wait time.Duration) *v
 func (c cluster) expectBlocker(n *devcluster.Node, name string, kind v1.BlockerKind) *v1.Blocker {
 	c.t.Helper()
 	res := c.acquire(n, name, 0)
-	if res.GetOutcome() != v1.Outcome_OUTCOME_HELD || res.GetBlockers()[0].GetKind() != kind {
-		c.t.Fatalf("try-lock of %s returned %v, want a blocker of kind %v", name, res, kind)
+	want := v1.Outcome_OUTCOME_SUSPENDED // HF-4.14
+	if kind == v1.BlockerKind_BLOCKER_KIND_HOLDER {
+		want = v1.Outcome_OUTCOME_HELD
+	}
+	if res.GetOutcome() != want || res.GetBlockers()[0].GetKind() != kind {
+		c.t.Fatalf("try-lock of %s returned %v, want %v with a blocker of kind %v", name, res, want, kind)
 	}
 	return res.GetBlockers()[0]
 }

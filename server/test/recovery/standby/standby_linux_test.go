@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -76,7 +77,7 @@ func (b *testbed) wantBlocked(name string) {
 	client := b.client()
 	_, err := client.Lock("after-grace").Acquire(b.ctx)
 	b.check(err)
-	if _, granted, err := client.Lock(name).TryAcquire(b.ctx); granted || err != nil {
+	if _, granted, err := client.Lock(name).TryAcquire(b.ctx); !errors.Is(err, holdfast.ErrSuspended) {
 		b.t.Errorf("%s: granted = %t, error %v; want it to stay blocked", name, granted, err)
 	}
 }

@@ -393,7 +393,7 @@ type HistoryInterval struct {
 	// the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
 	// `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim`, `restored` or
 	// `moved`. A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
-	// `session_ended` or `revoked`.
+	// `session_ended`, `revoked` or `suspended`.
 	Result string `protobuf:"bytes,7,opt,name=result,proto3" json:"result,omitempty"`
 	// Principal that revoked the grant or its session, or that set the deadline of its release request.
 	// Empty if authentication is disabled, and for a wait that a policy change ended.

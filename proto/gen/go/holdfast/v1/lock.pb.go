@@ -567,7 +567,7 @@ type AcquireRequest struct {
 	// Number of permits of `name` to take; see `Claim.take`. Must be unset when `claims` is used.
 	Take uint32 `protobuf:"varint,31,opt,name=take,proto3" json:"take,omitempty"`
 	// Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
-	// Default: 0, which returns HELD if the request cannot be granted immediately.
+	// Default: 0, which returns HELD or SUSPENDED if the request cannot be granted immediately.
 	Wait *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Session that will hold the grant. Outside `Execute`, 0 opens an implicit session that ends with
 	// the grant (HF-4.12).
@@ -966,7 +966,7 @@ type AcquireResponse struct {
 	// Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
 	Position uint32 `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
 	// The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
-	// when the outcome is QUEUED or HELD. Omitted from replays of HELD.
+	// when the outcome is QUEUED, and when a request fails without waiting, except in a replay.
 	Blockers []*Blocker `protobuf:"bytes,5,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// Total number of blockers, including those omitted from `blockers`.
 	BlockersTotal uint32 `protobuf:"varint,6,opt,name=blockers_total,json=blockersTotal,proto3" json:"blockers_total,omitempty"`
@@ -975,7 +975,7 @@ type AcquireResponse struct {
 	// For SESSION_ENDED, the reason the session ended. For a replayed GRANTED whose grant is no
 	// longer held, the reason the grant ended (HF-2.9).
 	Ended EndReason `protobuf:"varint,8,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// The operator's explanation for a revocation, if one was provided.
+	// The cause of SUSPENDED, or the operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,10,opt,name=stamp,proto3" json:"stamp,omitempty"`
@@ -983,7 +983,9 @@ type AcquireResponse struct {
 	FirstIndex uint64 `protobuf:"varint,11,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
 	// Identity and epoch of the responding cluster. Unset within `Execute`; see
 	// `ExecuteResponse.cluster`.
-	Cluster       *ClusterRef `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
+	RetryAfter    *durationpb.Duration `protobuf:"bytes,13,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1098,6 +1100,13 @@ func (x *AcquireResponse) GetFirstIndex() uint64 {
 func (x *AcquireResponse) GetCluster() *ClusterRef {
 	if x != nil {
 		return x.Cluster
+	}
+	return nil
+}
+
+func (x *AcquireResponse) GetRetryAfter() *durationpb.Duration {
+	if x != nil {
+		return x.RetryAfter
 	}
 	return nil
 }
@@ -1284,7 +1293,7 @@ type ConvertRequest struct {
 	// release the grant instead.
 	Drop bool `protobuf:"varint,4,opt,name=drop,proto3" json:"drop,omitempty"`
 	// Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
-	// Default: 0, which returns HELD if the request cannot be granted immediately.
+	// Default: 0, which returns HELD or SUSPENDED if the request cannot be granted immediately.
 	Wait *durationpb.Duration `protobuf:"bytes,5,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Session that holds the grant (HF-5.3). Required, except within `Execute`.
 	SessionId uint64 `protobuf:"varint,6,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -1435,7 +1444,7 @@ type ConvertResponse struct {
 	// Queue position, where 1 is next (HF-4.2). Set when the outcome is QUEUED.
 	Position uint32 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
 	// The first 16 blockers of the request: holders and tombstones first, then waiters (HF-4.2). Set
-	// when the outcome is QUEUED or HELD. Omitted from replays of HELD.
+	// when the outcome is QUEUED, and when a request fails without waiting, except in a replay.
 	Blockers []*Blocker `protobuf:"bytes,4,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// Total number of blockers, including those omitted from `blockers`.
 	BlockersTotal uint32 `protobuf:"varint,5,opt,name=blockers_total,json=blockersTotal,proto3" json:"blockers_total,omitempty"`
@@ -1444,7 +1453,7 @@ type ConvertResponse struct {
 	// The reason the session or grant ended, if it did. Applies to SESSION_ENDED, to CANCELLED, and
 	// to a replayed GRANTED whose grant is no longer held.
 	Ended EndReason `protobuf:"varint,7,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
-	// The operator's explanation for a revocation, if one was provided.
+	// The cause of SUSPENDED, or the operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,8,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Log position and cluster time at which the command was applied.
 	Stamp *Stamp `protobuf:"bytes,9,opt,name=stamp,proto3" json:"stamp,omitempty"`
@@ -1452,7 +1461,9 @@ type ConvertResponse struct {
 	FirstIndex uint64 `protobuf:"varint,10,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
 	// Identity and epoch of the responding cluster. Unset within `Execute`; see
 	// `ExecuteResponse.cluster`.
-	Cluster       *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
+	RetryAfter    *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1560,6 +1571,13 @@ func (x *ConvertResponse) GetFirstIndex() uint64 {
 func (x *ConvertResponse) GetCluster() *ClusterRef {
 	if x != nil {
 		return x.Cluster
+	}
+	return nil
+}
+
+func (x *ConvertResponse) GetRetryAfter() *durationpb.Duration {
+	if x != nil {
+		return x.RetryAfter
 	}
 	return nil
 }
@@ -3373,7 +3391,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bGrantRef\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x02 \x01(\x04R\tsessionId\"\xed\x03\n" +
+	"session_id\x18\x02 \x01(\x04R\tsessionId\"\xa9\x04\n" +
 	"\x0fAcquireResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12\x1d\n" +
 	"\n" +
@@ -3389,7 +3407,9 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	" \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
 	"\vfirst_index\x18\v \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xc3\x01\n" +
+	"\acluster\x18\f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
+	"\vretry_after\x18\r \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"retryAfter\"\xc3\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3421,7 +3441,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	" \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\n" +
 	"onDeadlock\x12/\n" +
 	"\aparents\x18\v \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\x12\x1c\n" +
-	"\tnamespace\x18\f \x01(\tR\tnamespace\"\xce\x03\n" +
+	"\tnamespace\x18\f \x01(\tR\tnamespace\"\x8a\x04\n" +
 	"\x0fConvertResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x05grant\x18\x02 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n" +
@@ -3435,7 +3455,9 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\vfirst_index\x18\n" +
 	" \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x82\x02\n" +
+	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
+	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"retryAfter\"\x82\x02\n" +
 	"\fRenewRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3720,92 +3742,94 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	41,  // 32: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
 	42,  // 33: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
 	31,  // 34: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	42,  // 35: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 36: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	33,  // 37: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
-	35,  // 38: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
-	36,  // 39: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	7,   // 40: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
-	37,  // 41: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 42: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
-	39,  // 43: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
-	40,  // 44: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 45: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 46: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 47: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	35,  // 48: holdfast.v1.RenewRequest.lease:type_name -> google.protobuf.Duration
-	35,  // 49: holdfast.v1.RenewRequest.min_hold:type_name -> google.protobuf.Duration
-	38,  // 50: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
-	42,  // 51: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 52: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	37,  // 53: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 54: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
-	40,  // 55: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 56: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 57: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 58: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21,  // 59: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
-	42,  // 60: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 61: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21,  // 62: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
-	42,  // 63: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 64: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	22,  // 65: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
-	23,  // 66: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
-	24,  // 67: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
-	43,  // 68: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
-	29,  // 69: holdfast.v1.Lock.covered_by:type_name -> holdfast.v1.WaitStep
-	33,  // 70: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
-	38,  // 71: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
-	35,  // 72: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
-	35,  // 73: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
-	33,  // 74: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
-	34,  // 75: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
-	35,  // 76: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
-	35,  // 77: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	33,  // 78: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
-	35,  // 79: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
-	0,   // 80: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
-	34,  // 81: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
-	37,  // 82: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
-	41,  // 83: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
-	40,  // 84: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
-	42,  // 85: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 86: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	23,  // 87: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
-	29,  // 88: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
-	42,  // 89: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 90: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	39,  // 91: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
-	35,  // 92: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
-	35,  // 93: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	34,  // 94: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
-	35,  // 95: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
-	1,   // 96: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,   // 97: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	9,   // 98: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	11,  // 99: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	13,  // 100: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	15,  // 101: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	17,  // 102: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	19,  // 103: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	25,  // 104: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	27,  // 105: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,   // 106: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	8,   // 107: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	10,  // 108: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	12,  // 109: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	14,  // 110: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	16,  // 111: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	18,  // 112: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	20,  // 113: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	26,  // 114: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	28,  // 115: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	106, // [106:116] is the sub-list for method output_type
-	96,  // [96:106] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	35,  // 35: holdfast.v1.AcquireResponse.retry_after:type_name -> google.protobuf.Duration
+	42,  // 36: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 37: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	33,  // 38: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
+	35,  // 39: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
+	36,  // 40: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
+	7,   // 41: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
+	37,  // 42: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 43: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
+	39,  // 44: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
+	40,  // 45: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 46: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 47: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 48: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	35,  // 49: holdfast.v1.ConvertResponse.retry_after:type_name -> google.protobuf.Duration
+	35,  // 50: holdfast.v1.RenewRequest.lease:type_name -> google.protobuf.Duration
+	35,  // 51: holdfast.v1.RenewRequest.min_hold:type_name -> google.protobuf.Duration
+	38,  // 52: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
+	42,  // 53: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 54: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	37,  // 55: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 56: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
+	40,  // 57: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 58: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 59: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 60: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21,  // 61: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
+	42,  // 62: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 63: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21,  // 64: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
+	42,  // 65: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 66: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	22,  // 67: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
+	23,  // 68: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
+	24,  // 69: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
+	43,  // 70: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
+	29,  // 71: holdfast.v1.Lock.covered_by:type_name -> holdfast.v1.WaitStep
+	33,  // 72: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
+	38,  // 73: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
+	35,  // 74: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
+	35,  // 75: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
+	33,  // 76: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
+	34,  // 77: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
+	35,  // 78: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
+	35,  // 79: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
+	33,  // 80: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
+	35,  // 81: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
+	0,   // 82: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
+	34,  // 83: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
+	37,  // 84: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
+	41,  // 85: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
+	40,  // 86: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
+	42,  // 87: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 88: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	23,  // 89: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
+	29,  // 90: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
+	42,  // 91: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 92: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	39,  // 93: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
+	35,  // 94: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
+	35,  // 95: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
+	34,  // 96: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
+	35,  // 97: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
+	1,   // 98: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,   // 99: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	9,   // 100: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	11,  // 101: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	13,  // 102: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	15,  // 103: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	17,  // 104: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	19,  // 105: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	25,  // 106: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	27,  // 107: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,   // 108: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	8,   // 109: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	10,  // 110: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	12,  // 111: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	14,  // 112: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	16,  // 113: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	18,  // 114: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	20,  // 115: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	26,  // 116: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	28,  // 117: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	108, // [108:118] is the sub-list for method output_type
+	98,  // [98:108] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }

@@ -827,7 +827,7 @@ type EventsResponse struct {
 	Ended EndReason `protobuf:"varint,5,opt,name=ended,proto3,enum=holdfast.v1.EndReason" json:"ended,omitempty"`
 	// The deadlock cycle. Set when the outcome is DEADLOCK_VICTIM.
 	Cycle *Cycle `protobuf:"bytes,6,opt,name=cycle,proto3" json:"cycle,omitempty"`
-	// The operator's explanation for a revocation, if one was provided.
+	// The cause of SUSPENDED, or the operator's explanation for a revocation, if one was provided.
 	Detail string `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`
 	// For STATE, the session deadline.
 	Deadlines *Deadlines `protobuf:"bytes,8,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
@@ -837,7 +837,9 @@ type EventsResponse struct {
 	// Opaque stream position. Pass it in a new request, to any node, to resume after this message.
 	Cursor string `protobuf:"bytes,10,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Identity and epoch of the cluster that produced this message.
-	Cluster       *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
+	RetryAfter    *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -949,6 +951,13 @@ func (x *EventsResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
+func (x *EventsResponse) GetRetryAfter() *durationpb.Duration {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return nil
+}
+
 var File_holdfast_v1_session_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_session_proto_rawDesc = "" +
@@ -1009,7 +1018,7 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\rEventsRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xd7\x03\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\x93\x04\n" +
 	"\x0eEventsResponse\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -1023,7 +1032,9 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\x05stamp\x18\t \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n" +
 	"\x06cursor\x18\n" +
 	" \x01(\tR\x06cursor\x121\n" +
-	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster*\xd9\x01\n" +
+	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
+	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"retryAfter*\xd9\x01\n" +
 	"\x10SessionEventKind\x12\"\n" +
 	"\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n" +
@@ -1099,21 +1110,22 @@ var file_holdfast_v1_session_proto_depIdxs = []int32{
 	13, // 21: holdfast.v1.EventsResponse.deadlines:type_name -> holdfast.v1.Deadlines
 	14, // 22: holdfast.v1.EventsResponse.stamp:type_name -> holdfast.v1.Stamp
 	15, // 23: holdfast.v1.EventsResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	1,  // 24: holdfast.v1.SessionService.OpenSession:input_type -> holdfast.v1.OpenSessionRequest
-	3,  // 25: holdfast.v1.SessionService.RenewSession:input_type -> holdfast.v1.RenewSessionRequest
-	5,  // 26: holdfast.v1.SessionService.CloseSession:input_type -> holdfast.v1.CloseSessionRequest
-	7,  // 27: holdfast.v1.SessionService.ListSessions:input_type -> holdfast.v1.ListSessionsRequest
-	10, // 28: holdfast.v1.SessionService.Events:input_type -> holdfast.v1.EventsRequest
-	2,  // 29: holdfast.v1.SessionService.OpenSession:output_type -> holdfast.v1.OpenSessionResponse
-	4,  // 30: holdfast.v1.SessionService.RenewSession:output_type -> holdfast.v1.RenewSessionResponse
-	6,  // 31: holdfast.v1.SessionService.CloseSession:output_type -> holdfast.v1.CloseSessionResponse
-	8,  // 32: holdfast.v1.SessionService.ListSessions:output_type -> holdfast.v1.ListSessionsResponse
-	11, // 33: holdfast.v1.SessionService.Events:output_type -> holdfast.v1.EventsResponse
-	29, // [29:34] is the sub-list for method output_type
-	24, // [24:29] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	12, // 24: holdfast.v1.EventsResponse.retry_after:type_name -> google.protobuf.Duration
+	1,  // 25: holdfast.v1.SessionService.OpenSession:input_type -> holdfast.v1.OpenSessionRequest
+	3,  // 26: holdfast.v1.SessionService.RenewSession:input_type -> holdfast.v1.RenewSessionRequest
+	5,  // 27: holdfast.v1.SessionService.CloseSession:input_type -> holdfast.v1.CloseSessionRequest
+	7,  // 28: holdfast.v1.SessionService.ListSessions:input_type -> holdfast.v1.ListSessionsRequest
+	10, // 29: holdfast.v1.SessionService.Events:input_type -> holdfast.v1.EventsRequest
+	2,  // 30: holdfast.v1.SessionService.OpenSession:output_type -> holdfast.v1.OpenSessionResponse
+	4,  // 31: holdfast.v1.SessionService.RenewSession:output_type -> holdfast.v1.RenewSessionResponse
+	6,  // 32: holdfast.v1.SessionService.CloseSession:output_type -> holdfast.v1.CloseSessionResponse
+	8,  // 33: holdfast.v1.SessionService.ListSessions:output_type -> holdfast.v1.ListSessionsResponse
+	11, // 34: holdfast.v1.SessionService.Events:output_type -> holdfast.v1.EventsResponse
+	30, // [30:35] is the sub-list for method output_type
+	25, // [25:30] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_session_proto_init() }

@@ -460,7 +460,7 @@ type LockActivity struct {
 	Acquisitions uint64 `protobuf:"varint,3,opt,name=acquisitions,proto3" json:"acquisitions,omitempty"`
 	// Requests that were queued or refused on arrival. Divide by `requests` for the contention ratio.
 	Contended uint64 `protobuf:"varint,4,opt,name=contended,proto3" json:"contended,omitempty"`
-	// Requests that did not wait and got the outcome HELD.
+	// Requests that did not wait and got the outcome HELD or SUSPENDED.
 	Refused uint64 `protobuf:"varint,5,opt,name=refused,proto3" json:"refused,omitempty"`
 	// Waits that reached their wait limit.
 	Timeouts uint64 `protobuf:"varint,6,opt,name=timeouts,proto3" json:"timeouts,omitempty"`

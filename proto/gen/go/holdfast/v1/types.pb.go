@@ -159,10 +159,10 @@ const (
 	// The request is in the wait queue, and its final outcome will arrive as a session event. Only
 	// `Execute` returns this outcome.
 	Outcome_OUTCOME_QUEUED Outcome = 2
-	// The request had a wait limit of 0 and could not be granted immediately, or it was non-reentrant
-	// and its owner already holds the lock.
+	// The request had a wait limit of 0 and another client is in its way, or it was non-reentrant and
+	// its owner already holds the lock.
 	Outcome_OUTCOME_HELD Outcome = 3
-	// The wait limit expired before the request could be granted.
+	// The wait limit expired while another client was in the way.
 	Outcome_OUTCOME_WAIT_LIMIT_REACHED Outcome = 4
 	// The request was cancelled, or the grant being converted ended.
 	Outcome_OUTCOME_CANCELLED Outcome = 5
@@ -173,6 +173,10 @@ const (
 	// An operator revoked the session while the request was queued. If there is no end reason, the
 	// session is still open, but a new policy does not allow the request (HF-15.3).
 	Outcome_OUTCOME_REVOKED Outcome = 8
+	// The request could not be granted within its wait limit, although no other client is known to
+	// have the lock: the service holds it back because of a freeze, a move or a recovery (HF-4.14).
+	// Do not skip work on the assumption that another client does it. See `detail` and `retry_after`.
+	Outcome_OUTCOME_SUSPENDED Outcome = 9
 )
 
 // Enum value maps for Outcome.
@@ -187,6 +191,7 @@ var (
 		6: "OUTCOME_DEADLOCK_VICTIM",
 		7: "OUTCOME_SESSION_ENDED",
 		8: "OUTCOME_REVOKED",
+		9: "OUTCOME_SUSPENDED",
 	}
 	Outcome_value = map[string]int32{
 		"OUTCOME_UNSPECIFIED":        0,
@@ -198,6 +203,7 @@ var (
 		"OUTCOME_DEADLOCK_VICTIM":    6,
 		"OUTCOME_SESSION_ENDED":      7,
 		"OUTCOME_REVOKED":            8,
+		"OUTCOME_SUSPENDED":          9,
 	}
 )
 
@@ -1308,7 +1314,7 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x0eDeadlockAction\x12\x1f\n" +
 	"\x1bDEADLOCK_ACTION_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aDEADLOCK_ACTION_ABORT_WAIT\x10\x01\x12!\n" +
-	"\x1dDEADLOCK_ACTION_RELEASE_OWNER\x10\x02*\xe1\x01\n" +
+	"\x1dDEADLOCK_ACTION_RELEASE_OWNER\x10\x02*\xf8\x01\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTCOME_GRANTED\x10\x01\x12\x12\n" +
@@ -1318,7 +1324,8 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x11OUTCOME_CANCELLED\x10\x05\x12\x1b\n" +
 	"\x17OUTCOME_DEADLOCK_VICTIM\x10\x06\x12\x19\n" +
 	"\x15OUTCOME_SESSION_ENDED\x10\a\x12\x13\n" +
-	"\x0fOUTCOME_REVOKED\x10\b*\xb7\x02\n" +
+	"\x0fOUTCOME_REVOKED\x10\b\x12\x15\n" +
+	"\x11OUTCOME_SUSPENDED\x10\t*\xb7\x02\n" +
 	"\tEndReason\x12\x1a\n" +
 	"\x16END_REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13END_REASON_RELEASED\x10\x01\x12\x15\n" +

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"syscall"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -38,8 +39,9 @@ const CodesHelp = `holdfast uses the following exit codes:
       0  success
       1  request rejected by the server, or another error
      64  invalid arguments or flags
-     69  no endpoint is reachable, or the cluster is unavailable
-     75  lock not acquired: it is held, or the wait timed out
+     69  no endpoint is reachable, the cluster is unavailable, or a freeze, a move
+         or a recovery keeps the lock from being granted
+     75  lock not acquired, because another client has it
      76  lock lost while the command was running ('lock' only)
      77  missing or invalid credentials, or permission denied
     126  command cannot be executed ('lock' only)
@@ -52,6 +54,15 @@ any of these codes, check stderr to tell the two apart.
 
 // UnreachableHint is the hint for a cluster that does not respond, unless the cause is known.
 const UnreachableHint = "check --endpoints, or start a local server with: holdfast dev"
+
+// SuspendedHint is the hint for the outcome SUSPENDED. retryAfter is 0 if it is unknown.
+func SuspendedHint(retryAfter time.Duration) string {
+	when := "later"
+	if retryAfter > 0 {
+		when = "in " + (retryAfter + time.Second - 1).Truncate(time.Second).String()
+	}
+	return "no other client is known to have the lock; retry " + when + ", or increase --wait"
+}
 
 // Error is a user-facing error with an exit code. From converts all other errors to it.
 type Error struct {

@@ -34,13 +34,13 @@ func FromSDK(err error) *Error {
 	switch {
 	case errors.Is(err, holdfast.ErrRedirectRefused):
 		exitErr.Hint = refusedRedirectHint
-	case errors.Is(err, holdfast.ErrHeld), errors.Is(err, holdfast.ErrWaitLimit),
-		errors.Is(err, holdfast.ErrDeadlockVictim), errors.Is(err, holdfast.ErrRevoked),
-		errors.Is(err, holdfast.ErrCancelled):
+	case errors.Is(err, holdfast.ErrHeld), errors.Is(err, holdfast.ErrWaitLimit), errors.Is(err, holdfast.ErrDeadlockVictim):
 		exitErr.Code = NotAcquired
 		if len(e.Blockers) > 0 && e.Blockers[0].Name != redact.Name {
 			exitErr.BlockedOn = e.Blockers[0].Name
 		}
+	case errors.Is(err, holdfast.ErrSuspended):
+		exitErr.Code, exitErr.Hint = Unavailable, SuspendedHint(e.RetryAfter)
 	case errors.Is(err, holdfast.ErrInvalidName), errors.Is(err, holdfast.ErrInvalidMode),
 		errors.Is(err, holdfast.ErrInvalidTTL), errors.Is(err, holdfast.ErrInvalidArgument):
 		exitErr.Code = Usage

@@ -217,7 +217,7 @@ export type HistoryInterval = Message<"holdfast.v1.HistoryInterval"> & {
    * the end is not recorded. A hold ends as `released`, `converted`, `closed`, `abandoned`,
    * `session_expired`, `lease_expired`, `max_hold_expired`, `revoked`, `deadlock_victim`, `restored` or
    * `moved`. A wait ends as `granted`, `held`, `wait_limit_reached`, `cancelled`, `deadlock_victim`,
-   * `session_ended` or `revoked`.
+   * `session_ended`, `revoked` or `suspended`.
    *
    * @generated from field: string result = 7;
    */

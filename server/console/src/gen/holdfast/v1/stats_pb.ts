@@ -295,7 +295,7 @@ export type LockActivity = Message<"holdfast.v1.LockActivity"> & {
   contended: bigint;
 
   /**
-   * Requests that did not wait and got the outcome HELD.
+   * Requests that did not wait and got the outcome HELD or SUSPENDED.
    *
    * @generated from field: uint64 refused = 5;
    */

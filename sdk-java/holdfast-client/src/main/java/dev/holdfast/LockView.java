@@ -11,7 +11,8 @@ import java.util.concurrent.locks.Lock;
  * re-entering and {@code unlock} throw {@link dev.holdfast.errors.LostException}. Conditions are not supported.
  *
  * <p>A timed {@code tryLock} waits at most 24 hours. If the cluster does not respond, it throws
- * {@link dev.holdfast.errors.UnavailableException} one call timeout after its own timeout.
+ * {@link dev.holdfast.errors.UnavailableException} one call timeout after its own timeout. Both forms of
+ * {@code tryLock} also throw it, instead of returning false, if the request is suspended (HF-4.14).
  *
  * <p>If a wait is aborted to break a deadlock (HF-8.4), {@code tryLock(time, unit)} returns false, possibly before
  * its time has elapsed. {@code lock} and {@code lockInterruptibly} throw

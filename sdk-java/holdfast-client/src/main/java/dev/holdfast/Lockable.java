@@ -36,7 +36,8 @@ public interface Lockable {
    * the lock to another task, use {@link AcquireOptions#transferable()} or {@link #acquireAsync()} (HF-11.5).
    *
    * @return the handle: close it to release the lock
-   * @throws dev.holdfast.errors.WaitLimitException if the wait limit passed
+   * @throws dev.holdfast.errors.WaitLimitException if another owner still has the lock after the wait limit
+   * @throws dev.holdfast.errors.UnavailableException if the cluster is unavailable or the request is suspended
    * @throws dev.holdfast.errors.HoldfastException on any other failure, such as {@code CANCELLED} if the thread was
    *     interrupted; its interrupt status stays set
    */
@@ -65,7 +66,8 @@ public interface Lockable {
   /**
    * Acquires the lock only if it is available immediately.
    *
-   * @return the handle, or empty if the lock is held
+   * @return the handle, or empty if another owner has the lock
+   * @throws dev.holdfast.errors.UnavailableException if the cluster is unavailable or the request is suspended
    */
   Optional<Handle> tryAcquire();
 

@@ -66,8 +66,10 @@ public enum Reason {
   INTERNAL,
   /** The lock is held by another owner, and the acquire was not allowed to wait. */
   HELD(WaitLimitException::new),
-  /** The lock was not granted within the wait limit. */
+  /** Another owner still had the lock when the wait limit passed. */
   WAIT_LIMIT_REACHED(WaitLimitException::new),
+  /** A freeze, a move or a recovery, and not another owner, kept the lock from being granted in time (HF-4.14). */
+  SUSPENDED(UnavailableException::new),
   /** The wait was cancelled. */
   CANCELLED,
   /** The wait was aborted to break a deadlock; {@link HoldfastException#cycle} describes the cycle. */

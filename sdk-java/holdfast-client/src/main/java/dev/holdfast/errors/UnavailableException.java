@@ -1,6 +1,6 @@
 package dev.holdfast.errors;
 
-/** No endpoint could serve the request. A later retry may succeed. */
+/** No endpoint could serve the request, or it was {@link Reason#SUSPENDED}. A later retry may succeed. */
 public class UnavailableException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 

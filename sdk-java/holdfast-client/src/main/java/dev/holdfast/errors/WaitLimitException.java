@@ -2,7 +2,7 @@ package dev.holdfast.errors;
 
 import dev.holdfast.errors.HoldfastException.Details;
 
-/** The lock was not granted in time: {@code WAIT_LIMIT_REACHED}, or {@code HELD} if the limit was zero. */
+/** Another owner has the lock: {@code WAIT_LIMIT_REACHED}, or {@code HELD} if the limit was zero. */
 public class WaitLimitException extends HoldfastException {
   private static final long serialVersionUID = 1L;
 

@@ -177,7 +177,7 @@ public final class AcquireCall implements PendingCall<Hold> {
       resubmit(created, created.resubmitAfter);
     } else if (created.error == null) {
       outcome.complete(created.hold);
-    } else if (created.error.reason() == Reason.WAIT_LIMIT_REACHED && options.waitLimit().isEmpty()) {
+    } else if (reachedWaitLimit(created.error.reason()) && options.waitLimit().isEmpty()) {
       // Only the server's maximum wait has elapsed; the caller set no limit.
       resubmit(created, CompletableFuture.completedFuture(null));
     } else if (created.error.reason() == Reason.SELF_DEADLOCK) {
@@ -198,6 +198,11 @@ public final class AcquireCall implements PendingCall<Hold> {
   @Override
   public boolean continuesWhileClosing() {
     return Stream.concat(outerHandles(), owner.handles.values().stream()).anyMatch(HandleImpl::isHeld);
+  }
+
+  /** Reports whether a request gets this outcome when its wait limit passes. */
+  static boolean reachedWaitLimit(Reason reason) {
+    return reason == Reason.WAIT_LIMIT_REACHED || reason == Reason.SUSPENDED;
   }
 
   static boolean endedByMove(Throwable e) {

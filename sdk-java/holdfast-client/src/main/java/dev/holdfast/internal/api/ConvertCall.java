@@ -143,7 +143,7 @@ final class ConvertCall implements PendingCall<Void> {
       outcome.completeExceptionally(lost);
     } else if (created.error == null) {
       outcome.complete(null);
-    } else if (created.error.reason() == Reason.WAIT_LIMIT_REACHED && options.waitLimit().isEmpty()
+    } else if (AcquireCall.reachedWaitLimit(created.error.reason()) && options.waitLimit().isEmpty()
         && !outcome.isDone()) {
       lock.lock();
       try {

@@ -110,9 +110,9 @@ final class Detached {
       Duration wait = AcquireCall.serverWait(options);
       if (attempts > 0 && options.waitLimit().isPresent()) {
         wait = wait.minusNanos(core.config.clock.now() - startedAt);
-        if (wait.isNegative() || wait.isZero()) {
+        if (wait.isNegative() || wait.isZero()) { // the server has not said that the lock is held
           outcome.completeExceptionally(
-              Reason.WAIT_LIMIT_REACHED.exception(label + ": the wait limit has passed"));
+              Reason.UNAVAILABLE.exception(label + ": the wait was interrupted, and its limit has passed"));
           return;
         }
       }
@@ -139,7 +139,7 @@ final class Detached {
     private void onResponse(AcquireResponse response) {
       Outcome kind = response.getOutcome();
       boolean cancelled = kind == Outcome.OUTCOME_CANCELLED || response.getEnded() == EndReason.END_REASON_MOVED
-          || kind == Outcome.OUTCOME_WAIT_LIMIT_REACHED && options.waitLimit().isEmpty();
+          || AcquireCall.reachedWaitLimit(ProtoConv.toReason(kind)) && options.waitLimit().isEmpty();
       if (kind == Outcome.OUTCOME_GRANTED) {
         onGranted(response);
       } else if (cancelled && detached.nonce().isEmpty()) {

@@ -47,25 +47,28 @@ public final class Outcomes {
 
   /** The outcome of an acquire or conversion, from either a response or an event. */
   private record Outcome(TypesProto.Outcome kind, Grant grant, EndReason ended, Cycle cycle,
-      String detail, Stamp stamp, int position, List<TypesProto.Blocker> blockers, int blockersTotal) {
+      String detail, Stamp stamp, int position, List<TypesProto.Blocker> blockers, int blockersTotal,
+      Duration retryAfter) {
     static Outcome of(AcquireResponse a) {
       return new Outcome(a.getOutcome(), a.getGrant(), a.getEnded(), a.getCycle(), a.getDetail(),
-          a.getStamp(), a.getPosition(), a.getBlockersList(), a.getBlockersTotal());
+          a.getStamp(), a.getPosition(), a.getBlockersList(), a.getBlockersTotal(),
+          ProtoConv.toDuration(a.getRetryAfter()));
     }
 
     static Outcome of(ConvertResponse c) {
       return new Outcome(c.getOutcome(), c.getGrant(), c.getEnded(), c.getCycle(), c.getDetail(),
-          c.getStamp(), c.getPosition(), c.getBlockersList(), c.getBlockersTotal());
+          c.getStamp(), c.getPosition(), c.getBlockersList(), c.getBlockersTotal(),
+          ProtoConv.toDuration(c.getRetryAfter()));
     }
 
     static Outcome of(CancelResponse c) {
       return new Outcome(c.getOutcome(), c.getGrant(), c.getEnded(), c.getCycle(), "",
-          c.getStamp(), 0, List.of(), 0);
+          c.getStamp(), 0, List.of(), 0, Duration.ZERO);
     }
 
     static Outcome of(EventsResponse e) {
       return new Outcome(e.getOutcome(), e.getGrant(), e.getEnded(), e.getCycle(), e.getDetail(),
-          e.getStamp(), 0, List.of(), 0);
+          e.getStamp(), 0, List.of(), 0, ProtoConv.toDuration(e.getRetryAfter()));
     }
   }
 
@@ -356,6 +359,10 @@ public final class Outcomes {
     switch (outcome.kind) {
       case OUTCOME_HELD -> describeBlockers(op, d, "");
       case OUTCOME_WAIT_LIMIT_REACHED -> describeBlockers(op, d, ", and the wait limit has passed");
+      case OUTCOME_SUSPENDED -> {
+        describeBlockers(op, d, "");
+        d.message(op.label + ": " + outcome.detail).retryAfter(outcome.retryAfter);
+      }
       case OUTCOME_DEADLOCK_VICTIM -> {
         List<CycleStep> cycle = ProtoConv.toCycle(outcome.cycle);
         d.cycle(cycle).hint("release your locks and retry")

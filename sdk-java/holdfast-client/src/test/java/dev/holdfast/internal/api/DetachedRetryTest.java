@@ -85,7 +85,14 @@ class DetachedRetryTest {
     DetachedOptions options = DetachedOptions.defaults().waitLimit(Duration.ofSeconds(1));
     assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a"), options));
     respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_CANCELLED)); // for every resubmission
-    assertThrows(WaitLimitException.class, () -> client.acquireDetached(client.lock("a"), options));
+    assertFails(Reason.UNAVAILABLE, () -> client.acquireDetached(client.lock("a"), options)); // HF-11.29
+  }
+
+  /** HF-11.29. */
+  @Test
+  void unlimitedWaitOutlastsSuspension() {
+    respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_SUSPENDED), outcome(Outcome.OUTCOME_GRANTED));
+    assertEquals(7, client.acquireDetached(client.lock("a"), DetachedOptions.defaults()).grant().id());
   }
 
   @Test

@@ -48,7 +48,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
    *
    * @param configuration the name and the durations
    * @return the lock, or empty if it is taken
-   * @throws LockException if the cluster is unreachable or rejects the request
+   * @throws LockException if the cluster is unreachable, or rejects or suspends the request (HF-4.14)
    */
   @Override
   public Optional<SimpleLock> lock(LockConfiguration configuration) {

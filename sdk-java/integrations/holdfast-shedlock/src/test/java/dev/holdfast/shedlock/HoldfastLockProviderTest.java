@@ -106,6 +106,16 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
     assertLocked("a%2Fb");
   }
 
+  /** HF-4.14: an empty result would make every host skip the job. */
+  @Test
+  void suspendedRequestThrows() throws Exception {
+    Process freeze = new ProcessBuilder(System.getenv("HOLDFAST_BIN"), "freeze", prefix, "--reason=migration",
+        "--endpoints=" + SERVER.url()).start();
+    assertThat(freeze.waitFor()).isZero();
+    assertThatThrownBy(() -> provider.lock(lockConfig("job")))
+        .isInstanceOf(LockException.class).hasMessageContaining("migration");
+  }
+
   @Test
   void rejectedRequestThrows() {
     assertThatThrownBy(() -> provider.lock(lockConfig("job", Duration.ofDays(31), Duration.ZERO)))

@@ -7,6 +7,7 @@ import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.testing.Server;
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
@@ -48,6 +49,17 @@ class HoldfastLockRegistryTest {
       assertThatThrownBy(lock::unlock).isInstanceOf(IllegalMonitorStateException.class);
       assertThatThrownBy(() -> registry.renewLock("a")).isInstanceOf(IllegalMonitorStateException.class);
     }, task -> new Thread(task).start()).join();
+  }
+
+  /** HF-4.14. */
+  @Test
+  void suspendedTryLockThrows() throws Exception {
+    Process freeze = new ProcessBuilder(System.getenv("HOLDFAST_BIN"), "freeze", "lock-registry/frozen",
+        "--reason=migration", "--endpoints=" + SERVER.url()).start();
+    assertThat(freeze.waitFor()).isZero();
+    RegistryLock lock = registry.obtain("frozen");
+    assertThatThrownBy(lock::tryLock).isInstanceOf(UnavailableException.class);
+    assertThatThrownBy(() -> lock.tryLock(1, TimeUnit.MILLISECONDS)).isInstanceOf(UnavailableException.class);
   }
 
   @Test
