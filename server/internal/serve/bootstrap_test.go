@@ -23,12 +23,12 @@ func wipe(nodes ...*testNode) {
 	}
 }
 
-// recoverTo recovers the cluster of the stopped node in from.
+// recoverTo recovers the cluster of the stopped node in from. The new node will not wait for the old ones.
 func recoverTo(t *testing.T, from, to string) {
 	t.Helper()
 	source, _, err := recovery.ReadDir(t.Context(), from, encryption.KeySource{}, 0)
 	if err == nil {
-		_, err = recovery.Run(t.Context(), source, recovery.Options{Dir: to})
+		_, err = recovery.Run(t.Context(), source, recovery.Options{Dir: to, ReplaceCluster: source.Table.ClusterID()})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestStandbyPreventsBootstrap(t *testing.T) {
 	if _, err := standby.standby.Promote(t.Context(), &v1.PromoteStandbyRequest{Force: true}, ""); err != nil {
 		t.Fatal(err)
 	}
-	next, _ := Promoted(standby.config, standby.Wait())
+	next, _ := Restart(standby.config, standby.Wait())
 	promoted := startNode(t, next)
 	second := startNode(t, Config{Dir: t.TempDir(), PeerAddr: ports.For(t), Join: []string{promoted.PeerAddr()}})
 	waitFor(t, "the promoted node is not alone", second.Ready)

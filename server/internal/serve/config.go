@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
@@ -121,8 +122,9 @@ type Config struct {
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 
-	// promotion is set by Promoted.
+	// promotion and follow are set by Restart.
 	promotion *standby.Promotion
+	follow    *membership.Rejoin
 	// network carries the traffic of all ports; tests replace it.
 	network peerport.Network
 	// statDisk measures a file system; tests replace it.

@@ -166,6 +166,8 @@ func TestForeignNodeDoesNotStopMembers(t *testing.T) {
 	t.Parallel()
 	nodes, _ := stoppedCluster(t)
 	foreign := startNode(t, Config{Dir: t.TempDir(), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
+	second := startNode(t, Config{Dir: t.TempDir(), PeerAddr: ports.For(t), Kind: datadir.Gateway, Join: []string{foreign.PeerAddr()}})
+	waitFor(t, "the foreign node is not alone, and so will not yield", second.Ready)
 	log := &logMatcher{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
 	nodes[1].Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
 	launch(nodes[1:]...)
@@ -180,6 +182,8 @@ func TestForeignNodeDoesNotStopMembers(t *testing.T) {
 
 	// With the other nodes' flags, the foreign node must fail to start, even though the first
 	// address in Join is its own.
+	foreign.Kill()
+	foreign = startNode(t, Config{Dir: t.TempDir(), PeerAddr: ports.For(t), Bootstrap: true})
 	foreign.Kill()
 	nodes[0].Dir = foreign.config.Dir
 	if s, err := Start(t.Context(), nodes[0].Config); err == nil {

@@ -95,7 +95,7 @@ func (s *Server) listen(port, addr string) (net.Listener, error) {
 func (s *Server) serve() {
 	s.opened.Store(true)
 	close(s.openedSignal)
-	if s.discovery.Load() == nil { // otherwise discovery has started the servers
+	if !s.servingEarly {
 		s.serveHTTP(s.services.Handler(), s.services.PeerHandler())
 	}
 }

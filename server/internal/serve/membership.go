@@ -18,7 +18,7 @@ import (
 
 const maxDescribeBytes = 4 << 10
 
-// findCluster runs the bootstrap safety check or, for a node without a cluster, discovery.
+// findCluster runs the safety check of a node that starts a cluster or, for a node without one, discovery.
 func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 	config := membership.DiscoveryConfig{
 		Dir: dir, Port: s.port, Peers: s.peers, Join: s.config.Join, LookupHost: s.config.lookupHost,
@@ -26,6 +26,10 @@ func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 		CheckStoreUnused: func(ctx context.Context) error {
 			return backup.CheckUnused(ctx, s.config.Backup.URL, s.config.OpenS3, s.log)
 		},
+	}
+	if referee := s.referee.Load(); referee.WaitingFor() != nil {
+		s.serveUntilOpen(peerv1connect.UnimplementedPeerServiceHandler{}) // so that no empty node joins yet
+		return referee.AwaitOldCluster(ctx, config, s.failed)
 	}
 	if s.config.Bootstrap {
 		return membership.CheckSafeToBootstrap(ctx, config)
@@ -35,22 +39,26 @@ func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 	}
 	discovery := membership.NewDiscovery(config)
 	s.discovery.Store(discovery)
-	s.serveDuringDiscovery(discovery)
+	s.serveUntilOpen(discovery)
 	return discovery.Run(ctx)
 }
 
-// waitingForCluster returns the reason why discovery has not found a cluster, or nil if it is not running.
+// waitingForCluster returns the reason why findCluster is blocked, or nil.
 func (s *Server) waitingForCluster() error {
 	if discovery := s.discovery.Load(); discovery != nil {
 		return discovery.WaitingFor()
 	}
+	if referee := s.referee.Load(); referee != nil {
+		return referee.WaitingFor()
+	}
 	return nil
 }
 
-// serveDuringDiscovery serves the client and peer ports before the Raft node exists. Peers learn
-// that this node has no state, and clients get an error instead of a timeout.
-func (s *Server) serveDuringDiscovery(discovery *membership.Discovery) {
-	_, peer := peerv1connect.NewPeerServiceHandler(discovery, connect.WithReadMaxBytes(maxDescribeBytes))
+// serveUntilOpen serves the client and peer ports before the Raft node exists. Peers reach the given
+// service, and clients get an error instead of a timeout.
+func (s *Server) serveUntilOpen(service peerv1connect.PeerServiceHandler) {
+	s.servingEarly = true
+	_, peer := peerv1connect.NewPeerServiceHandler(service, connect.WithReadMaxBytes(maxDescribeBytes))
 	s.serveHTTP(
 		s.untilOpen((*rpc.Services).Handler, func(w http.ResponseWriter, r *http.Request, waitingFor error) {
 			rpc.WriteNoCluster(w, r, s.guard, waitingFor.Error())
@@ -60,7 +68,7 @@ func (s *Server) serveDuringDiscovery(discovery *membership.Discovery) {
 		}))
 }
 
-// untilOpen returns a handler that uses early during discovery and regular once the node is open.
+// untilOpen returns a handler that uses early during findCluster and regular once the node is open.
 // Requests that arrive in between wait.
 func (s *Server) untilOpen(
 	regular func(*rpc.Services) http.Handler, early func(http.ResponseWriter, *http.Request, error),
@@ -99,11 +107,11 @@ func (s *Server) newMembers(dir *datadir.Dir) *membership.Manager {
 	})
 }
 
-// onForeignPeer is called when this node has dialed a node of another cluster or incarnation.
-func (s *Server) onForeignPeer(dir *datadir.Dir, peer *peerport.HandshakeError) {
-	if p := standby.FollowPromotion(dir.NodeID(), peer); p != nil {
+// onForeignPeer is called when this node has met a node of another cluster or incarnation.
+func (s *Server) onForeignPeer(e peerport.Encounter) {
+	if p := standby.FollowPromotion(e); p != nil {
 		s.fail(p)
-	} else if err := membership.CheckIncarnation(dir, peer); err != nil {
+	} else if err := s.referee.Load().Judge(e); err != nil {
 		s.fail(err)
 	}
 }

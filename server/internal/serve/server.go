@@ -77,6 +77,8 @@ type Server struct {
 
 	// Cluster management.
 	peers            *membership.Peers
+	referee          atomic.Pointer[membership.Referee]   // nil until the data directory is open
+	servingEarly     bool                                 // serveUntilOpen has started the HTTP servers
 	discovery        atomic.Pointer[membership.Discovery] // nil if the node did not need it
 	members          *membership.Manager
 	standby          *standby.Standby // nil unless this node is a standby
@@ -100,8 +102,8 @@ type Server struct {
 }
 
 // Start starts a node and returns once it accepts requests. It may not have a leader yet; see
-// Ready. A node without state blocks until discovery finds its cluster or ctx ends. The context has
-// no effect after Start returns.
+// Ready. A node without state blocks until discovery finds its cluster or ctx ends, and a recovered one
+// until the old cluster is gone. The context has no effect after Start returns.
 func Start(ctx context.Context, config Config) (*Server, error) {
 	config = config.withDefaults()
 	if err := config.validate(); err != nil {
@@ -122,7 +124,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 	}
 	s.background, s.cancelBackground = context.WithCancel(context.Background())
 	if err := s.open(ctx); err != nil {
-		s.preparePromotion(err)
+		s.prepareRestart(err)
 		s.abort(err)
 		return nil, err
 	}
@@ -163,7 +165,7 @@ func (s *Server) open(ctx context.Context) error {
 		}
 	}
 	opts := datadir.Options{Name: s.config.Name, Kind: s.config.Kind, Key: s.config.EncryptionKey}
-	dir, err := membership.OpenDir(ctx, s.config.Dir, opts, s.config.Rejoin, s.log)
+	dir, err := membership.OpenDir(ctx, s.config.Dir, opts, s.config.Rejoin, s.config.follow, s.log)
 	if err != nil {
 		return err
 	}
@@ -188,12 +190,15 @@ func (s *Server) open(ctx context.Context) error {
 }
 
 func (s *Server) openPeerPort(dir *datadir.Dir) error {
+	referee := membership.NewReferee(dir)
+	s.referee.Store(referee)
 	port, err := peerport.Listen(peerport.Config{
 		Listen:    s.config.PeerAddr,
 		Advertise: s.config.AdvertisePeer,
 		NodeID:    dir.NodeID(),
 		ClusterID: dir.Incarnation().String(),
-		OnForeign: func(peer *peerport.HandshakeError) { s.onForeignPeer(dir, peer) },
+		Standing:  referee.Standing,
+		OnForeign: s.onForeignPeer,
 		WrapConn:  s.peerTraffic.Conn,
 		Network:   s.config.network,
 		Logger:    s.log,
@@ -242,6 +247,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.node, s.announcer.announce = node, node.Announce
 	s.members, s.rotator = s.newMembers(dir), s.newRotator()
 	s.doctor = s.newDoctor()
+	s.referee.Load().Attach(s.members)
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
 	s.proposer.Start(raftLog{node})

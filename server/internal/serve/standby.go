@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
@@ -28,26 +29,27 @@ func (s *Server) openStandby() rpc.Standby {
 	return s.standby
 }
 
-// Promoted reports whether err, from Start or Wait, means that a standby has stopped to be promoted.
-// The caller must then call Start again, with the returned configuration.
-func Promoted(config Config, err error) (next Config, ok bool) {
-	config.promotion, ok = errors.AsType[*standby.Promotion](err)
-	return config, ok
+// Restart reports whether err, from Start or Wait, means that the node has stopped to enter a new incarnation:
+// it is a standby that is promoted, or it has no state and its cluster was recovered. The caller must then
+// call Start again, with the returned configuration.
+func Restart(config Config, err error) (next Config, ok bool) {
+	config.promotion, _ = errors.AsType[*standby.Promotion](err)
+	config.follow, _ = errors.AsType[*membership.Rejoin](err)
+	return config, config.promotion != nil || config.follow != nil
 }
 
-// preparePromotion is called before the node stops because of err, and reports whether err is a
-// promotion.
-func (s *Server) preparePromotion(err error) bool {
-	p, ok := errors.AsType[*standby.Promotion](err)
-	if ok {
-		s.standby.Prepare(p)
+// prepareRestart is called before the node stops because of err, and reports whether Restart accepts err.
+func (s *Server) prepareRestart(err error) bool {
+	next, ok := Restart(s.config, err)
+	if next.promotion != nil {
+		s.standby.Prepare(next.promotion)
 	}
 	return ok
 }
 
-// stopForPromotion lets in-flight requests finish, and makes Wait return cause.
-func (s *Server) stopForPromotion(cause error) {
-	s.log.Info("restarting in this process for a promotion")
+// stopForRestart lets in-flight requests finish, and makes Wait return cause.
+func (s *Server) stopForRestart(cause error) {
+	s.log.Info("restarting in this process", "reason", cause)
 	ctx, cancel := context.WithTimeout(context.Background(), promotionDrain)
 	defer cancel()
 	s.stop(ctx, cause)

@@ -34,7 +34,7 @@ func TestFailedPromotionLeavesStandby(t *testing.T) {
 	if _, err := before.standby.Promote(t.Context(), &v1.PromoteStandbyRequest{Force: true, Grace: durationpb.New(-time.Second)}, ""); err != nil {
 		t.Fatal(err)
 	}
-	next, ok := Promoted(before.config, before.Wait())
+	next, ok := Restart(before.config, before.Wait())
 	if !ok {
 		t.Fatalf("the standby stopped with %v, want a promotion", before.Wait())
 	}

@@ -49,8 +49,8 @@ func (s *Server) supervise() {
 		}
 	case <-s.stopped:
 	}
-	if s.preparePromotion(err) {
-		s.stopForPromotion(err)
+	if s.prepareRestart(err) {
+		s.stopForRestart(err)
 	} else if err != nil {
 		s.log.Error("fatal error; shutting down", "error", err)
 		// A consumer that panicked may have left a mutex locked, on which the shutdown would block forever.

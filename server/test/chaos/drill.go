@@ -42,11 +42,11 @@ type drill struct {
 var (
 	// localRunbooks run in this order on one cluster, whose clients are never restarted.
 	localRunbooks = []fault{
-		{name: "node replacement", inject: replaceNode},
+		{name: "node replacement", inject: restoreBesideQuorum},
 		{name: "restore from a backup", newEpoch: true, inject: restoreBackup},
 		{name: "the same backup again", newEpoch: true, inject: restoreAgain},
 		{name: "point-in-time restore", newEpoch: true, inject: restoreToTime},
-		{name: "lost majority", newEpoch: true, inject: loseMajority},
+		{name: "lost majority", newEpoch: true, inject: loseMajorityUnderSupervisor},
 	}
 	archiveRunbook   = fault{name: "restore from the archive", newEpoch: true, inject: restoreArchive}
 	promotionRunbook = fault{name: "standby promotion, 80 ms", newEpoch: true, inject: loseRegion}
@@ -109,7 +109,7 @@ func (d *drill) rehearsePromotion(ctx context.Context, r *round) error {
 	if err := r.startStandbys(ctx); err != nil {
 		return err
 	}
-	return d.rehearse(ctx, r, "two regions", promotionRunbook)
+	return d.rehearse(ctx, r, "two regions", fault{name: promotionRunbook.name, newEpoch: true, inject: loseRegionCarelessly})
 }
 
 // rehearse runs runbooks under load, and then applies all the checks of a chaos round.
@@ -129,8 +129,9 @@ func (d *drill) rehearse(ctx context.Context, r *round, title string, runbooks .
 	fenced, unfenced := r.registers.state()
 	d.fenced = fenced
 	if !r.failed() {
-		d.notef("%s: %d responses in %d epochs match the model; the fenced register lost %d of %d writes, the unfenced one %d",
-			title, v.summary.Completed, len(r.epochs), fenced.lost, fenced.writes, unfenced.lost)
+		d.notef("%s: %d responses in %d epochs match the model; the fenced register lost %d of %d writes, the unfenced one %d; "+
+			"mistakes refused: %d",
+			title, v.summary.Completed, len(r.epochs), fenced.lost, fenced.writes, unfenced.lost, r.refusals)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -60,7 +61,11 @@ func (r *round) work() error {
 // replaceNode destroys a node and starts an empty one. Autopilot moves the vote.
 func replaceNode(r *round) (func() error, error) {
 	i := r.shuffledNodes()[0]
-	old := r.memberID(r.node(i).PeerAddr)
+	return r.destroyNode(i, r.memberID(r.node(i).PeerAddr))
+}
+
+// destroyNode wipes node i, whose member ID is old, and returns the function that replaces it.
+func (r *round) destroyNode(i int, old string) (func() error, error) {
 	r.node(i).Kill()
 	r.archiveLog(i)
 	delete(r.corrupted, i)
@@ -91,14 +96,41 @@ func (r *round) destroyCluster(survivor int) error {
 	return err
 }
 
-// rebuild runs `backup restore` or `cluster recover` for one node and starts it. The others then join it.
+// configFlag writes the settings of n that the recovery commands need to a file, and returns its --config.
+func (r *round) configFlag(n *devcluster.Node) (string, error) {
+	var peers []string
+	for _, peer := range r.cluster.Nodes {
+		peers = append(peers, peer.PeerAddr)
+	}
+	settings := map[string]any{"dir": n.Dir, "name": n.Name, "join": peers}
+	if c := r.cluster.Credentials; c != nil {
+		settings["tls"], settings["auth"] = map[string]any{"dir": n.TLSDir}, map[string]any{"admin_token_file": c.AdminTokenFile}
+	}
+	path := filepath.Join(r.testbed.dir, n.Name+".yaml")
+	data, err := json.Marshal(settings)
+	return "--config=" + path, errors.Join(err, os.WriteFile(path, data, 0o600))
+}
+
+// rebuild runs `backup restore` or `cluster recover` for one node and starts it. The others, which are
+// empty, are started first and wait for it.
 func (r *round) rebuild(first int, from source, args ...string) error {
 	var report struct {
 		Epoch  uint32
 		Grants int
 		Source struct{ Index uint64 }
 	}
-	if err := r.cli(&report, append(args, "--dir", r.node(first).Dir, "--grace", r.grace.String())...); err != nil {
+	config, err := r.configFlag(r.node(first))
+	for i, n := range r.cluster.Nodes {
+		if i != first && err == nil {
+			n.JoinAt(r.node(first).PeerAddr)
+			err = n.Start()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	args = append(args, config, "--grace", r.grace.String())
+	if err := r.cli(&report, args...); err != nil {
 		return err
 	}
 	if report.Grants < r.heldLocks {
@@ -107,14 +139,10 @@ func (r *round) rebuild(first int, from source, args ...string) error {
 	from.index = report.Source.Index
 	r.beginEpoch(from)
 	r.epoch().number = report.Epoch
-	err := r.startAndWait(first)
-	for i, n := range r.cluster.Nodes {
-		if i != first && err == nil {
-			n.JoinAt(r.node(first).PeerAddr)
-			err = n.Start()
-		}
+	if err := r.startAndWait(first); err != nil {
+		return err
 	}
-	return err
+	return r.repeatStep(args)
 }
 
 // backupFile is the result of `backup save`, which ran between from and to.
@@ -150,7 +178,7 @@ func restoreAgain(r *round) (func() error, error) {
 	}
 	path := filepath.Join(dir, "locks.hfb")
 	return r.recoveryBy(func() error {
-		if err := r.rebuild(0, source{epoch: r.backup.epoch}, "backup", "restore", path, "--name", r.node(0).Name); err != nil {
+		if err := r.rebuild(0, source{epoch: r.backup.epoch}, "backup", "restore", path); err != nil {
 			return err
 		}
 		return r.checkRecoveryPoint(r.epoch().source, r.backup.from, r.backup.to)
@@ -178,7 +206,7 @@ func (r *round) awaitArchive() error {
 
 func (r *round) restoreFromStore(flags ...string) error {
 	return r.rebuild(0, source{epoch: r.epoch()}, append([]string{"backup", "restore", r.backupStore(),
-		"--from-epoch", fmt.Sprint(r.epoch().number), "--name", r.node(0).Name}, flags...)...)
+		"--from-epoch", fmt.Sprint(r.epoch().number)}, flags...)...)
 }
 
 // restoreArchive loses all disks and restores as much as was archived.

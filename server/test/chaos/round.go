@@ -38,6 +38,7 @@ type round struct {
 	growth    usage        // largest increase over the baseline at the end of the round
 	corrupted map[int]bool // nodes whose log may have undetected corruption
 
+	refusals      int                  // an operator's mistakes that were refused; see drill_slips.go
 	dataDestroyed bool                 // a node was wiped or rolled back, together with its audit log
 	key           encryption.KeySource // zero on an open cluster
 	wrappingKeys  []string             // lines of the key file

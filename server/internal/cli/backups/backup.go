@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -32,7 +33,7 @@ const statusTimeout = 3 * time.Second
 func newBackupCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Save, check and restore backups",
-		Long: `Save, check and restore backups. Only 'save' contacts the cluster.
+		Long: `Save, check and restore backups. Only 'save' needs a running cluster.
 
 A location is either one backup file, or a store with the base backups and log archive that
 'holdfast server --backup-url' writes:
@@ -49,7 +50,29 @@ S3 credentials come from the usual AWS environment variables, files and roles. A
 	return cmd
 }
 
-// withRepository opens the location in a command's only argument.
+// withNode is like withRepository for a command with --config. The location defaults to the node's backup.url.
+func withNode(run func(context.Context, *backup.Repository, nodeConfig) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		settings, hasFile, err := cmdutil.NodeConfig(cmd)
+		if err != nil {
+			return err
+		}
+		if len(args) == 0 && settings.Backup.URL == "" {
+			return exit.Usagef("name a backup file or store, or a --config that sets backup.url", "the location of the backup is missing")
+		}
+		return withRepository(func(ctx context.Context, repo *backup.Repository) error {
+			return run(ctx, repo, nodeConfig{settings, hasFile})
+		})(cmd, append(args, settings.Backup.URL))
+	}
+}
+
+// nodeConfig is the result of cmdutil.NodeConfig.
+type nodeConfig struct {
+	*config.Config
+	hasFile bool
+}
+
+// withRepository opens the location in a command's first argument.
 func withRepository(run func(context.Context, *backup.Repository) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
@@ -213,12 +236,12 @@ func formatStoredSize(bytes int64) string {
 }
 
 func newBackupListCommand(env *cmdutil.Env) *cobra.Command {
-	return &cobra.Command{
-		Use: "list DIR|URL", Short: "List the backups in a store", Args: cobra.ExactArgs(1),
+	cmd := &cobra.Command{
+		Use: "list [DIR|URL]", Short: "List the backups in a store", Args: cobra.MaximumNArgs(1),
 		Long: `List the base backups of each cluster and epoch in a store, and the ranges of the log that can
 be restored. Only the names of objects are read. Exits with 1 if the store has no backup.`,
 		Example: `  holdfast backup list s3://backups/holdfast`,
-		RunE: withRepository(func(ctx context.Context, repo *backup.Repository) error {
+		RunE: withNode(func(ctx context.Context, repo *backup.Repository, _ nodeConfig) error {
 			if repo.IsFile() {
 				return exit.Usagef("for a file, use holdfast backup inspect", "the location is not a directory or a store")
 			}
@@ -238,6 +261,8 @@ be restored. Only the names of objects are read. Exits with 1 if the store has n
 			return err
 		}),
 	}
+	cmdutil.AddNodeConfigFlag(cmd, "the store")
+	return cmd
 }
 
 func printBackupTimeline(env *cmdutil.Env, timeline backup.Timeline) error {

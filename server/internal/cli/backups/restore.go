@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,15 +43,15 @@ func addLoadFlags(cmd *cobra.Command, o *backup.LoadOptions) {
 		return err
 	})
 	flags.Func("base-index", "ignore base backups after this `index`, for example a damaged one", recoverycmd.SetLogIndex(&o.BaseIndex))
-	flags.StringVar(&o.Key.Location, "encryption-key", "", "key file or awskms:// URI of an encrypted cluster (env: HOLDFAST_ENCRYPTION_KEY)")
+	flags.String("encryption-key", "", "key file or awskms:// URI of an encrypted cluster (env: HOLDFAST_ENCRYPTION_KEY)")
 	flags.BoolVar(&o.AllowUnencrypted, "allow-unencrypted", false, "accept an unencrypted backup although --encryption-key is set")
 	cmd.MarkFlagsMutuallyExclusive("to-index", "to-time")
 	cmd.MarkFlagsMutuallyExclusive("from-epoch", "latest")
 }
 
-// loadBackup completes o.Key, and loads the selected state.
-func loadBackup(ctx context.Context, env *cmdutil.Env, repo *backup.Repository, o *backup.LoadOptions) (*backup.State, error) {
-	o.Key = encryption.KeySource{Location: cmp.Or(o.Key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY")), OpenKMS: awskms.Open}
+// loadBackup sets o.Key, and loads the selected state.
+func loadBackup(ctx context.Context, env *cmdutil.Env, repo *backup.Repository, node nodeConfig, o *backup.LoadOptions) (*backup.State, error) {
+	o.Key = encryption.KeySource{Location: node.Encryption.Key, OpenKMS: awskms.Open}
 	bar := env.NewProgressBar("reading")
 	defer bar.Clear()
 	o.Progress = bar.Set
@@ -101,7 +101,7 @@ func newBackupVerifyCommand(env *cmdutil.Env) *cobra.Command {
 	var maxAge time.Duration
 	var rehearse bool
 	cmd := &cobra.Command{
-		Use: "verify FILE|URL", Short: "Check that a backup can be restored", Args: cobra.ExactArgs(1),
+		Use: "verify [FILE|URL]", Short: "Check that a backup can be restored", Args: cobra.MaximumNArgs(1),
 		Long: `Decrypt a backup, rebuild its state, and check the state's hash and invariants. For a store,
 this reads the newest base backup and the log archived since. With --rehearse, the state is
 also restored under $TMPDIR, started as a node on loopback ports, and deleted.
@@ -110,11 +110,11 @@ The command needs only read access, does not contact the cluster, and exits with
 check fails.`,
 		Example: `  holdfast backup verify locks.hfb
   holdfast backup verify s3://backups/holdfast --latest --max-age 2h --rehearse`,
-		RunE: withRepository(func(ctx context.Context, repo *backup.Repository) error {
+		RunE: withNode(func(ctx context.Context, repo *backup.Repository, node nodeConfig) error {
 			if maxAge < 0 {
 				return exit.Usagef("use 0 to accept any age", "--max-age %s: must not be negative", maxAge)
 			}
-			state, err := loadBackup(ctx, env, repo, &load)
+			state, err := loadBackup(ctx, env, repo, node, &load)
 			if err != nil {
 				return err
 			}
@@ -132,6 +132,7 @@ check fails.`,
 		}),
 	}
 	addLoadFlags(cmd, &load)
+	cmdutil.AddNodeConfigFlag(cmd, "the store and the key")
 	cmd.Flags().DurationVar(&maxAge, "max-age", 0, "fail if the state is older than this; allow for --backup-interval on an idle cluster")
 	cmd.Flags().BoolVar(&rehearse, "rehearse", false, "also restore to a temporary directory and start a node on it")
 	return cmd
@@ -152,45 +153,90 @@ func newBackupRestoreCommand(env *cmdutil.Env) *cobra.Command {
 	var load backup.LoadOptions
 	var target recovery.Options
 	cmd := &cobra.Command{
-		Use: "restore FILE|URL --dir DIR", Short: "Create the first node of a new cluster from a backup", Args: cobra.ExactArgs(1),
+		Use: "restore [FILE|URL] {--dir DIR | --config FILE}", Short: "Create the first node of a new cluster from a backup", Args: cobra.MaximumNArgs(1),
 		Long: `Write a backup to the empty data directory DIR. From a store, the archived log is applied up
 to its end, --to-index or --to-time. Restore one node only: start it with its usual flags,
 and let the others join it with empty directories. Stop the old cluster first.
+
+If only a minority of the nodes is lost, do not restore: start them with empty directories.
+The restored node does not serve while the old cluster has a quorum, unless you pass
+--replace-cluster. A rehearsal at other addresses needs no flag.
 
 The policy, quotas and API tokens come back. All sessions end, and fencing tokens continue
 above every earlier one. Nothing is granted during --grace, and names that were held stay
 blocked until their leases would have ended. See docs/guides/backup.md.`,
 		Example: `  holdfast backup restore locks.hfb --dir /var/lib/holdfast
-  holdfast backup restore s3://backups/holdfast --to-time 03:12 --dir /var/lib/holdfast`,
-		RunE: withRepository(func(ctx context.Context, repo *backup.Repository) error {
+  holdfast backup restore s3://backups/holdfast --to-time 03:12 --dir /var/lib/holdfast
+  holdfast backup restore --config /etc/holdfast/holdfast.yaml`,
+		RunE: withNode(func(ctx context.Context, repo *backup.Repository, node nodeConfig) error {
+			target.Dir, target.Name = node.Dir, node.Name
 			if target.Dir == "" {
-				return exit.Usagef("name an empty data directory", "--dir is required")
+				return exit.Usagef("name an empty data directory, or the node's configuration file", "--dir is required without --config")
 			}
-			target.Name = cmp.Or(target.Name, os.Getenv("HOLDFAST_NODE_NAME"))
 			if err := config.CheckNodeName(target.Name); err != nil {
 				return err
 			}
 			if err := recovery.CheckTarget(target.Dir); err != nil && !target.Replace {
 				return err
 			}
-			state, err := loadBackup(ctx, env, repo, &load)
+			state, err := loadBackup(ctx, env, repo, node, &load)
 			if err != nil {
 				return err
 			}
 			target.Key = load.Key
+			warnings, err := checkOldCluster(ctx, state, node, target)
+			if err != nil {
+				return err
+			}
 			report, err := repo.Restore(ctx, state, target)
 			if err != nil {
 				return err
 			}
+			report.Warnings = append(report.Warnings, warnings...)
 			return printRestore(env, state, target, report)
 		}),
 	}
 	addLoadFlags(cmd, &load)
-	cmd.Flags().StringVar(&target.Dir, "dir", "", "empty data directory of the new node (required)")
-	cmd.Flags().StringVar(&target.Name, "name", "", "name of the new node (env: HOLDFAST_NODE_NAME)")
+	cmdutil.AddNodeConfigFlag(cmd, "its directory, name, store, key, peers and TLS files")
+	cmd.Flags().String("dir", "", "empty data directory of the new node")
+	cmd.Flags().String("name", "", "name of the new node (env: HOLDFAST_NODE_NAME)")
 	cmd.Flags().BoolVar(&target.Replace, "move-aside", false, "accept the --dir of a stopped node, and move its files to a subdirectory once the backup is restored")
 	recoverycmd.AddFlags(cmd, &target)
 	return cmd
+}
+
+// maxProbedVoters limits the addresses that a backup's header can make a restore dial.
+const maxProbedVoters = 16
+
+// checkOldCluster refuses a restore whose node would take the place of a member of a running cluster (HF-23.9).
+// It only warns if the restore may be a rehearsal, because the node checks again when it starts.
+func checkOldCluster(ctx context.Context, state *backup.State, node nodeConfig, target recovery.Options) (warnings []string, err error) {
+	surveyor, err := recoverycmd.NewSurveyor(node.Config)
+	if err != nil {
+		return nil, err
+	}
+	voters := state.Base.Voters[:min(len(state.Base.Voters), maxProbedVoters)]
+	if node.hasFile && !slices.Contains(voters, cmp.Or(node.Peer.Advertise, node.Peer.Listen)) {
+		voters = nil
+	}
+	found := surveyor.Survey(ctx, slices.Concat(voters, node.Join))
+	objection := recovery.CheckNoQuorum(state.Base.ClusterID, found)
+	// Without the node's addresses, a missing voter is the sign that the operator means to replace it.
+	isMember := node.hasFile || slices.ContainsFunc(found, func(s recovery.Sighting) bool { return s.Empty || !s.In(state.Base.ClusterID) })
+	unasked := slices.IndexFunc(found, func(s recovery.Sighting) bool { return s.Err != nil && s.Listening() })
+	switch {
+	case objection == nil && unasked < 0:
+		return nil, nil
+	case objection == nil:
+		return []string{fmt.Sprintf("A node is listening at %s, and could not be asked whether the cluster still has a quorum. "+
+			"With TLS, that requires --config.", output.Printable(found[unasked].Address))}, nil
+	case target.ReplaceCluster == "" && !isMember:
+		return []string{fmt.Sprintf("The restored node can only be a rehearsal, at other addresses and without the cluster's --join and --backup-url, "+
+			"because %v.", objection)}, nil
+	case target.ReplaceCluster == "" && !target.DryRun:
+		return nil, objection
+	}
+	return []string{fmt.Sprintf("This restore requires --replace-cluster, because %v.", objection)}, nil
 }
 
 func printRestore(env *cmdutil.Env, state *backup.State, target recovery.Options, report *recovery.Report) error {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
@@ -26,12 +26,13 @@ type recoverFlags struct {
 	before                uint64
 	force, discardChanges bool
 	graceSet              bool // --grace was given
+	node                  *config.Config
 }
 
 func newRecoverCommand(env *cmdutil.Env) *cobra.Command {
 	f := recoverFlags{Options: recovery.Options{Key: encryption.KeySource{OpenKMS: awskms.Open}}}
 	cmd := &cobra.Command{
-		Use: "recover --dir DIR", Short: "Rebuild a cluster that cannot continue from one stopped node", Args: cobra.NoArgs,
+		Use: "recover {--dir DIR | --config FILE}", Short: "Rebuild a cluster that cannot continue from one stopped node", Args: cobra.NoArgs,
 		Long: `Rebuild a cluster from the data directory of a surviving node. Use this only if a majority
 of the voters cannot be brought back. All sessions end, and commands that the node did not
 receive are lost. Fencing tokens continue above all earlier ones.
@@ -44,28 +45,36 @@ Stop every old node, and compare the survivors with --dry-run. Then recover exac
 one with the highest term and, among those, the highest index. Start it with its usual flags,
 and start the other nodes with empty data directories.
 
+The command refuses if the cluster still has a quorum, even with --force. The new node checks
+again when it starts. Only --replace-cluster overrides these checks.
+
 The old files are kept in a subdirectory. See docs/guides/disaster-recovery.md.`,
 		Example: `  holdfast cluster recover --dir /var/lib/holdfast --dry-run
-  holdfast cluster recover --dir /var/lib/holdfast --grace 2m
+  holdfast cluster recover --config /etc/holdfast/holdfast.yaml --grace 2m
   holdfast cluster recover --dir /var/lib/holdfast --before-index 4711`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if f.source == "" {
-				return exit.Errorf(exit.Usage, "name the data directory of a stopped node", "--dir is required")
+			var err error
+			if f.node, _, err = cmdutil.NodeConfig(cmd); err != nil {
+				return err
 			}
-			f.Key.Location = cmp.Or(f.Key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY"))
+			f.source, f.Key.Location = f.node.Dir, f.node.Encryption.Key
+			if f.source == "" {
+				return exit.Errorf(exit.Usage, "name the data directory or the configuration file of a stopped node", "--dir is required without --config")
+			}
 			f.Replace, f.Dir = f.Dir == "", cmp.Or(f.Dir, f.source)
 			f.graceSet = cmd.Flags().Changed("grace")
 			return recoverCluster(cmd.Context(), env, f)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.source, "dir", "", "data directory of the surviving node (required)")
+	cmdutil.AddNodeConfigFlag(cmd, "its directory, key, peers and TLS files")
+	flags.String("dir", "", "data directory of the surviving node")
 	flags.StringVar(&f.Dir, "to", "", "write the new node to this empty directory, and leave --dir unchanged")
 	flags.Func("before-index", "discard the log entry with this `index` and all later ones", recoverycmd.SetLogIndex(&f.before))
 	flags.BoolVar(&f.discardChanges, "discard-changes", false, "let --before-index discard policy changes, token revocations and other administrative changes")
 	recoverycmd.AddFlags(cmd, &f.Options)
-	flags.BoolVar(&f.force, "force", false, "recover even if the old cluster may be running or has already been recovered")
-	flags.StringVar(&f.Key.Location, "encryption-key", "", "key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
+	flags.BoolVar(&f.force, "force", false, "recover even if old nodes are listening, or the cluster has been recovered before")
+	flags.String("encryption-key", "", "key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
 	return cmd
 }
 
@@ -78,7 +87,16 @@ func recoverCluster(ctx context.Context, env *cmdutil.Env, f recoverFlags) error
 	if err != nil {
 		return err
 	}
-	members := recovery.ProbeOldMembers(ctx, state)
+	surveyor, err := recoverycmd.NewSurveyor(f.node)
+	if err != nil {
+		return err
+	}
+	members, found := surveyor.ProbeOldMembers(ctx, state, f.node.Join)
+	// With --to, the new node may be a rehearsal. If it is not, it yields to the quorum when it starts.
+	quorumFlag, replace := "--replace-cluster", f.ReplaceCluster != ""
+	if !f.Replace && !replace {
+		quorumFlag = "--force"
+	}
 	grace, graceErr := source.Discarded.DefaultGrace()
 	if !f.graceSet {
 		f.Grace = grace
@@ -89,7 +107,8 @@ func recoverCluster(ctx context.Context, env *cmdutil.Env, f recoverFlags) error
 		flag      string
 		overruled bool
 	}{
-		{recovery.CheckClusterLost(f.source, members), "--force", f.force},
+		{recovery.CheckNoQuorum(state.Incarnation.ClusterID, found), quorumFlag, replace || !f.Replace && f.force},
+		{recovery.CheckClusterLost(f.source, members), "--force", replace || f.force},
 		{source.Discarded.CheckChanges(), "--discard-changes", f.discardChanges},
 		{graceErr, "--grace", f.graceSet},
 	} {
@@ -151,7 +170,9 @@ func printSurvivor(env *cmdutil.Env, state *raftnode.StoredState, members []reco
 			continue
 		}
 		status := "not reachable"
-		if m.Listening {
+		if m.Empty {
+			status = "running without data"
+		} else if m.Listening {
 			status = "STILL LISTENING"
 		}
 		fmt.Fprintf(w, "old member:   %s (%s) at %s, %s\n", m.NodeID, m.Role, m.Address, status)

@@ -13,7 +13,8 @@ func TestRecoveredNodeHasNoAddress(t *testing.T) {
 	var out strings.Builder
 	state := &raftnode.StoredState{}
 	state.Members = []string{"n1-0 voter 0.0.0.0:0"}
-	printSurvivor(&cmdutil.Env{Stdout: &out}, state, recovery.ProbeOldMembers(t.Context(), state))
+	members, _ := recovery.Surveyor{}.ProbeOldMembers(t.Context(), state, nil)
+	printSurvivor(&cmdutil.Env{Stdout: &out}, state, members)
 	if !strings.Contains(out.String(), "n1-0 (voter), not started") {
 		t.Error(out.String())
 	}

@@ -42,7 +42,7 @@ func newPromoteCommand(env *cmdutil.Env) *cobra.Command {
 standbys have joined it as voters. All sessions end, and their clients are told that their
 locks are lost. --endpoints must include a standby. No process has to be restarted.
 
-The command is refused while a standby is in contact with the primary, and it needs a
+The command is refused while it or a standby is in contact with the primary, and it needs a
 majority of the standbys. It is safe to repeat. Without the primary's quorum, only the
 administrators in the nodes' configuration can run it. See docs/guides/standby.md.`,
 		Example: `  holdfast standby promote --dry-run
@@ -87,6 +87,12 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 	case !promotion.FromStandby(status):
 		return exit.Errorf(exit.Failed, "add a standby's client URL to --endpoints; `holdfast cluster status` lists them",
 			"none of the responding endpoints is a standby")
+	}
+	if !req.GetForce() {
+		if id := promotion.FindPrimary(ctx, clients, status); id != "" {
+			return exit.Errorf(exit.Failed, "a promotion ends all sessions and locks; if you need one, stop the primary's nodes first",
+				"the primary is still running: %s has a quorum", id)
+		}
 	}
 	opts := recovery.Options{Epoch: req.GetEpoch(), AllowFutureEpoch: allowFutureEpoch}
 	if err := recovery.CheckFutureEpoch(time.Now(), status.GetCluster().GetEpoch()+1, opts); err != nil {

@@ -1,11 +1,9 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 
@@ -26,21 +24,32 @@ func newDebugCommand(env *cmdutil.Env) *cobra.Command {
 	var from uint64
 	key := encryption.KeySource{OpenKMS: awskms.Open}
 	dump := &cobra.Command{
-		Use:   "dump-log DIR",
+		Use:   "dump-log [DIR]",
 		Short: "Print the Raft log of a stopped node",
 		Long: `Print each Raft log entry of a stopped node with its index, term, cluster time and
 commands. The data directory is not modified. Entries compacted after a snapshot are
 not shown. Corrupt entries are marked, and the command then exits with 1.`,
 		Example: `  holdfast debug dump-log holdfast-data/n1
   holdfast debug dump-log holdfast-data/n1 --output json | jq -c 'select(.index > 100)'`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			key.Location = cmp.Or(key.Location, os.Getenv("HOLDFAST_ENCRYPTION_KEY"))
-			return dumpLog(cmd.Context(), env, args[0], key, from)
+			node, _, err := cmdutil.NodeConfig(cmd)
+			if err != nil {
+				return err
+			}
+			if len(args) > 0 {
+				node.Dir = args[0]
+			}
+			if node.Dir == "" {
+				return exit.Usagef("name the data directory or the configuration file of a stopped node", "DIR is required without --config")
+			}
+			key.Location = node.Encryption.Key
+			return dumpLog(cmd.Context(), env, node.Dir, key, from)
 		},
 	}
 	dump.Flags().Uint64Var(&from, "from", 0, "first index to print")
-	dump.Flags().StringVar(&key.Location, "encryption-key", "",
+	cmdutil.AddNodeConfigFlag(dump, "its directory and key")
+	dump.Flags().String("encryption-key", "",
 		"key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
 	cmd.AddCommand(dump)
 	return cmd

@@ -92,9 +92,9 @@ func runServer(ctx context.Context, config serve.Config, shutdownWait, drainTime
 	cmdutil.SetGCPercent()
 	for {
 		err := runNode(ctx, stop, config, shutdownWait, drainTimeout)
-		var promoted bool
-		config, promoted = serve.Promoted(config, err)
-		if !promoted {
+		var restart bool
+		config, restart = serve.Restart(config, err)
+		if !restart {
 			return err
 		}
 	}

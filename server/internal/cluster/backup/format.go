@@ -64,6 +64,8 @@ type Header struct {
 	Time          time.Time `json:"time"`
 	NodeID        string    `json:"nodeId"`
 	ServerVersion string    `json:"serverVersion"`
+	// Voters are the peer addresses of the voters when a base backup was taken. A restore looks for them.
+	Voters []string `json:"voters,omitempty"`
 	// WrappingKey is the ID of the key that decrypts Keyset. Both are empty without encryption.
 	WrappingKey string `json:"wrappingKey,omitempty"`
 	Keyset      []byte `json:"keyset,omitempty"`

@@ -49,6 +49,8 @@ type fakeNode struct {
 func (*fakeNode) ID() string             { return "n1" }
 func (n *fakeNode) HoldLog(index uint64) { n.held.Store(index) }
 
+func (*fakeNode) Members() []raftnode.Member { return nil }
+
 func (n *fakeNode) View(read func(*locktable.Table)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -18,6 +18,7 @@ import (
 // Node is the part of raftnode.Node that backups use.
 type Node interface {
 	ID() string
+	Members() []raftnode.Member
 	AppliedIndex() uint64
 	View(read func(*locktable.Table))
 	ExportSnapshot(ctx context.Context, read func(index uint64, size int64, state io.Reader) error) error
@@ -57,6 +58,11 @@ func (s Source) export(ctx context.Context, progress Progress, put func(Header, 
 	}
 	return s.Node.ExportSnapshot(ctx, func(index uint64, size int64, state io.Reader) error {
 		h := s.header(Base, Point{index, time.Now()})
+		for _, m := range s.Node.Members() {
+			if m.Voter {
+				h.Voters = append(h.Voters, m.Address)
+			}
+		}
 		limiter := rate.NewLimiter(stateBytesPerSecond, maxFrameBytes)
 		var done int
 		paced := observedReader{state, func(n int) error {

@@ -13,7 +13,7 @@ import (
 // after a restart, its cluster has been superseded or is not the one in Config.Join. It must be called
 // before Run.
 //
-// The port's OnForeign hook must send the errors of CheckIncarnation to fatal, from which this method
+// The port's OnForeign hook must send the errors of Referee.Judge to fatal, from which this method
 // takes them.
 func (m *Manager) CheckIdentity(ctx context.Context, restarted bool, fatal <-chan error) error {
 	if err := m.checkNotClone(ctx); err != nil || !restarted {

@@ -13,6 +13,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -25,23 +26,30 @@ import (
 //   2. It asks the leader to add it as a learner.
 //   3. It catches up, and the leader promotes it if it is needed as a voter; see runAutopilot.
 
-// OpenDir opens the data directory, and first replaces a removed node if rejoin is set (HF-26.7). The new
-// node belongs to the old one's cluster from the start, so it can never help to bootstrap another.
-func OpenDir(ctx context.Context, path string, opts datadir.Options, rejoin bool, log *slog.Logger) (*datadir.Dir, error) {
-	dir, err := datadir.OpenWith(ctx, path, opts)
-	if failed, ok := errors.AsType[*datadir.StartError](err); !ok || failed.Failure != datadir.Removed || !rejoin {
-		return dir, err
+// OpenDir opens the data directory. It first replaces the node if it has stopped with follow, which may be nil,
+// or if it was removed and rejoin is set (HF-26.7). The new node belongs to the old one's cluster from the
+// start, so it can never help to bootstrap another.
+func OpenDir(ctx context.Context, path string, opts datadir.Options, rejoin bool, follow *Rejoin, log *slog.Logger) (*datadir.Dir, error) {
+	if follow == nil {
+		dir, err := datadir.OpenWith(ctx, path, opts)
+		if failed, ok := errors.AsType[*datadir.StartError](err); !ok || failed.Failure != datadir.Removed || !rejoin {
+			return dir, err
+		}
 	}
 	oldID, incarnation, err := datadir.Identify(path)
 	if err != nil {
 		return nil, err
 	}
 	opts.Kind = datadir.KindOf(oldID) // a promoted standby may still have its old flags
-	movedTo, err := datadir.Install(ctx, path, opts, true, func(d *datadir.Dir) error { return d.JoinIncarnation(incarnation) })
+	message, peers := "node was removed from the cluster; rejoining as a new member", []string(nil)
+	if follow != nil {
+		message, incarnation, peers = "the cluster was recovered; rejoining as a new member", follow.incarnation, []string{follow.address}
+	}
+	movedTo, err := recovery.Rejoin(ctx, path, opts, incarnation, peers...)
 	if err != nil {
 		return nil, err
 	}
-	log.Warn("node was removed from the cluster; rejoining as a new member", "old_node", oldID, "old_data", movedTo)
+	log.Warn(message, "old_node", oldID, "old_data", movedTo)
 	return datadir.OpenWith(ctx, path, opts)
 }
 
@@ -173,6 +181,6 @@ func (m *Manager) watchRemoval(ctx context.Context) {
 
 // joinAddresses returns Config.Join, preceded by any addresses that recovery.Rejoin saved.
 func (m *Manager) joinAddresses() []string {
-	saved, _ := os.ReadFile(filepath.Join(m.config.Dir.Path(), datadir.PromotionPeersFile)) // exists only on a former standby
+	saved, _ := os.ReadFile(filepath.Join(m.config.Dir.Path(), datadir.PromotionPeersFile)) // exists only on a node that has rejoined
 	return slices.Concat(strings.Fields(string(saved)), m.config.Join)
 }

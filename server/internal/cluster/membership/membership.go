@@ -4,6 +4,7 @@
 //
 //  1. [OpenDir] opens the data directory, and [NewPeers] creates the clients for other nodes.
 //  2. A node without a cluster runs [Discovery], or [CheckSafeToBootstrap] if it creates one alone.
+//     A restored or recovered node runs [Referee.AwaitOldCluster] instead.
 //  3. Once Raft is open, [Manager] checks the node's identity, and then runs until the node stops.
 //
 // See DESIGN.md.

@@ -78,6 +78,25 @@ func FindStandby(ctx context.Context, nodes []StatusClient, timeout time.Duratio
 	return found, best, nil
 }
 
+// FindPrimary returns the ID of a node that reports that the given standby's cluster is healthy, or "". The
+// operator may reach a primary from which the standbys are cut off.
+func FindPrimary(ctx context.Context, nodes []StatusClient, standby *holdfastv1.GetStatusResponse) string {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	healthy := make([]string, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			status, _ := n.GetStatus(ctx, &holdfastv1.GetStatusRequest{}) // a lost primary does not respond
+			if status.GetHealthy() && status.GetCluster().GetClusterId() == standby.GetCluster().GetClusterId() && !FromStandby(status) {
+				healthy[i] = status.GetNodeId()
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(healthy...)
+}
+
 // Await polls a standby until it is in a later epoch that has enough voters. It returns
 // ErrAbandoned with the cause, or ErrUnfinished after wait.
 func Await(ctx context.Context, node StatusClient, started *holdfastv1.PromoteStandbyResponse, wait time.Duration,

@@ -86,6 +86,9 @@ type Options struct {
 	Reserve func(ctx context.Context, epoch uint32) error
 	// Principal is who requested the recovery, if known, for the audit log.
 	Principal string
+	// ReplaceCluster is the operator's --replace-cluster: the source's cluster ID, if the new node may displace
+	// a quorum. Otherwise the node is provisional, unless it comes from a promotion (HF-23.9).
+	ReplaceCluster string
 	// Promotion makes the other standbys of the source join the new incarnation (HF-25.6).
 	Promotion bool
 	// DryRun only computes the report. It writes nothing, and does not call Reserve.
@@ -163,6 +166,11 @@ func Run(ctx context.Context, src Source, opts Options) (*Report, error) {
 		if err := raftnode.WriteState(dir, report.Incarnation, src.Table, auditRecord(src, opts, report)); err != nil {
 			return err
 		}
+		if opts.ReplaceCluster == "" && !opts.Promotion {
+			if err := dir.MarkProvisional(); err != nil {
+				return err
+			}
+		}
 		return waitUntilPast(ctx, epoch)
 	})
 	if err != nil {
@@ -185,6 +193,11 @@ func validate(src Source, opts Options) error {
 		return &Error{fmt.Sprintf("--grace is %v, but must be from 0s to %v", opts.Grace, MaxGrace), "use the longest session TTL plus lock delay"}
 	case src.Table.ClusterID() == "":
 		return &Error{cmp.Or(src.Description, "the source") + " has no cluster state", "use another node's data directory or a backup"}
+	case opts.ReplaceCluster != "" && opts.ReplaceCluster != src.Table.ClusterID():
+		return &Error{
+			fmt.Sprintf("--replace-cluster is %q, but the source is of cluster %s", opts.ReplaceCluster, src.Table.ClusterID()),
+			"check that this is the source that you meant",
+		}
 	case !opts.Replace:
 		return CheckTarget(opts.Dir)
 	}

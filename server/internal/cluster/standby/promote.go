@@ -31,7 +31,7 @@ func (e *election) Promote(ctx context.Context, req *v1.PromoteStandbyRequest, p
 		case state.GetPromoting():
 			return nil, inProgress(m.ID)
 		case state.GetPrimaryAlive():
-			return nil, refuse("stop the primary's nodes first, or pass --force; a promotion ends all sessions and locks",
+			return nil, refuse("a promotion ends all sessions and locks; if you only lost some nodes, replace them; otherwise stop the primary's nodes first",
 				"the primary is still running: %s is in contact with its leader or a majority of its voters", m.ID)
 		case slices.Contains(req.GetExclude(), m.ID):
 			return nil, refuse("exclude only standbys that are permanently lost", "%s is excluded, but it is running", m.ID)

@@ -29,15 +29,15 @@ type Promotion struct {
 
 func (*Promotion) Error() string { return "the standby stopped to be promoted" }
 
-// FollowPromotion is called when the given node has dialed a node of another cluster or incarnation. If it is
-// a standby, and the other node comes from a promotion, it returns the error with which it must stop in
+// FollowPromotion is called when this node has met a node of another cluster or incarnation. If it is a
+// standby, and has dialed a node that comes from a promotion, it returns the error with which it must stop in
 // order to join. Otherwise it returns nil.
-func FollowPromotion(nodeID string, peer *peerport.HandshakeError) *Promotion {
-	ours, theirs := datadir.ParseIncarnation(peer.Ours), datadir.ParseIncarnation(peer.Theirs)
-	if datadir.KindOf(nodeID) != datadir.Standby || !theirs.IsPromotionOf(ours) {
+func FollowPromotion(e peerport.Encounter) *Promotion {
+	ours, theirs := datadir.ParseIncarnation(e.Self.Cluster), datadir.ParseIncarnation(e.Other.Cluster)
+	if !e.Dialed || datadir.KindOf(e.Self.Node) != datadir.Standby || !theirs.IsPromotionOf(ours) {
 		return nil
 	}
-	return &Promotion{join: theirs, address: peer.Addr}
+	return &Promotion{join: theirs, address: e.Addr}
 }
 
 // Complete replaces the data directory of the stopped standby. If the winner fails to do so, Complete

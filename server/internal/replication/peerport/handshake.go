@@ -20,15 +20,17 @@ const (
 	maxIDBytes = 64 // limit for cluster and node IDs
 
 	flagAuthenticates = 1 << 0
+	flagStanding      = 1 << 1 // the first of Standing.bits
 )
 
 // Kind selects the protocol of a connection.
 type Kind byte
 
 const (
-	kindRaft Kind = 1
-	kindHTTP Kind = 2
-	kindAsk  Kind = 3 // see Streams.Ask; request: node(1+n), reply: 0 or 1
+	kindRaft  Kind = 1
+	kindHTTP  Kind = 2
+	kindAsk   Kind = 3 // see Streams.Ask; request: node(1+n), reply: 0 or 1
+	kindProbe Kind = 4 // see Port.Identify; ends with the handshake
 )
 
 // status is the acceptor's decision on a handshake.
@@ -42,6 +44,7 @@ const (
 	statusNoCluster      status = 4
 	statusAuthMismatch   status = 5
 	statusTLSMismatch    status = 6
+	statusProbed         status = 7
 )
 
 // hello is the handshake message in both directions.
@@ -52,6 +55,7 @@ type hello struct {
 	node    string
 
 	authenticates bool // see Config.AuthenticatesClients
+	standing      Standing
 }
 
 func (h hello) write(w io.Writer) error {
@@ -68,6 +72,11 @@ func (h hello) write(w io.Writer) error {
 	var flags byte
 	if h.authenticates {
 		flags |= flagAuthenticates
+	}
+	for i, set := range h.standing.bits() {
+		if *set {
+			flags |= flagStanding << i
+		}
 	}
 	_, err := w.Write(append(b, flags))
 	return err
@@ -97,6 +106,9 @@ func readHello(r io.Reader) (hello, error) {
 	var flags [1]byte
 	_, err = io.ReadFull(r, flags[:])
 	h.authenticates = flags[0]&flagAuthenticates != 0
+	for i, set := range h.standing.bits() {
+		*set = flags[0]&(flagStanding<<i) != 0
+	}
 	return h, err
 }
 
@@ -122,10 +134,12 @@ func checkHello(h hello, cluster string, authenticates bool) status {
 	switch {
 	case h.version != version:
 		return statusBadVersion
-	case Kind(h.kind) < kindRaft || Kind(h.kind) > kindAsk:
+	case Kind(h.kind) < kindRaft || Kind(h.kind) > kindProbe:
 		return statusBadKind
 	case h.cluster != "" && cluster != "" && h.cluster != cluster:
 		return statusForeignCluster
+	case Kind(h.kind) == kindProbe:
+		return statusProbed
 	case h.authenticates != authenticates:
 		return statusAuthMismatch
 	case h.cluster == "" && Kind(h.kind) != kindHTTP, h.cluster != "" && cluster == "":
@@ -141,6 +155,7 @@ type HandshakeError struct {
 	Ours    string // our cluster ID or version, or the expected node ID, depending on Code
 	Theirs  string // the peer's counterpart to Ours
 	Node    string // the peer's node ID
+	peer    Peer
 	message string
 }
 
@@ -174,7 +189,7 @@ const (
 )
 
 func newHandshakeError(addr string, ours, theirs hello) error {
-	e := &HandshakeError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node}
+	e := &HandshakeError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node, peer: theirs.peer()}
 	peer := fmt.Sprintf("node %s at %s", theirs.node, addr)
 	switch status(theirs.kind) {
 	case statusForeignCluster:

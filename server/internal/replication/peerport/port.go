@@ -68,8 +68,10 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// WrapConn, if set, wraps every accepted and dialed connection, below TLS.
 	WrapConn func(net.Conn) net.Conn
-	// OnForeign, if set, is called when a dialed node belongs to another cluster.
-	OnForeign func(*HandshakeError)
+	// Standing, if set, is called for every handshake. It must not block.
+	Standing func() Standing
+	// OnForeign, if set, is called after a handshake, in either direction, with a node of another cluster.
+	OnForeign func(Encounter)
 	// Network defaults to SystemNetwork.
 	Network Network
 	// Logger defaults to slog.Default().
@@ -91,7 +93,8 @@ type Port struct {
 	tls           *certstore.Store // nil for plaintext
 	authenticates bool
 	uncompressed  bool
-	onForeign     func(*HandshakeError)
+	standing      func() Standing
+	onForeign     func(Encounter)
 
 	raft       *listener
 	http       *listener
@@ -160,6 +163,7 @@ func Listen(cfg Config) (*Port, error) {
 		tls:           cfg.TLS,
 		authenticates: cfg.AuthenticatesClients,
 		uncompressed:  cfg.DisableCompression,
+		standing:      cfg.Standing,
 		onForeign:     cfg.OnForeign,
 	}
 	if p.advertise == "" {
@@ -170,6 +174,9 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	if p.wrap == nil {
 		p.wrap = func(c net.Conn) net.Conn { return c }
+	}
+	if p.standing == nil {
+		p.standing = func() Standing { return Standing{} }
 	}
 	if p.log == nil {
 		p.log = slog.Default()
@@ -309,6 +316,8 @@ func (p *Port) handleConn(raw net.Conn) {
 		p.serveAsk(conn)
 	case kindHTTP:
 		p.http.deliver(conn, theirs.node)
+	case kindProbe:
+		_ = conn.Close()
 	}
 }
 
@@ -349,13 +358,18 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 	}
 	result := checkHello(theirs, p.ClusterID(), p.authenticates)
 	reply := p.hello(byte(result))
-	if err := reply.write(conn); err != nil {
+	err = reply.write(conn)
+	if result == statusForeignCluster && p.onForeign != nil {
+		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+		p.onForeign(Encounter{Self: reply.peer(), Other: theirs.peer(), Addr: host, Raft: Kind(theirs.kind) == kindRaft})
+	}
+	if err != nil {
 		return hello{}, err
 	}
 	if result == statusAuthMismatch {
 		return hello{}, errors.New(describeAuthMismatch(fmt.Sprintf("node %q", theirs.node), theirs))
 	}
-	if result != statusOK {
+	if result != statusOK && Kind(theirs.kind) != kindProbe {
 		return hello{}, fmt.Errorf("handshake from node %q (cluster %q, version %d, kind %d) failed with status %d",
 			theirs.node, theirs.cluster, theirs.version, theirs.kind, result)
 	}
@@ -363,7 +377,7 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 }
 
 func (p *Port) hello(kind byte) hello {
-	return hello{version: version, kind: kind, cluster: p.ClusterID(), node: p.node, authenticates: p.authenticates}
+	return hello{version: version, kind: kind, cluster: p.ClusterID(), node: p.node, authenticates: p.authenticates, standing: p.standing()}
 }
 
 // dial connects and performs the handshake. If node is not empty, the peer must have that ID.
@@ -375,20 +389,21 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	defer cancel()
 	conn, err := p.network.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, err
+		return nil, connectError{err}
 	}
 	conn = p.wrap(conn)
+	ours := p.hello(byte(kind))
 	deadline, _ := ctx.Deadline()
 	stop := closeOn(ctx.Done(), conn)
 	if conn, err = p.dialTLS(conn, deadline); err == nil {
-		err = clientHandshake(conn, node, address, p.hello(byte(kind)), deadline)
+		err = clientHandshake(conn, node, address, ours, deadline)
 	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
 	var rejected *HandshakeError
 	if errors.As(err, &rejected) && rejected.Foreign() && p.onForeign != nil {
-		p.onForeign(rejected)
+		p.onForeign(Encounter{Self: ours.peer(), Other: rejected.peer, Dialed: true, Addr: address, Raft: kind == kindRaft})
 	}
 	if err != nil {
 		_ = conn.Close()

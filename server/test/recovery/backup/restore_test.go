@@ -157,6 +157,43 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 	}
 }
 
+// HF-23.9: one of three disks is lost. The restores take their settings from the node's file.
+func TestRestoreBesideQuorum(t *testing.T) {
+	t.Parallel()
+	backups := t.TempDir()
+	c := startCluster(t, 3, "--backup-url", backups)
+	c.acquire("held")
+	c.succeeds("", "backup", "save", backups)
+	lost := c.Nodes[2]
+	lost.Kill()
+	check(t, os.RemoveAll(lost.Dir))
+	c.acquire("later")
+	config := func(peers string) string {
+		return "--config=" + writeFile(t, fmt.Appendf(nil, "{dir: %q, name: n3, tls: {dir: %q}, auth: {admin_token_file: %q}, backup: {url: %q}, %s}",
+			lost.Dir, lost.TLSDir, c.Credentials.AdminTokenFile, backups, peers))
+	}
+	member := config(fmt.Sprintf("peer: {listen: %q}", lost.PeerAddr))
+	c.succeeds("base backup", "backup", "list", member)
+	c.succeeds("valid", "backup", "verify", member)
+	c.fails("the cluster still has a quorum", "backup", "restore", member)
+	c.fails("the cluster still has a quorum", "backup", "restore", config(fmt.Sprintf("join: [%q, %q]", c.Nodes[0].PeerAddr, c.Nodes[1].PeerAddr)))
+	c.succeeds("requires --replace-cluster", "backup", "restore", member, "--dry-run")
+	if written := append(glob(lost.Dir), glob(backups, "restored-*")...); len(written) > 0 {
+		t.Fatalf("the refused restores wrote %v", written)
+	}
+	c.succeeds("now belongs to node n3-", "backup", "restore", config("client_port: 1"), "--dir", t.TempDir()) // a rehearsal
+
+	// Without the TLS files, only the restored node can find out.
+	c.succeeds("could not be asked", "backup", "restore", backups, "--dir", lost.Dir, "--grace=0s")
+	check(t, lost.Start())
+	eventually(t, "the restored node exits", func() bool { return lost.PID() == 0 })
+	if log := lost.LogTail(); !strings.Contains(log, "would start a second cluster") {
+		t.Fatal(log)
+	}
+	c.succeeds("RecordAction", "debug", "dump-log", member)
+	c.fails("later", "acquire", "later", "--wait=0")
+}
+
 // HF-24.1, HF-6.2: the copies share no marker, and the node's data keys are gone.
 func TestCopiesOfOneBackupRestoreWithIncreasingTokens(t *testing.T) {
 	t.Parallel()

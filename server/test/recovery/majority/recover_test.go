@@ -16,10 +16,11 @@ import (
 
 const obsolete = "is obsolete, because its cluster was recovered without it"
 
-// HF-6.2, HF-23.1, HF-23.2, HF-23.6, HF-23.7: a secured and encrypted cluster is rebuilt from a node that lags.
+// HF-6.2, HF-23.1, HF-23.2, HF-23.6, HF-23.7, HF-23.9: a secured and encrypted cluster is rebuilt from a node that lags.
 func TestLostMajority(t *testing.T) {
 	t.Parallel()
-	key := "--encryption-key=" + encryptiontest.NewSource(t).Location
+	location := encryptiontest.NewSource(t).Location
+	key := "--encryption-key=" + location
 	c := newCluster(t, devcluster.Config{Nodes: 3, Secure: true, ServerArgs: []string{key}}).start()
 	n1, n2, survivor := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	held := c.acquire(survivor, "known", 0)
@@ -28,6 +29,10 @@ func TestLostMajority(t *testing.T) {
 	lost := c.acquire(n1, "unknown", 0)
 	before := encryptiontest.HashFiles(t, survivor.Dir)
 	mustRefuse(t, "2 of 3 voters accept connections", survivor.Dir, key)
+	config := filepath.Join(t.TempDir(), "holdfast.yaml")
+	check(t, os.WriteFile(config, fmt.Appendf(nil, "{dir: %q, tls: {dir: %q}, auth: {admin_token_file: %q}, encryption: {key: %q}}",
+		survivor.Dir, survivor.TLSDir, c.Credentials.AdminTokenFile, location), 0o600))
+	mustRefuse(t, "the cluster still has a quorum", "", "--config", config, "--force")
 	c.kill()
 	mustRefuse(t, "cannot be decrypted", survivor.Dir, "--encryption-key", encryptiontest.NewSource(t).Location)
 	mustRefuse(t, "is not empty", survivor.Dir, key, "--to", n1.Dir)
@@ -36,7 +41,8 @@ func TestLostMajority(t *testing.T) {
 		t.Fatal("a dry run or a refused recovery changed the directory")
 	}
 
-	mustRecover(t, survivor.Dir, key, "--grace=1s")
+	mustRecover(t, "", "--config", config, "--grace=1s")
+	survivor.JoinAt(survivor.PeerAddr) // it would wait for an unreachable node
 	c.startNode(survivor)
 	granted := c.acquire(survivor, "unknown", timeout)
 	if granted.GetGrant().GetToken() <= lost.GetGrant().GetToken() || granted.GetSessionId() == lost.GetSessionId() ||
@@ -76,14 +82,18 @@ func TestLostMajority(t *testing.T) {
 	}
 }
 
-// HF-23.3, HF-23.6
+// HF-23.3, HF-23.6, HF-23.9
 func TestRunningOldClusterStops(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, devcluster.Config{Nodes: 3}).start()
 	recovered := c.Nodes[2]
 	c.acquire(recovered, "a", 0)
+	id := c.status(recovered).GetCluster().GetClusterId()
 	recovered.Kill()
-	mustRecover(t, recovered.Dir, "--force", "--grace=1h")
+	c.acquire(c.Nodes[0], "b", 0)
+	mustRefuse(t, "the cluster still has a quorum", recovered.Dir, "--force")
+	mustRefuse(t, "the source is of cluster "+id, recovered.Dir, "--replace-cluster=c-other")
+	mustRecover(t, recovered.Dir, "--replace-cluster", id, "--grace=1h")
 	c.startNode(recovered)
 	expectExit(t, c.Nodes[0], obsolete)
 	expectExit(t, c.Nodes[1], obsolete)
@@ -93,7 +103,7 @@ func TestRunningOldClusterStops(t *testing.T) {
 	check(t, c.Nodes[0].Start())
 	expectExit(t, c.Nodes[0], obsolete)
 	c.startNode(recovered)
-	blocker := c.expectBlocker(recovered, "b", v1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD)
+	blocker := c.expectBlocker(recovered, "c", v1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD)
 	for _, left := range []time.Duration{blocker.GetExpiresIn().AsDuration(), c.status(recovered).GetGraceRemaining().AsDuration()} {
 		if left < 50*time.Minute || left > time.Hour {
 			t.Errorf("%v of the grace period is left, want almost 1h", left)
@@ -109,7 +119,7 @@ func stoppedNode(t *testing.T) (cluster, *devcluster.Node) {
 	return c, c.Nodes[0]
 }
 
-// HF-23.6: a rehearsal that dials the live cluster does not stop it, and an empty node joins the later one.
+// HF-23.6, HF-23.9: a rehearsal runs unless it has the live cluster's --join, and an empty node joins the later one.
 func TestRehearsalIsHarmless(t *testing.T) {
 	t.Parallel()
 	live, original := stoppedNode(t)
@@ -117,7 +127,13 @@ func TestRehearsalIsHarmless(t *testing.T) {
 	copied, empty := c.Nodes[0], c.Nodes[1]
 	mustRecover(t, original.Dir, "--to", copied.Dir)
 	live.start()
+	c.startNode(copied)
+	copied.Kill()
 	copied.JoinAt(original.PeerAddr)
+	check(t, copied.Start())
+	expectExit(t, copied, "would start a second cluster", "start it with an empty one")
+	check(t, os.Remove(filepath.Join(copied.Dir, "YIELDED")))
+	copied.JoinAt(copied.PeerAddr)
 	c.startNode(copied)
 	empty.JoinAt(original.PeerAddr + "," + copied.PeerAddr)
 	c.startNode(empty)
@@ -137,13 +153,13 @@ func TestDuplicateRecoveries(t *testing.T) {
 		mustRecover(t, original.Dir, "--to", n.Dir, "--epoch=2000000000", "--allow-future-epoch")
 		n.JoinAt(a.PeerAddr + "," + b.PeerAddr)
 	}
-	c.startNode(a)
+	check(t, a.Start())
 	check(t, b.Start())
 	eventually(t, "one node exits", func() bool { return a.PID() == 0 || b.PID() == 0 })
 	if a.PID() != 0 {
 		a, b = b, a
 	}
-	expectExit(t, a, obsolete, "separate recovery")
+	expectExit(t, a, "move the data directory aside") // as obsolete or, if it started late, in favor of a quorum
 	check(t, b.WaitReady(bounded(t)))
 }
 

@@ -38,8 +38,9 @@ func TestRegionIsLost(t *testing.T) {
 	unreplicated, err := client.Lock("unreplicated").Acquire(b.ctx)
 	b.check(err)
 	cut := time.Now()
-	kill(b.Primary.Nodes...)
 	b.awaitPrimaryLost()
+	b.fails("has a quorum", "standby", "promote") // only the CLI can still reach the primary
+	kill(b.Primary.Nodes...)
 	b.succeeds("confidential-merger", "ls", "--stale", onStandby)
 	if elapsed, lag := time.Since(cut), b.lag(standby); lag < elapsed {
 		t.Errorf("lag is %v, but the link was cut %v ago", lag, elapsed)

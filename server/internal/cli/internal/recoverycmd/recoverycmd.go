@@ -6,12 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 )
 
 // SetLogIndex returns the parser of a flag that takes a log index.
@@ -34,6 +37,14 @@ func AddFlags(cmd *cobra.Command, f *recovery.Options) {
 	flags.DurationVar(&f.Grace, "grace", recovery.DefaultGrace, "time without grants; use the longest session TTL plus lock delay")
 	flags.Uint32Var(&f.Epoch, "epoch", 0, "lowest epoch to use (default: seconds since 2026-01-01 UTC)")
 	flags.BoolVar(&f.AllowFutureEpoch, "allow-future-epoch", false, AllowFutureEpochUsage)
+	flags.StringVar(&f.ReplaceCluster, "replace-cluster", "",
+		"let the new node stop the cluster with this `ID` even if it has a quorum, which ends all of its locks")
+}
+
+// NewSurveyor returns a Surveyor that authenticates as the node with the given settings.
+func NewSurveyor(node *config.Config) (recovery.Surveyor, error) {
+	_, peerTLS, err := node.TLS.Open()
+	return recovery.Surveyor{Prober: peerport.NewProber(peerTLS), LookupHost: net.DefaultResolver.LookupHost}, err
 }
 
 // PrintReportJSON prints the report of a recovery as JSON, with a description of its source.
@@ -67,5 +78,5 @@ func PrintReport(env *cmdutil.Env, f recovery.Options, r *recovery.Report) {
 		fmt.Fprintf(w, "old files:    %s\n", r.MovedTo)
 	}
 	fmt.Fprintf(w, "\n%s now belongs to node %s, the only voter.\n", f.Dir, r.NodeID)
-	fmt.Fprintln(w, "Start it with its usual flags. Then start the other nodes with empty data directories and --join.")
+	fmt.Fprintln(w, "Start it with its usual flags, and start the other nodes with empty data directories and --join.")
 }

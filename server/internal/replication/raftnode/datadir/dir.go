@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -27,6 +28,8 @@ const (
 	LockFile         = "LOCK"        // held with flock; contains the PID
 	CorruptionMarker = "DAMAGED"     // prevents a restart; contains the reason
 	SupersededMarker = "SUPERSEDED"  // prevents a restart after a recovery elsewhere; contains the evidence
+	YieldedMarker    = "YIELDED"     // prevents a restart after the node has found a quorum; contains the evidence
+	ProvisionalFile  = "PROVISIONAL" // see Dir.Provisional
 	DatabaseFile     = "raft.db"     // bbolt: log, term and vote
 	WALFile          = "raft.wal"    // write-ahead log: the newest entries
 	KeysetFile       = "keyset.json" // wrapped data keys, if the directory is encrypted
@@ -92,7 +95,8 @@ type Dir struct {
 	id   identity
 	keys *encryption.Keyring // nil if the directory is not encrypted
 
-	keyLocation string // see KeyLocation
+	keyLocation string      // see KeyLocation
+	provisional atomic.Bool // ProvisionalFile exists
 
 	closeMu sync.Mutex // held while the keyset is saved
 	closed  bool
@@ -186,6 +190,7 @@ func checkContents(path string) error {
 
 func (d *Dir) load(ctx context.Context, opts Options) error {
 	d.keyLocation = opts.Key.Location
+	d.provisional.Store(d.has(ProvisionalFile))
 	reason, err := os.ReadFile(d.file(CorruptionMarker))
 	if err == nil {
 		err = errors.New(strings.TrimSpace(string(reason)))
@@ -196,7 +201,7 @@ func (d *Dir) load(ctx context.Context, opts Options) error {
 	if !d.has(NodeFile) {
 		return d.create(ctx, opts)
 	}
-	if err := cmp.Or(d.readIdentity(), d.checkNotSuperseded()); err != nil {
+	if err := cmp.Or(d.readIdentity(), d.checkNotDisplaced()); err != nil {
 		return err
 	}
 	if d.id.Removed {

@@ -31,6 +31,7 @@ const (
 	KeysetMissing                             // encrypted, but has lost its data keys
 	NotEncrypted                              // has plaintext data although a key is configured
 	Superseded                                // the cluster was recovered without this node
+	Yielded                                   // the node started its own cluster, and found a quorum
 	NotEmpty                                  // cannot be the target of a recovery
 	InstallAborted                            // a recovery into it failed before its commit
 	InstallPending                            // a recovery into it was interrupted after its commit
@@ -81,6 +82,9 @@ func (e *StartError) Hint() string {
 		return "existing data is not converted: start without --encryption-key, or replace this node as described in docs/guides/encryption.md"
 	case Superseded:
 		return rejoinHint + "; see docs/guides/disaster-recovery.md"
+	case Yielded:
+		return "to return this node to that cluster, move the data directory aside, and start it with an empty one and --join; " +
+			"for other cases, see \"If the cluster is still running\" in docs/guides/disaster-recovery.md"
 	case NotEmpty:
 		return "use an empty or new directory; nothing was changed"
 	case InstallAborted:

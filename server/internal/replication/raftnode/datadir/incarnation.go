@@ -83,23 +83,59 @@ func (d *Dir) enter(in Incarnation, p phase) error {
 // serve old state (HF-23.6). It returns the *StartError with which the node must stop, even if the marker
 // cannot be written. It is safe for concurrent use, and writes nothing after Close.
 func (d *Dir) MarkSuperseded(evidence string) error {
+	return d.markDisplaced(SupersededMarker, evidence)
+}
+
+// MarkYielded is like MarkSuperseded for a node that started a cluster of its own, and has found a quorum
+// that it must not displace (HF-10.9, HF-23.9).
+func (d *Dir) MarkYielded(evidence string) error { return d.markDisplaced(YieldedMarker, evidence) }
+
+func (d *Dir) markDisplaced(marker, evidence string) error {
 	d.closeMu.Lock()
 	defer d.closeMu.Unlock()
 	var err error
-	if !d.closed && !d.has(SupersededMarker) {
-		err = fsutil.WriteFileAtomic(d.path, SupersededMarker, []byte(evidence+"\n"))
+	if !d.closed && !d.has(marker) {
+		err = fsutil.WriteFileAtomic(d.path, marker, []byte(evidence+"\n"))
 	}
-	return d.supersededError(errors.Join(errors.New(evidence), err))
+	return d.displacedError(marker, errors.Join(errors.New(evidence), err))
 }
 
-func (d *Dir) checkNotSuperseded() error {
-	evidence, err := os.ReadFile(d.file(SupersededMarker))
-	if errors.Is(err, fs.ErrNotExist) {
+func (d *Dir) checkNotDisplaced() error {
+	for _, marker := range []string{YieldedMarker, SupersededMarker} {
+		if evidence, err := os.ReadFile(d.file(marker)); !errors.Is(err, fs.ErrNotExist) {
+			return d.displacedError(marker, cmp.Or(err, errors.New(strings.TrimSpace(string(evidence)))))
+		}
+	}
+	return nil
+}
+
+func (d *Dir) displacedError(marker string, evidence error) error {
+	if marker == YieldedMarker {
+		return &StartError{Failure: Yielded, Dir: d.path, Problem: "would start a second cluster beside one that has a quorum", Err: evidence}
+	}
+	return &StartError{Failure: Superseded, Dir: d.path, Problem: "is obsolete, because its cluster was recovered without it", Err: evidence}
+}
+
+// Provisional reports whether the node comes from a restore or recovery that must not displace a quorum, and
+// no other regular node has joined it yet (HF-23.9). It is safe for concurrent use.
+func (d *Dir) Provisional() bool { return d.provisional.Load() }
+
+// MarkProvisional durably makes a new directory provisional.
+func (d *Dir) MarkProvisional() error {
+	d.provisional.Store(true)
+	return fsutil.WriteFileAtomic(d.path, ProvisionalFile, []byte("No other node has joined this one since its restore or recovery.\n"))
+}
+
+// Confirm durably ends the provisional state. It is safe for concurrent use, and writes nothing after Close.
+func (d *Dir) Confirm() error {
+	d.closeMu.Lock()
+	defer d.closeMu.Unlock()
+	if d.closed || !d.provisional.Load() {
 		return nil
 	}
-	return d.supersededError(cmp.Or(err, errors.New(strings.TrimSpace(string(evidence)))))
-}
-
-func (d *Dir) supersededError(evidence error) error {
-	return &StartError{Failure: Superseded, Dir: d.path, Problem: "is obsolete, because its cluster was recovered without it", Err: evidence}
+	if err := os.Remove(d.file(ProvisionalFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	d.provisional.Store(false)
+	return fsutil.SyncDir(d.path)
 }
