@@ -12,10 +12,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
-// bootstrapWait delays a bootstrap so that an existing cluster can contact a member that lost its
-// data. It exceeds the interval at which members redial an unreachable peer. Nodes on a loopback
-// address are assumed to be for development and skip the delay.
-const bootstrapWait = 2 * time.Second
+// These delay a bootstrap so that an existing cluster can contact a member that lost its data.
+const (
+	// bootstrapWait exceeds the interval at which all members poll an unreachable one.
+	bootstrapWait = 2 * time.Second
+	// loopbackBootstrapWait keeps development nodes quick to start. It covers only a leader's attempts to reconnect.
+	loopbackBootstrapWait = 100 * time.Millisecond
+)
 
 // NewConfig converts the operator's settings to a node configuration and validates it. It performs
 // no I/O.
@@ -71,6 +74,8 @@ func NewConfig(settings *config.Config) (Config, error) {
 	}
 	if !isLoopback(cmp.Or(c.AdvertisePeer, c.PeerAddr)) {
 		c.BootstrapWait = bootstrapWait
+	} else if c.Bootstrap {
+		c.BootstrapWait = loopbackBootstrapWait
 	}
 	return c, c.validate()
 }

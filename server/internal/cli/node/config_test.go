@@ -2,6 +2,7 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
@@ -17,12 +18,13 @@ func nodeConfig(args ...string) (serve.Config, error) {
 	return node, err
 }
 
-func TestBootstrapWaitSkippedOnLoopback(t *testing.T) {
+func TestBootstrapWaitIsShortOnLoopback(t *testing.T) {
 	for hosts, waits := range map[[2]string]bool{
 		{"127.0.0.1", ""}: false, {"::", "[::1]"}: false, {"0.0.0.0", "localhost"}: false,
 		{"10.0.0.1", ""}: true, {"0.0.0.0", "n1.example"}: true,
 	} {
-		if config, err := nodeConfig("--insecure", "--listen", hosts[0], "--advertise", hosts[1]); err != nil || config.BootstrapWait > 0 != waits {
+		config, err := nodeConfig("--bootstrap", "--insecure", "--listen", hosts[0], "--advertise", hosts[1])
+		if err != nil || config.BootstrapWait == 0 || config.BootstrapWait > time.Second != waits {
 			t.Errorf("%v: %v, %v", hosts, config.BootstrapWait, err)
 		}
 	}

@@ -184,7 +184,7 @@ func (r *Referee) objection(found []recovery.Sighting, waited, listenFor time.Du
 				reason = fmt.Errorf("%s may be a node of the old cluster that is starting; waiting up to %v for it", s.Address, unreachableWait)
 			}
 		case s.Err != nil:
-			return fmt.Errorf("%s may be a node of the old cluster, and cannot be asked; stop it, or correct the TLS settings: %w", s.Address, s.Err)
+			return fmt.Errorf("%s may be a node of the old cluster, and cannot be asked; resume or stop it, or correct the TLS settings: %w", s.Address, s.Err)
 		case s.In(r.dir.ClusterID()) && s.Cluster != r.dir.Incarnation().String() && isOldVoter(s.Peer):
 			return fmt.Errorf("node %s still has the old cluster's data; %s", s.Node, advice)
 		}

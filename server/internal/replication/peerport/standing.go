@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"syscall"
 
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
@@ -80,6 +81,9 @@ func (p *Port) Identify(ctx context.Context, address string) (Peer, error) {
 	// A proxy accepts a connection before it finds that there is no node behind it.
 	if _, ok := errors.AsType[connectError](err); ok || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return Peer{}, fmt.Errorf("%w: %w", ErrNoListener, err)
+	}
+	if errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return Peer{}, errors.New("no response to the handshake")
 	}
 	return Peer{}, err
 }
