@@ -2,8 +2,10 @@
 package fsutil
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
 )
@@ -34,6 +36,17 @@ func WriteFileAtomic(dir, name string, content []byte) error {
 	}
 	failpoint.Reach("after-rename")
 	return SyncDir(dir)
+}
+
+// CopyPermissions gives a file the owner, group and mode of the one that it is about to replace, so that a
+// server can still read a file that root has updated.
+func CopyPermissions(from, to string) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	return errors.Join(os.Chown(to, int(owner.Uid), int(owner.Gid)), os.Chmod(to, info.Mode().Perm()))
 }
 
 // SyncDir makes the creation, renaming and removal of files in dir durable.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 )
@@ -60,20 +59,11 @@ func prependEntry(path, entry string) error {
 	}
 	defer os.Remove(tmp.Name())
 	_, err = tmp.WriteString(entry + string(old))
-	if err := errors.Join(err, copyPermissions(path, tmp), tmp.Sync(), tmp.Close()); err != nil {
+	if err := errors.Join(err, fsutil.CopyPermissions(path, tmp.Name()), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(tmp.Name(), path); err != nil {
 		return err
 	}
 	return fsutil.SyncDir(filepath.Dir(path))
-}
-
-func copyPermissions(from string, to *os.File) error {
-	info, err := os.Stat(from)
-	if err != nil {
-		return err
-	}
-	owner := info.Sys().(*syscall.Stat_t)
-	return errors.Join(to.Chown(int(owner.Uid), int(owner.Gid)), to.Chmod(info.Mode().Perm()))
 }

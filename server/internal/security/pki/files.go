@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 )
 
 // File names. A CA directory has the first two. A certificate directory has the last three, like a
@@ -171,12 +173,15 @@ func createFile(path string, data []byte, mode fs.FileMode) error {
 	return err
 }
 
-// replaceFile writes a file atomically.
+// replaceFile writes a file atomically. An existing one keeps its owner and mode, which let a node read it.
 func replaceFile(path string, data []byte, mode fs.FileMode) error {
 	temporary := path + ".tmp"
 	_ = os.Remove(temporary) // left by an interrupted run
 	if err := createFile(temporary, data, mode); err != nil {
 		return err
+	}
+	if err := fsutil.CopyPermissions(path, temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(fmt.Errorf("keep the owner of %s: %w", path, err), os.Remove(temporary))
 	}
 	return os.Rename(temporary, path)
 }

@@ -205,6 +205,12 @@ func (d *Dir) load(ctx context.Context, opts Options) error {
 		return err
 	}
 	if d.id.Removed {
+		// A node that rejoins keeps these files, so it must not start or stop encrypting either (HF-18.4).
+		if d.id.Encrypted != opts.Key.Enabled() {
+			if err := d.openKeys(ctx, opts.Key); err != nil {
+				return err
+			}
+		}
 		return &StartError{Failure: Removed, Dir: d.path, Problem: "belongs to a node that was removed from its cluster"}
 	}
 	if err := d.checkLog(); err != nil {
