@@ -63,7 +63,7 @@ func Drill(ctx context.Context, config DrillConfig) (err error) {
 		name string
 		run  func(context.Context, *round) error
 	}
-	stages := []stage{{"local", d.rehearseLocal}, {"entry", d.rehearseBadEntry}, {"regions", d.rehearsePromotion}, {"control", d.control}}
+	stages := []stage{{"local", d.rehearseLocal}, {"entry", d.rehearseBadEntry}, {"regions", d.rehearsePromotion}, {"control", d.control}, {"routine", d.rehearseRoutine}}
 	if d.Locks > 0 {
 		stages = []stage{{"local", d.measureBackups}, {"regions", d.measurePromotion}}
 	}
