@@ -90,7 +90,7 @@ export class LockManager {
    * @throws `TypeError` or `NotSupportedError` for invalid arguments, and the signal's reason if it cancels the wait.
    * @throws `AbortError` as soon as the lock is stolen or lost, with the `LostError` as its `cause`. The callback
    * keeps running.
-   * @throws `HoldfastError` if the cluster is unreachable or rejects the request.
+   * @throws `HoldfastError` if the cluster is unreachable, or rejects or suspends the request (HF-4.14).
    */
   request<T>(name: string, callback: (lock: Lock) => T): Promise<Awaited<T>>;
   request<T>(
