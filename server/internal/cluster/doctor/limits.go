@@ -16,7 +16,7 @@ const (
 	// maxListed bounds the findings of the checks whose input is a long list.
 	maxListed = 10
 
-	quotaRemedy = "raise the quota with `holdfast policy apply`, or find leaked locks with `holdfast sessions` and revoke them"
+	quotaRemedy = "raise the quota with `holdfast quota set`, or find leaked locks with `holdfast sessions` and revoke them"
 )
 
 // Token is an API token that is not revoked.
@@ -78,7 +78,7 @@ func (e *exam) quotas() bool {
 			e.report(Warning, quotaRemedy, "%s uses %d of its quota of %d %s", e.tenant(q), q.Used, q.Max, q.Resource)
 		}
 	}
-	e.truncate("holdfast policy get")
+	e.truncate("holdfast quota get")
 	e.requireQuorum()
 	return true
 }
@@ -95,7 +95,7 @@ func (e *exam) forecasts() bool {
 	for _, q := range e.facts.Quotas {
 		e.forecast(q.Forecast, quotaRemedy, fmt.Sprintf("%s reaches its quota of %d %s", e.tenant(q), q.Max, q.Resource))
 	}
-	e.truncate("holdfast policy get")
+	e.truncate("holdfast quota get")
 	var young []member
 	for _, m := range e.examined() {
 		for _, f := range m.exam.GetForecasts() {
