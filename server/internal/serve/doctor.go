@@ -12,13 +12,13 @@ import (
 )
 
 // newDoctor requires the Raft node to be open.
-func (s *Server) newDoctor() *doctor.Doctor {
+func (s *Server) newDoctor(dir *datadir.Dir) *doctor.Doctor {
 	config := doctor.Config{
 		Node: s.node, Port: s.port, Peers: s.peers,
 		Cluster: func() doctor.Cluster { return s.services },
 		Backups: func() *backup.Scheduler { return s.backups },
 		Dir:     s.config.Dir, StatDisk: s.config.statDisk, AuditError: func() error { return nil },
-		MemoryInUse: s.config.MemoryInUse, ExpectedVoters: s.expectedVoters,
+		MemoryInUse: s.config.MemoryInUse, ExpectedVoters: s.config.expectedVoters(dir),
 		Authenticates: s.config.Authenticate, Sharded: s.config.Sharding.Name != "",
 		ClientURL: s.clientURL, ClientTLS: s.clientTLS, PeerTLS: s.peerTLS, Key: s.config.EncryptionKey, CheckFiles: s.checkFiles,
 	}
@@ -31,13 +31,12 @@ func (s *Server) newDoctor() *doctor.Doctor {
 	return doctor.New(config)
 }
 
-// expectedVoters depends on the settings, and not on the membership, which a recovery resets (HF-26.10).
-func (s *Server) expectedVoters() int {
-	c := s.config
+// expectedVoters does not depend on the membership, which a recovery resets (HF-26.10).
+func (c Config) expectedVoters(dir *datadir.Dir) int {
 	switch {
-	case s.Kind() != datadir.Regular:
+	case datadir.KindOf(dir.NodeID()) != datadir.Regular:
 		return 0
-	case len(c.Join) == 0:
+	case len(c.Join) == 0 && !dir.WasReplicated():
 		return max(c.Autopilot.MinVoters, 1)
 	}
 	return cmp.Or(c.Autopilot.MinVoters, max(autopilot.DefaultMinVoters, c.BootstrapExpect))

@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
@@ -61,7 +63,7 @@ var mishaps = []mishap{
 		"critical quorum: the cluster cannot commit", "warning lag: standby n3 is up to", "unknown backups: no leader",
 		"unknown sharding: cannot read the directory", "unknown tokens: the state of n0", "unknown quotas: the state of n0",
 	}},
-	{name: "one node is recovered", cause: func(w *ward) {
+	{name: "the node with --bootstrap is recovered", cause: func(w *ward) {
 		for _, n := range w.nodes {
 			n.server.Kill()
 		}
@@ -70,12 +72,30 @@ var mishaps = []mishap{
 			w.must(err)
 			_, err = recovery.Run(w.t.Context(), src, recovery.Options{Dir: c.Dir, Replace: true, Name: c.Name, Key: c.EncryptionKey, Grace: time.Minute})
 			w.must(err)
-			c.Bootstrap, c.BootstrapExpect, c.Join = false, 3, []string{c.PeerAddr, w.nodes[1].PeerAddr, w.nodes[2].PeerAddr}
 		})
 		if got := w.gauge(0, "holdfast_expected_voters"); got != 3 {
 			w.t.Errorf("holdfast_expected_voters = %v, want 3", got)
 		}
 	}, want: []string{"critical quorum: the cluster has 1 of 3 expected voters", "warning recovery: the cluster has been recovered"}},
+	{name: "a backup is restored on one node without --join", cause: func(w *ward) {
+		file, err := os.Create(filepath.Join(w.t.TempDir(), "saved.hfb"))
+		w.must(err)
+		w.must(errors.Join(w.nodes[0].server.saveBackup(w.t.Context(), file, func(float64) {}), file.Close()))
+		for _, n := range w.nodes {
+			n.server.Kill()
+		}
+		w.restart(0, func(c *Config) {
+			location, err := store.Parse(file.Name())
+			w.must(err)
+			repository, err := backup.Open(w.t.Context(), location, nil)
+			w.must(err)
+			state, err := repository.Load(w.t.Context(), backup.LoadOptions{Key: c.EncryptionKey})
+			w.must(err)
+			c.Dir, c.Bootstrap = w.t.TempDir(), false
+			_, err = repository.Restore(w.t.Context(), state, recovery.Options{Dir: c.Dir, Name: c.Name, Key: c.EncryptionKey})
+			w.must(err)
+		})
+	}, want: []string{"critical quorum: the cluster has 1 of 3 expected voters"}},
 	{name: "two of five nodes are missing", cause: func(w *ward) { w.restart(2, func(c *Config) { c.BootstrapExpect = 5 }) },
 		want: []string{"warning quorum: the cluster has 3 of 5 expected voters"}},
 	{name: "a node gets the wrong zone, version and store", cause: func(w *ward) {

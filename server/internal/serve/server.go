@@ -246,7 +246,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	}
 	s.node, s.announcer.announce = node, node.Announce
 	s.members, s.rotator = s.newMembers(dir), s.newRotator()
-	s.doctor = s.newDoctor()
+	s.doctor = s.newDoctor(dir)
 	s.referee.Load().Attach(s.members)
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())

@@ -18,7 +18,7 @@ const markerTimeout = 10 * time.Second
 
 // RecoverySource returns the state as the input of recovery.Run.
 func (s *State) RecoverySource() recovery.Source {
-	return recovery.Source{Table: s.Table, Time: s.newest, Description: "backup " + s.Base.Location}
+	return recovery.Source{Table: s.Table, Voters: len(s.Base.Voters), Time: s.newest, Description: "backup " + s.Base.Location}
 }
 
 // Restore writes a state from Load as a new incarnation, and modifies its table. It sets opts.KnownEpoch and

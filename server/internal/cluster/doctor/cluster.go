@@ -53,7 +53,7 @@ func (e *exam) quorum() bool {
 	}
 	if voters > 0 && voters < expected {
 		e.report(criticalIf(voters < 3), "start the missing nodes with --join, and check their logs if they are running; "+
-			"to keep a smaller cluster, lower --bootstrap-expect and --autopilot-min-voters on every node, or omit --join on a single one",
+			"to keep a smaller cluster, see docs/guides/runbooks.md#holdfastvotersmissing",
 			"the cluster has %d of %d expected voters", voters, expected)
 	} else if len(e.facts.Members) == 0 && voters > 0 {
 		e.report(Unknown, retryRemedy, "no member reported how many voters it expects")

@@ -52,8 +52,8 @@ type Config struct {
 	MemoryLimit int64
 	MemoryInUse func() float64
 
-	// ExpectedVoters returns the number of voters that the node's settings expect.
-	ExpectedVoters         func() int
+	// ExpectedVoters is 0 on a gateway or standby (HF-26.10).
+	ExpectedVoters         int
 	Authenticates, Sharded bool
 	ClientURL              string
 	// ClientTLS and PeerTLS are nil without TLS.

@@ -32,7 +32,7 @@ func (d *Doctor) Examine(ctx context.Context, req *peerv1.ExamineRequest) (*peer
 	defer cancel()
 	sample := d.sample.Load()
 	resp := &peerv1.ExamineResponse{
-		ExpectedVoters: uint32(d.config.ExpectedVoters()), MemoryLimitBytes: uint64(d.config.MemoryLimit),
+		ExpectedVoters: uint32(d.config.ExpectedVoters), MemoryLimitBytes: uint64(d.config.MemoryLimit),
 		Disks: d.disks(sample), Forecasts: sample.forecasts, ForecastHistory: durationpb.New(sample.history),
 	}
 	if u, err := url.Parse(d.config.ClientURL); err == nil && d.config.ClientTLS != nil && !d.config.ClientTLS.CoversHost(u.Hostname()) {

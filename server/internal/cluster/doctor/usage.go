@@ -184,7 +184,7 @@ func (d *Doctor) AddUsage(h *v1.MemberHealth) {
 
 var (
 	expectedVotersDesc = prometheus.NewDesc("holdfast_expected_voters",
-		"Number of voters that this node's settings expect, or 0 on a gateway or standby.", nil, nil)
+		"Number of voters that this node expects, or 0 on a gateway or standby.", nil, nil)
 	tokenExpiryDesc = prometheus.NewDesc("holdfast_api_token_expiry_timestamp_seconds",
 		"Unix time at which the first API token without a successor expires.", nil, nil)
 	quotaUsageDesc = prometheus.NewDesc("holdfast_quota_usage_ratio",
@@ -200,7 +200,7 @@ func (d *Doctor) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (d *Doctor) Collect(out chan<- prometheus.Metric) {
-	out <- prometheus.MustNewConstMetric(expectedVotersDesc, prometheus.GaugeValue, float64(d.config.ExpectedVoters()))
+	out <- prometheus.MustNewConstMetric(expectedVotersDesc, prometheus.GaugeValue, float64(d.config.ExpectedVoters))
 	tokens := d.tokens(time.Now())
 	if i := slices.IndexFunc(tokens, func(t Token) bool { return !t.Replaced }); i >= 0 {
 		out <- prometheus.MustNewConstMetric(tokenExpiryDesc, prometheus.GaugeValue, float64(tokens[i].Expiry.Unix()))

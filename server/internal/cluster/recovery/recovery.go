@@ -43,6 +43,8 @@ type Source struct {
 	Time time.Time
 	// Description says where the state came from, for the audit log.
 	Description string
+	// Voters is the number of voters that the cluster had, or 0 if it is unknown.
+	Voters int
 	// Discarded is set if the source has later entries, which Table does not include.
 	Discarded *Discarded
 }
@@ -57,8 +59,12 @@ func ReadDir(ctx context.Context, dir string, key encryption.KeySource, before u
 	if err != nil {
 		return Source{}, nil, err
 	}
+	var voters int
+	for _, member := range state.Members {
+		voters += strings.Count(member, " voter ")
+	}
 	return Source{
-		Table: state.Table, Time: state.Appended, Description: "data directory of node " + state.NodeID,
+		Table: state.Table, Voters: voters, Time: state.Appended, Description: "data directory of node " + state.NodeID,
 		Discarded: describeDiscarded(state.Table, state.Discarded),
 	}, state, nil
 }
@@ -165,6 +171,11 @@ func Run(ctx context.Context, src Source, opts Options) (*Report, error) {
 		report.NodeID = dir.NodeID()
 		if err := raftnode.WriteState(dir, report.Incarnation, src.Table, auditRecord(src, opts, report)); err != nil {
 			return err
+		}
+		if src.Voters > 1 {
+			if err := dir.MarkReplicated(); err != nil {
+				return err
+			}
 		}
 		if opts.ReplaceCluster == "" && !opts.Promotion {
 			if err := dir.MarkProvisional(); err != nil {

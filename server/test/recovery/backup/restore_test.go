@@ -117,6 +117,11 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 	c.succeeds("checksums correct", "backup", "save", file)
 	c.fails("already exists", "backup", "save", file)
 	c.succeeds("4 grants", "backup", "verify", file)
+	for range 2 { // HF-26.9: the second probe finds the object of the first. A node is down, so the doctor fails.
+		if out := c.run(false, "unreachable members", []string{"cluster", "doctor"}); strings.Contains(out, "warning   backups") {
+			t.Error("the doctor rejects a working store")
+		}
+	}
 	c.succeeds("restorable from", "backup", "list", url)
 	c.fails("NoSuchBucket", "backup", "list", strings.Replace(url, "backups", "missing", 1))
 	index := first.GetStamp().GetIndex()
@@ -132,6 +137,8 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 		reader.succeeds("became leader", "backup", "verify", url, "--latest", "--max-age=2h", "--rehearse")
 	})
 	reader.fails("AccessDenied", "backup", "save", url)
+	// HF-26.9: the doctor's probe relies on S3 to check the permission even if the object exists.
+	reader.fails("AccessDenied", "backup", "save", file)
 	reader.succeeds("cannot be recorded", "backup", "restore", url, "--dir", tmp)
 	c.awaitArchived(c.acquire("after-rehearsal"))
 

@@ -30,6 +30,7 @@ const (
 	SupersededMarker = "SUPERSEDED"  // prevents a restart after a recovery elsewhere; contains the evidence
 	YieldedMarker    = "YIELDED"     // prevents a restart after the node has found a quorum; contains the evidence
 	ProvisionalFile  = "PROVISIONAL" // see Dir.Provisional
+	ReplicatedMarker = "REPLICATED"  // see Dir.WasReplicated
 	DatabaseFile     = "raft.db"     // bbolt: log, term and vote
 	WALFile          = "raft.wal"    // write-ahead log: the newest entries
 	KeysetFile       = "keyset.json" // wrapped data keys, if the directory is encrypted

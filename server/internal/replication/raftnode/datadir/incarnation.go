@@ -139,3 +139,13 @@ func (d *Dir) Confirm() error {
 	d.provisional.Store(false)
 	return fsutil.SyncDir(d.path)
 }
+
+// WasReplicated reports whether the directory was recovered or restored from a cluster with several voters
+// (HF-26.10). The marker outlasts a further recovery in the same directory.
+func (d *Dir) WasReplicated() bool { return d.has(ReplicatedMarker) }
+
+// MarkReplicated durably makes WasReplicated true.
+func (d *Dir) MarkReplicated() error {
+	const text = "This node comes from a cluster with several voters. To run it alone for good, delete this file and restart it.\n"
+	return fsutil.WriteFileAtomic(d.path, ReplicatedMarker, []byte(text))
+}
