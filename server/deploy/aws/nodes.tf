@@ -26,6 +26,7 @@ resource "aws_ebs_volume" "data" {
   throughput        = local.volume.throughput
   encrypted         = true
   kms_key_id        = aws_kms_key.this.arn
+  final_snapshot    = !var.force_destroy # which deletes the key of the snapshot
   tags              = merge(local.tags, { Name = "${var.name}-${each.key}" })
 
   # Otherwise reordering subnet_ids, or a plan that cannot read the subnets yet, would replace all volumes.
@@ -110,7 +111,6 @@ resource "aws_launch_template" "node" {
   depends_on = [terraform_data.settings_check]
 }
 
-# There is no instance refresh, because all groups would start theirs at once. See replace-nodes.sh.
 resource "aws_autoscaling_group" "node" {
   for_each                = local.nodes
   name                    = "${var.name}-${each.key}"
@@ -119,6 +119,9 @@ resource "aws_autoscaling_group" "node" {
   desired_capacity        = 1
   health_check_type       = "EC2"
   service_linked_role_arn = aws_iam_service_linked_role.autoscaling.arn
+
+  # A refresh knows only its own group, so it cannot wait for a spare voter. Use replace-nodes.sh.
+  suspended_processes = ["InstanceRefresh"]
 
   # A group whose template names a network interface must have a zone instead of a subnet.
   availability_zones = [aws_ebs_volume.data[each.key].availability_zone]

@@ -59,9 +59,6 @@ resource "aws_s3_bucket" "backups" {
   bucket        = "${var.name}-backups-${local.account}-${local.region}"
   force_destroy = var.force_destroy
   tags          = local.tags
-
-  # A destroy that stops at a bucket with backups must also keep the key that decrypts them.
-  depends_on = [aws_kms_key.this]
 }
 
 resource "aws_s3_bucket_public_access_block" "backups" {
@@ -129,4 +126,31 @@ resource "aws_s3_bucket_policy" "backups" {
       Condition = { Bool = { "aws:SecureTransport" = "false" } }
     }]
   })
+}
+
+# A destroy removes a bucket's settings before it finds that the bucket is not empty. It cannot delete this
+# empty table, and therefore keeps everything that the table depends on. prevent_destroy cannot depend on a
+# variable, and neither it nor a provisioner applies once the module is removed from the configuration.
+resource "aws_dynamodb_table" "destroy_guard" {
+  name                        = "${var.name}-keeps-backups-unless-force_destroy"
+  deletion_protection_enabled = !var.force_destroy
+  billing_mode                = "PAY_PER_REQUEST"
+  hash_key                    = "unused"
+  tags                        = local.tags
+
+  attribute {
+    name = "unused"
+    type = "S"
+  }
+
+  depends_on = [
+    aws_cloudwatch_log_group.this,
+    aws_kms_key.this,
+    aws_s3_bucket_lifecycle_configuration.backups,
+    aws_s3_bucket_policy.backups,
+    aws_s3_bucket_public_access_block.backups,
+    aws_s3_bucket_server_side_encryption_configuration.backups,
+    aws_s3_bucket_versioning.backups,
+    aws_secretsmanager_secret.this,
+  ]
 }

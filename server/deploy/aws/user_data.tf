@@ -8,7 +8,7 @@ locals {
     "admin.health_listen", "admin.listen", "advertise", "audit.dir", "auth.admin_token", "auth.admin_token_file",
     "auth.enabled", "backup.url", "bootstrap", "bootstrap_expect", "client.listen", "client_port", "dir",
     "encryption", "gateway", "insecure", "join", "listen", "name", "peer.advertise", "peer.listen", "rejoin",
-    "standby", "tls", "zone",
+    "shutdown_wait", "standby", "tls", "zone",
   ]
 
   node_configs = { for name, interface in aws_network_interface.node : name => yamlencode(merge(var.settings, {

@@ -199,7 +199,7 @@ variable "settings" {
 }
 
 variable "force_destroy" {
-  description = "Whether a destroy also deletes the backups and schedules their key for deletion, and deletes the secrets without a recovery period."
+  description = "Whether a destroy also deletes the backups, logs and secrets, schedules the key for deletion, and takes no final snapshots."
   type        = bool
   default     = false
   nullable    = false

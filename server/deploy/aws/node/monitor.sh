@@ -5,10 +5,27 @@ set -euo pipefail
 source /opt/holdfast/env
 
 failures=/run/holdfast-health-failures
+was_ready=/opt/holdfast/was-ready
+replaced=/var/lib/holdfast/replaced-instances # since the last one that lasted a day
 
 # The unit always restarts, so it stays "failed" only after a stop that ended in an error or a kill.
 stopped_by_operator() {
 	[[ $(systemctl is-active holdfast) =~ ^(inactive|failed)$ && $(systemctl is-active holdfast-boot@setup) == inactive ]]
+}
+
+request_new_instance() {
+	local id
+	id=$(< /var/lib/cloud/data/instance-id)
+	if [[ ! -e $was_ready ]]; then
+		echo "keeping this instance, because it has never been ready"
+	elif touch "$replaced" && (($(grep -cvx "$id" "$replaced") >= 3)); then
+		echo "keeping this instance, because three replacements have not helped"
+	else
+		grep -qx "$id" "$replaced" || echo "$id" >> "$replaced"
+		sync "$replaced"
+		echo "requesting a new instance"
+		aws autoscaling set-instance-health --health-status Unhealthy --instance-id "$id"
+	fi
 }
 
 if ! curl --silent --fail --max-time 10 "http://$ADDRESS:7483/healthz"; then
@@ -18,12 +35,16 @@ if ! curl --silent --fail --max-time 10 "http://$ADDRESS:7483/healthz"; then
 	fi
 	date >> "$failures"
 	if (($(wc -l < "$failures") >= 10)); then
-		echo "the server has been down since $(head -1 "$failures"); requesting a new instance"
-		aws autoscaling set-instance-health --health-status Unhealthy --instance-id "$(< /var/lib/cloud/data/instance-id)"
+		echo "the server has been down since $(head -1 "$failures")"
+		request_new_instance
 	fi
 	exit
 fi
 rm -f "$failures"
+if curl --silent --fail --max-time 10 "http://$ADDRESS:7483/readyz"; then
+	[[ -e $was_ready ]] || touch "$was_ready"
+	[[ -z $(find "$was_ready" -mtime +0) ]] || rm -f "$replaced"
+fi
 
 # The token goes through a pipe, because other users can read a command line.
 metrics=$(echo "Authorization: Bearer $(< "$HOLDFAST_AUTH_TOKEN_FILE")" |

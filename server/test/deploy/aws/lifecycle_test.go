@@ -173,12 +173,26 @@ func (l *lifecycle) replaceHungNode() {
 		systemctl daemon-reload; systemctl start holdfast; systemctl stop holdfast; systemctl is-failed holdfast`)
 	l.monitor("n3", "Healthy")
 	l.wantFailure("TIMEOUT=0 ./replace-nodes.sh holdfast", "all nodes other than n1 are ready")
-	n3.shell("systemctl start holdfast; systemctl kill --signal STOP holdfast")
+	n3.shell("systemctl start holdfast; systemctl kill --signal STOP holdfast; seq 3 > " + replacedInstances)
+	l.monitor("n3", "Healthy")
+	n3.shell("seq 2 > " + replacedInstances)
 	l.monitor("n3", "Unhealthy")
+	wantText(l.t, n3.shell("cat "+replacedInstances), "1 2 "+n3.id)
 	n3.crash()
 	l.eraseVolume("n3")
 	l.wantLockKept()
+
+	// The monitor has never seen the new instance ready.
+	n3 = l.instances["n3"]
+	n3.shell("systemctl kill --signal STOP holdfast")
+	l.monitor("n3", "Healthy")
+	n3.shell("systemctl kill --signal CONT holdfast; seq 3 > " + replacedInstances)
+	l.wantLockKept()
+	n3.shell(fmt.Sprintf(`bash /opt/holdfast/monitor.sh; test -e %[1]s
+		touch -d '25 hours ago' /opt/holdfast/was-ready; bash /opt/holdfast/monitor.sh; test ! -e %[1]s`, replacedInstances))
 }
+
+const replacedInstances = "/var/lib/holdfast/replaced-instances"
 
 // resize also changes a setting, which rollingReplacement expects.
 func (l *lifecycle) resize(count int) {
@@ -197,11 +211,16 @@ func (l *lifecycle) resize(count int) {
 }
 
 func (l *lifecycle) rollingReplacement() {
+	// All nodes are ready, but there is first no recent report, and then one without a spare voter.
+	l.wantFailure("TIMEOUT=0 ./replace-nodes.sh holdfast", "report a spare voter")
+	l.run("aws cloudwatch put-metric-data --namespace Holdfast --metric-name FailureTolerance --dimensions Cluster=holdfast --value 0")
+	l.wantFailure("TIMEOUT=0 SETTLE=-50 ./replace-nodes.sh holdfast", "report a spare voter")
+
 	var out strings.Builder
 	script, done := l.command(l.t.Context(), "env", "SETTLE=0", "./replace-nodes.sh", "holdfast"), make(chan error, 1)
 	script.Stdout, script.Stderr = &out, &out
 	go func() { done <- script.Run() }()
-	for range len(l.instances) {
+	for _, reporter := range []string{"n3", "n3", "n1"} {
 		eventually(l.t, "the script terminates an instance", func() bool {
 			for node, g := range l.groups() {
 				if g.Instance != "" && g.Instance != l.instances[node].id {
@@ -213,6 +232,7 @@ func (l *lifecycle) rollingReplacement() {
 					return true
 				}
 			}
+			_, _ = l.try(l.instances[reporter].inside("bash /opt/holdfast/monitor.sh")) // fails while the node starts
 			return len(done) > 0
 		})
 		l.reconcile()
@@ -255,8 +275,7 @@ func (l *lifecycle) loseAllVolumes() {
 	l.instances["n1"].shell(`source /opt/holdfast/env
 		holdfast backup verify "$BACKUP_URL" --latest --max-age 2h --rehearse
 		systemctl stop holdfast
-		mv /var/lib/holdfast/data "/var/lib/holdfast/old-$(date +%s)"
-		holdfast backup restore "$BACKUP_URL" --latest --dir /var/lib/holdfast/data --name "$NODE" --grace 1s
+		holdfast backup restore "$BACKUP_URL" --latest --dir /var/lib/holdfast/data --name "$NODE" --move-aside --grace 1s
 		systemctl restart holdfast-boot@setup`)
 	l.waitUntilReady()
 }

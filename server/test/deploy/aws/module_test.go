@@ -195,8 +195,32 @@ END`)
 	wantText(t, plan, "Plan: 0 to add")
 	wantText(t, plan, " 0 to destroy")
 
+	wantText(t, m.nodeAttribute("aws_autoscaling_group.node", "n1", "suspended_processes"), "InstanceRefresh")
+
+	// moto enforces the policy of the bucket, so the test reads that from the state.
+	bucket, key := m.attribute("aws_s3_bucket.backups", "bucket"), m.attribute("aws_kms_key.this", "arn")
 	m.allowPlainHTTP()
-	m.run("aws s3 cp n5.yaml s3://" + m.attribute("aws_s3_bucket.backups", "bucket") + "/backups/")
-	m.wantFailure("tofu destroy -refresh=false -auto-approve -parallelism 30", "BucketNotEmpty")
-	wantText(t, m.run("aws kms describe-key --key-id "+m.attribute("aws_kms_key.this", "arn")), `"KeyState": "Enabled"`)
+	m.run("aws s3 cp n5.yaml s3://" + bucket + "/backups/")
+	const options = " -refresh=false -auto-approve -parallelism 30"
+	m.wantFailure("tofu destroy"+options, "keeps-backups-unless-force_destroy")
+	m.run("mkdir removed; cp provider.tf terraform.tfstate removed")
+	m.wantFailure("tofu -chdir=removed apply"+options, "keeps-backups-unless-force_destroy")
+	wantText(t, m.run("tofu -chdir=removed state list"), "aws_s3_bucket_policy.backups")
+	for command, want := range map[string]string{
+		"kms describe-key --key-id " + key:                            `"KeyState": "Enabled"`,
+		"s3api get-public-access-block --bucket " + bucket:            `"BlockPublicPolicy": true`,
+		"s3api get-bucket-encryption --bucket " + bucket:              key,
+		"s3api get-bucket-versioning --bucket " + bucket:              `"Status": "Enabled"`,
+		"s3api get-bucket-lifecycle-configuration --bucket " + bucket: `"NoncurrentDays": 7`,
+		"secretsmanager list-secrets":                                 "the-longest-allowed-name/ca",
+	} {
+		wantText(t, m.run("aws "+command), want)
+	}
+	if got := m.run("aws ec2 describe-snapshots --filters Name=tag:holdfast:cluster,Values=the-longest-allowed-name --query 'length(Snapshots)'"); got != "5" {
+		t.Errorf("the destroy left %s snapshots, want 5", got)
+	}
+
+	m.run("tofu apply -var force_destroy=true -target aws_dynamodb_table.destroy_guard" + options)
+	m.run("tofu destroy -var force_destroy=true" + options)
+	wantText(t, m.run("aws kms describe-key --key-id "+key), `"KeyState": "PendingDeletion"`)
 }
