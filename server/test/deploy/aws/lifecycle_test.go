@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -186,9 +187,10 @@ func (l *lifecycle) replaceHungNode() {
 	n3 = l.instances["n3"]
 	n3.shell("systemctl kill --signal STOP holdfast")
 	l.monitor("n3", "Healthy")
-	n3.shell("systemctl kill --signal CONT holdfast; seq 3 > " + replacedInstances)
+	l.wantFailure("TIMEOUT=0 SETTLE=0 ./replace-nodes.sh holdfast n3", "n3: terminating "+n3.id) // and does not wait for the next
+	n3.stop(syscall.SIGKILL)
 	l.wantLockKept()
-	n3.shell(fmt.Sprintf(`bash /opt/holdfast/monitor.sh; test -e %[1]s
+	l.instances["n3"].shell(fmt.Sprintf(`seq 3 > %[1]s; bash /opt/holdfast/monitor.sh; test -e %[1]s
 		touch -d '25 hours ago' /opt/holdfast/was-ready; bash /opt/holdfast/monitor.sh; test ! -e %[1]s`, replacedInstances))
 }
 
@@ -272,10 +274,19 @@ func (l *lifecycle) loseAllVolumes() {
 			l.t.Fatal("empty nodes formed a second cluster")
 		}
 	}
-	l.instances["n1"].shell(`source /opt/holdfast/env
-		holdfast backup verify "$BACKUP_URL" --latest --max-age 2h --rehearse
-		systemctl stop holdfast
-		holdfast backup restore "$BACKUP_URL" --latest --dir /var/lib/holdfast/data --name "$NODE" --move-aside --grace 1s
-		systemctl restart holdfast-boot@setup`)
+	l.instances["n1"].shell(`source /opt/holdfast/env; holdfast backup verify "$BACKUP_URL" --latest --max-age 2h --rehearse`)
+	l.instances["n1"].shell(restore + "; " + startServer)
+	l.waitUntilReady()
+
+	// The same commands are then repeated on another node.
+	l.wantFailure(l.instances["n2"].inside(restore), "--replace-cluster")
+	l.instances["n2"].shell(startServer)
 	l.waitUntilReady()
 }
+
+const (
+	restore = `source /opt/holdfast/env
+		systemctl stop holdfast
+		holdfast backup restore --config /etc/holdfast/holdfast.yaml --latest --move-aside --grace 1s`
+	startServer = "systemctl restart holdfast-boot@setup"
+)

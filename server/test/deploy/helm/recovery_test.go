@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
@@ -90,6 +92,17 @@ func TestRecoveryForgivesMistakes(t *testing.T) {
 	r.kubectl("delete", "jobs", "--all")
 	r.upgrade("recovery.step=none")
 	wantEpoch("restore with the wrong key", first)
+
+	r.stop()
+	r.upgrade("recovery.step=restore")
+	hasty := *r
+	hasty.flags = append(slices.Clone(r.flags), "--wait=hookOnly")
+	hasty.upgrade("recovery.step=none")
+	r.awaitOutput("--replace-cluster", "logs", "holdfast-0")
+	status, err := callCluster(r, r.client("holdfast", admin), api.ClusterServiceClient.GetStatus, &v1.GetStatusRequest{})
+	if err != nil || !status.GetHealthy() || status.GetCluster().GetEpoch() != first {
+		t.Fatalf("with the other volumes left in place, the status is %v, %v; want the old quorum", status, err)
+	}
 
 	r.stop()
 	r.kubectl("delete", "pvc", "data-holdfast-2")

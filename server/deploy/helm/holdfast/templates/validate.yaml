@@ -150,7 +150,7 @@
 {{- $hasVolume = or $hasVolume (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .)) }}
 {{- end }}
 {{- if not $hasVolume }}
-{{- fail (printf "a cluster of this name has lost its volumes: set recovery.step=stop and then restore, or delete the ConfigMap %s-bootstrapped to start again with fencing token 1" $name) }}
+{{- fail (printf "a cluster of this name has lost its volumes: set recovery.step=stop and then restore, or delete the ConfigMap %s-bootstrapped to start an empty cluster" $name) }}
 {{- end }}
 {{- end }}
 {{- end }}
