@@ -26,6 +26,8 @@ const (
 	appDir           = "dist/app/"
 	hashedPath       = Path + "assets/" // file names below it contain a hash of their content
 	noncePlaceholder = "__CSP_NONCE__"
+	relativeURL      = `="./` // how the build refers to a file in an attribute of index.html
+	maxDepth         = 32     // of a route; bounds the size of the page
 )
 
 //go:embed all:dist
@@ -51,7 +53,7 @@ func Handles(r *http.Request) bool {
 }
 
 type handler struct {
-	index  []byte
+	index  string
 	files  map[string]func() file // by URL path; each is compressed on first use
 	policy string                 // ends with the style-src directive
 }
@@ -70,10 +72,11 @@ func newHandler(files fs.FS, connectOrigins []string) *handler {
 			"script-src 'self'; img-src 'self' data:; font-src 'self'; " +
 			strings.Join(append([]string{"connect-src 'self'"}, connectOrigins...), " ") + "; style-src 'self'",
 	}
-	h.index, _ = fs.ReadFile(files, appDir+"index.html")
-	if len(h.index) == 0 {
-		h.index, _ = embedded.ReadFile("dist/placeholder.html")
+	index, _ := fs.ReadFile(files, appDir+"index.html")
+	if len(index) == 0 {
+		index, _ = embedded.ReadFile("dist/placeholder.html")
 	}
+	h.index = string(index)
 	_ = fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
 		if relative, ok := strings.CutPrefix(name, appDir); ok && !entry.IsDir() && relative != "index.html" {
 			h.files[Path+relative] = sync.OnceValue(func() file {
@@ -105,7 +108,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", "GET, HEAD")
 		http.Error(w, "method not allowed", http.StatusMethodNotAllowed)
 	case !strings.HasPrefix(r.URL.Path, Path):
-		http.Redirect(w, r, strings.TrimSuffix(Path+"?"+r.URL.RawQuery, "?"), http.StatusFound)
+		// http.Redirect would make the URL absolute, and so drop the prefix of a proxy (HF-21.5).
+		w.Header().Set("Location", strings.TrimSuffix(Path[1:]+"?"+r.URL.RawQuery, "?"))
+		w.WriteHeader(http.StatusFound)
 	case load != nil:
 		serveFile(w, r, load())
 	case strings.HasPrefix(r.URL.Path, hashedPath): // requested by a page of another version
@@ -113,8 +118,15 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default: // a route of the application, which can contain any lock name
 		nonce := rand.Text()
 		w.Header().Set("Content-Security-Policy", h.policy+" 'nonce-"+nonce+"'")
-		write(w, "text/html; charset=utf-8", bytes.ReplaceAll(h.index, []byte(noncePlaceholder), []byte(nonce)))
+		write(w, "text/html; charset=utf-8", h.page(r.URL.EscapedPath(), nonce))
 	}
+}
+
+// page returns the application for a route. Its URLs are relative to the route, so they stay below any
+// prefix that a proxy has removed (HF-21.5). A <base> element would need a weaker content security policy.
+func (h *handler) page(route, nonce string) []byte {
+	depth := min(max(strings.Count(route, "/")-strings.Count(Path, "/"), 0), maxDepth)
+	return []byte(strings.NewReplacer(noncePlaceholder, nonce, relativeURL, relativeURL+strings.Repeat("../", depth)).Replace(h.index))
 }
 
 func serveFile(w http.ResponseWriter, r *http.Request, f file) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -24,15 +25,15 @@ func request(h http.Handler, method, target, acceptEncoding string) *httptest.Re
 	return w
 }
 
-// HF-21.1, HF-21.2
+// HF-21.1, HF-21.2, HF-21.5
 func TestRoutes(t *testing.T) {
 	for _, c := range []struct {
 		method, target string
 		status         int
 		header, want   string
 	}{
-		{"GET", "/", 302, "Location", "/ui/"},
-		{"GET", "/ui?a=b", 302, "Location", "/ui/?a=b"},
+		{"GET", "/", 302, "Location", "ui/"},
+		{"GET", "/ui?a=b", 302, "Location", "ui/?a=b"},
 		{"GET", "/ui/", 200, "Cache-Control", "no-store"},
 		{"GET", "/ui/locks/report.js", 200, "Content-Type", "text/html; charset=utf-8"},
 		{"GET", "/ui/assets/app-1.js", 200, "Cache-Control", "public, max-age=31536000, immutable"},
@@ -55,6 +56,23 @@ func TestEachPageHasNewStyleNonce(t *testing.T) {
 	nonce, policy := first.Body.String(), first.Header().Get("Content-Security-Policy")
 	if nonce == second.Body.String() || !strings.HasSuffix(policy, "style-src 'self' 'nonce-"+nonce+"'") {
 		t.Errorf("nonces %s and %s, policy %s", nonce, second.Body, policy)
+	}
+}
+
+// HF-21.5
+func TestPageFindsItsFilesBelowAnyPrefix(t *testing.T) {
+	h := newHandler(fstest.MapFS{appDir + "index.html": {Data: []byte(`src="./assets/app-1.js`)}}, nil)
+	for _, prefix := range []string{"", "/ops/locks", "/ui"} {
+		for _, route := range []string{"/ui/", "/ui/locks", "/ui/locks/", "/ui/locks/detail?name=a/b", "/ui/sessions/a%2Fb", "/ui//a/b/c"} {
+			page, err := url.Parse(prefix + route)
+			if err != nil {
+				t.Fatal(err)
+			}
+			src := strings.TrimPrefix(request(h, "GET", route, "").Body.String(), `src="`)
+			if got, err := page.Parse(src); err != nil || got.Path != prefix+"/ui/assets/app-1.js" {
+				t.Errorf("%s loads %v (%v)", page, got, err)
+			}
+		}
 	}
 }
 

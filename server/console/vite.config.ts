@@ -1,7 +1,8 @@
 import { defineConfig } from "vite";
 
 export default defineConfig({
-  base: "/ui/",
+  // handler.go adjusts the relative URLs in index.html to the depth of each route.
+  base: "./",
   // The paths in tsconfig.json do not apply to the SDK's generated code, which is outside this directory.
   resolve: { tsconfigPaths: true, dedupe: ["@bufbuild/protobuf"] },
   build: {

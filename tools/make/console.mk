@@ -5,7 +5,7 @@ CONSOLE_READY := $(CONSOLE)/node_modules/ready
 CONSOLE_BUILT := $(CONSOLE)/dist/app/index.html
 
 # The schema files that only the console uses. It imports the others from the TypeScript SDK's generated code.
-CONSOLE_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,audit auth browse history namespace stats)
+CONSOLE_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,audit auth backup browse history namespace stats)
 
 # Vite needs Node 20.19 or 22.12, the versions from which `require` loads ES modules.
 # `make build WITH_CONSOLE=false` skips the console and the download of its dependencies.

@@ -1,23 +1,55 @@
-import { expect } from "@playwright/test";
-import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
+import { expect, type Page } from "@playwright/test";
+import { button, expectAccessible, navigate, open, panel, signInWithOidc, submitToken, test } from "./support/fixtures";
 import { createChain, openClient } from "./support/workload";
 
-test("a read-only user cannot revoke, transfer leadership or read the audit log", async ({ page, cluster, signIn }) => {
-  const grant = await createChain(cluster, "read-only");
-  await signIn("viewer", "?ns=read-only");
-  await button(page, "Revoke…").click();
-  await expect(page.getByRole("dialog")).toContainText("You may not revoke this");
-  await expect(button(page, "Revoke grant")).toBeDisabled();
-  expect((await cluster.post("AdminService/RevokeGrant", grant, "viewer")).status()).toBe(403);
-  await button(page, "Cancel").click();
+/** The label of every button that changes something ends with an ellipsis, because it opens a dialog. */
+const actions = (page: Page) => page.getByRole("button", { name: /…$/ });
 
-  await navigate(page, "Audit log");
-  await expect(panel(page, "Records")).toContainText("You do not have access");
+// HF-21.6
+test("a read-only user is offered no action, and cannot read the policy or the audit log", async ({
+  page,
+  cluster,
+  signIn,
+}) => {
+  const grant = await createChain(cluster, "read-only");
+  const cron = await openClient(cluster, "read-only", "cron");
+  const ended = await cron.acquire("nightly", { minHold: "3600s" });
+  await cluster.call("LockService/Release", { sessionId: cron.sessionId, grantId: ended.grant.id }, "worker");
+  await cluster.call("AdminService/Freeze", { namespace: "read-only", prefix: "nightly", reason: "paused" });
+  expect((await cluster.post("AdminService/RevokeGrant", grant, "viewer")).status()).toBe(403);
+
+  await signIn("viewer", "");
+  await expect(page.getByRole("banner")).toContainText("token:viewer");
+  const pages = {
+    "?": /Blocking now.*exporter/,
+    "locks?": /Freezes.*paused/,
+    "locks/detail?name=billing/ledger&": /Holders.*exporter.*Blocker chain.*exporter/,
+    "locks/detail?name=nightly&": /Frozen.*Minimum hold/,
+    [`sessions/${grant.sessionId}?`]: /Grants.*billing\/ledger/,
+    "cluster?": /Taking a backup requires the admin action/,
+    "doctor?": /Doctor.*You do not have access/,
+    "roles?": /Your access.*You do not have access/,
+    "tokens?": /API tokens.*You do not have access/,
+    "quotas?": /Limits.*You do not have access/,
+    "audit?": /Records.*You do not have access/,
+  };
+  for (const [route, content] of Object.entries(pages)) {
+    await open(page, `${route}ns=read-only`);
+    await expect(page.getByRole("main")).toContainText(content);
+    await expect(actions(page), route).toHaveText([]);
+  }
   expect((await panel(page, "Records").innerText()).match(/auth whoami/g)).toHaveLength(1);
-  await navigate(page, "Cluster");
-  await button(page, "Transfer leadership…").click();
-  await expect(page.getByRole("dialog")).toContainText("You may not transfer leadership");
-  await expect(button(page, "Transfer")).toBeDisabled();
+});
+
+// HF-21.6
+test("an operator can read the policy and the tokens, but is offered no change", async ({ page, signIn }) => {
+  await signIn("operator", "cluster");
+  await expect(actions(page)).toHaveText(["Transfer leadership…"]);
+  for (const [name, content] of Object.entries({ Roles: "token:viewer", "API tokens": "Valid", Quotas: "Burst" })) {
+    await navigate(page, name);
+    await expect(page.getByRole("main")).toContainText(content);
+    await expect(actions(page), name).toHaveText([]);
+  }
 });
 
 test("a user with one prefix starts in its namespace and sees a redacted blocker", async ({
@@ -49,15 +81,11 @@ test("a wrong token is rejected, and a revoked one signs the user out", async ({
 
 test("OIDC sign-in returns to the deep link, and refreshes a rejected token", async ({ page }) => {
   await page.goto("roles?ns=team");
-  await button(page, "Sign in with corp").click();
-  await page.locator("[name=login]").fill("on-call-1");
-  await page.locator("[name=password]").fill("any");
-  await page.keyboard.press("Enter");
-  await button(page, "Continue").click();
+  await signInWithOidc(page, "on-call-1");
   await expect(page).toHaveURL("roles?ns=team");
   await expect(panel(page, "Your access")).toContainText(/oidc:corp:on-call-1.*group:corp:sre.*revoke/);
 
-  await page.evaluate(() => sessionStorage.setItem("holdfast.token", "no-longer-valid"));
+  await page.evaluate(() => sessionStorage.setItem("holdfast /ui/ token", "no-longer-valid"));
   await page.reload();
   await expect(panel(page, "Your access")).toContainText("oidc:corp:on-call-1");
 

@@ -30,6 +30,13 @@ test("a follower's page keeps updating after the leader is killed", async ({ pag
   await expect(panel(page, "Blocking now")).toContainText("invoicer");
   await navigate(page, "Cluster");
   await expect(page.getByRole("row", { name: "Unreachable" })).toContainText(leader.name);
+  await navigate(page, "Doctor");
+  const findings = panel(page, "Findings");
+  await expect(
+    findings.getByRole("row", { name: /^(Critical|Warning)/ }).filter({ hasText: leader.name }),
+  ).not.toHaveCount(0);
+  await expect(panel(page, "Checks that passed").getByText("quorum")).toBeHidden();
+  await expectAccessible(page);
 });
 
 test("the killed leader's page offers the other nodes, and recovers when it restarts", async ({
@@ -69,8 +76,12 @@ test("without a quorum, the console says so and shows what it still can", async 
   await button(page, "Sign out").click();
   await submitToken(page, cluster.tokens.admin);
   await expect(blockers).toContainText("exporter");
+  await navigate(page, "Doctor");
+  await expect(panel(page, "Findings")).toContainText("Criticalquorum");
 
   await cluster.startStoppedNodes();
   await expect(page.getByRole("banner")).toContainText("Healthy");
   await expect(page.getByRole("alert")).toHaveCount(0);
+  await button(page, "Check again").click();
+  await expect(panel(page, "Findings")).not.toContainText("Criticalquorum");
 });

@@ -5,11 +5,6 @@ import { expect } from "@playwright/test";
 import { BINARY } from "./support/cluster";
 import { expectAccessible, navigate, panel, test } from "./support/fixtures";
 
-test("a single cluster has no directory", async ({ page, signIn }) => {
-  await signIn("operator", "namespaces");
-  await expect(page.getByRole("main")).toContainText("This cluster is not sharded");
-});
-
 test("an operator follows a namespace to its home", async ({ page, origins }) => {
   const args = "dev --clusters 2 --temporary --until-stdin-ends --client-port 0 --output json";
   const dev = spawn(BINARY, args.split(" "), { stdio: ["pipe", "pipe", "inherit"] });

@@ -1,5 +1,5 @@
 import { expect } from "@playwright/test";
-import { button, expectAccessible, navigate, panel, test } from "./support/fixtures";
+import { button, expectAccessible, navigate, open, panel, submitToken, test } from "./support/fixtures";
 import { createChain, createDeadlock, openClient } from "./support/workload";
 
 test("every page shows its data, passes axe in both themes and fits a phone", async ({ page, cluster, signIn }) => {
@@ -16,15 +16,17 @@ test("every page shows its data, passes axe in both themes and fits a phone", as
     "waits?": /Holding for \S+( \S+)?exporter.*nested acquire/,
     "deadlocks?": /Victim: its request was abortedtransfer \d.*Inversion 1transfer-btransfer-a/,
     "cluster?": /3 of 3/,
+    "doctor?": /Findings.*Checks that passed.*quorum/,
     "roles?": /read-only.*token:viewer/,
+    "tokens?": /token:worker/,
     "quotas?": /tour5 of 20/,
     "audit?": /policy\.set/,
     "missing?": /Page not found/,
   };
-  await signIn("operator", "");
+  await signIn("admin", "");
   for (const [route, content] of Object.entries(pages)) {
     await page.setViewportSize({ width: 1440, height: 900 });
-    await page.goto(`${route}ns=tour`);
+    await open(page, `${route}ns=tour`);
     await expect(page.getByRole("main")).toContainText(content);
     await expect(page.getByRole("alert")).toHaveCount(0);
     await expectAccessible(page);
@@ -74,6 +76,27 @@ test("the tree shows one page of a level at a time", async ({ page, cluster, sig
   await expect(children).toHaveText(["125", "126", "127", "128", "129"]);
   await button(page, "Previous").click();
   await expect(children).toHaveCount(25);
+});
+
+test("the search finds clients in every namespace that the user may read", async ({ page, cluster, signIn }) => {
+  const { sessionId, acquire } = await openClient(cluster, "search", "indexer, Web-7.example, pid 99");
+  await acquire("shard/1");
+  await openClient(cluster, "search", "another client");
+  const search = async (query: string) => {
+    await page.getByRole("searchbox").fill(query);
+    await page.keyboard.press("Enter");
+    return panel(page, `Clients that match “${query}”`);
+  };
+  await signIn("viewer", "?ns=default");
+  await expect((await search("web-7")).locator("tbody tr")).toHaveText([/indexer.*search/]);
+  await expect(await search("token:worker")).toContainText(/indexer.*another client/);
+  await (await search(sessionId)).getByRole("link", { name: "indexer" }).click();
+  await expect(panel(page, "Grants")).toContainText("shard/1");
+
+  await button(page, "Sign out").click();
+  await submitToken(page, cluster.tokens.team);
+  await page.getByLabel("Namespace").selectOption("team");
+  await expect(await search("web-7")).toContainText(/in team.*No client matches/);
 });
 
 test("hostile names and metadata render as text", async ({ page, cluster, signIn }) => {

@@ -16,7 +16,7 @@ test("a semaphore shows its permits, and an owner that waits for its own", async
   await expect(panel(page, "Holders")).toContainText("2 of 3 permits taken");
   await expect(panel(page, "Queue").locator("tbody tr")).toHaveText([/trainer.*2 permits/]);
 
-  await page.goto("waits?ns=permits");
+  await navigate(page, "Wait-for graph");
   await expect(page.locator(".graph-node")).toHaveCount(2);
 
   await navigate(page, "Deadlocks");

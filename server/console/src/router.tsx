@@ -1,8 +1,11 @@
 import { createBrowserRouter } from "react-router";
+import { IdentityProvider } from "./api/access";
 import { Loading } from "./components/states";
+import { consoleRoot } from "./lib/root";
 import { AuditPage } from "./pages/audit/AuditPage";
 import { ClusterPage } from "./pages/cluster/ClusterPage";
 import { DeadlocksPage } from "./pages/deadlocks/DeadlocksPage";
+import { DoctorPage } from "./pages/doctor/DoctorPage";
 import { LockPage } from "./pages/lock/LockPage";
 import { LocksPage } from "./pages/locks/LocksPage";
 import { NamespacesPage } from "./pages/namespaces/NamespacesPage";
@@ -12,6 +15,7 @@ import { RolesPage } from "./pages/roles/RolesPage";
 import { SessionPage } from "./pages/sessions/SessionPage";
 import { SessionsPage } from "./pages/sessions/SessionsPage";
 import { completeSignIn, RequireSignIn } from "./pages/sign-in/RequireSignIn";
+import { TokensPage } from "./pages/tokens/TokensPage";
 import { WaitsPage } from "./pages/waits/WaitsPage";
 import { CrashPage, NotFoundPage } from "./shell/errors";
 import { NamespaceScope } from "./shell/NamespaceScope";
@@ -23,7 +27,9 @@ export const router = createBrowserRouter(
     {
       element: (
         <RequireSignIn>
-          <Shell />
+          <IdentityProvider>
+            <Shell />
+          </IdentityProvider>
         </RequireSignIn>
       ),
       ErrorBoundary: CrashPage,
@@ -42,13 +48,15 @@ export const router = createBrowserRouter(
           ],
         },
         { path: "cluster", Component: ClusterPage },
+        { path: "doctor", Component: DoctorPage },
         { path: "namespaces", Component: NamespacesPage },
         { path: "roles", Component: RolesPage },
+        { path: "tokens", Component: TokensPage },
         { path: "quotas", Component: QuotasPage },
         { path: "audit", Component: AuditPage },
         { path: "*", Component: NotFoundPage },
       ],
     },
   ],
-  { basename: import.meta.env.BASE_URL },
+  { basename: consoleRoot.pathname },
 );

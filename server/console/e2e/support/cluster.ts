@@ -1,5 +1,5 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
+import { hash, randomInt, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -22,7 +22,10 @@ const POLICY = {
   quotas: [{ namespace: "*", maxSessions: 20, maxGrants: 200 }],
 };
 
-export type User = "admin" | "operator" | "viewer" | "worker" | "team";
+export type User = "admin" | "operator" | "viewer" | "worker" | "team" | "owner";
+
+/** The path prefix below which the proxy in prefix.spec.ts serves the first node. */
+export const PREFIX = "/ops/locks";
 
 export interface Node {
   name: string;
@@ -40,20 +43,22 @@ async function isFree(port: number) {
   return free;
 }
 
-/** Finds ten consecutive ports below the ephemeral range, which stay free while a node is down. */
+/** Finds eleven consecutive ports below the ephemeral range, which stay free while a node is down. */
 export async function findPorts(): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {
     const base = randomInt(8100, 9990);
-    const free = await Promise.all(Array.from({ length: 10 }, (_, i) => isFree(base + i)));
+    const free = await Promise.all(Array.from({ length: 11 }, (_, i) => isFree(base + i)));
     if (free.every(Boolean)) return base;
   }
-  throw new Error("found no ten consecutive free ports");
+  throw new Error("found no eleven consecutive free ports");
 }
 
 /** Three server processes with TLS, authentication and auditing, and an OIDC provider. Logs are in `dir`. */
 export class Cluster {
   readonly nodes: [Node, Node, Node];
   readonly issuer: string;
+  /** The origin that is reserved for a proxy. */
+  readonly proxy: string;
   readonly tokens = {} as Record<User, string>;
   private readonly processes = new Map<string, ChildProcess>();
 
@@ -65,11 +70,24 @@ export class Cluster {
     const node = (name: string, port: number) => ({ name, port, url: `https://127.0.0.1:${port}` });
     this.nodes = [node("n1", basePort), node("n2", basePort + 3), node("n3", basePort + 6)];
     this.issuer = `http://127.0.0.1:${basePort + 9}`;
+    this.proxy = `http://127.0.0.1:${basePort + 10}`;
+  }
+
+  get ca() {
+    return readFileSync(path.join(this.dir, "n1/ca.crt"));
+  }
+
+  /** The hashes of the nodes' public keys, in the format of Chromium's flags. */
+  get publicKeyHashes() {
+    return this.nodes.map(({ name }) => {
+      const { publicKey } = new X509Certificate(readFileSync(path.join(this.dir, name, "tls.crt")));
+      return hash("sha256", publicKey.export({ type: "spki", format: "der" }), "base64");
+    });
   }
 
   async start() {
     mkdirSync(this.dir, { recursive: true });
-    const redirectUris = this.nodes.map(({ url }) => `${url}/ui/callback`);
+    const redirectUris = [...this.nodes.map(({ url }) => url), this.proxy + PREFIX].map((url) => `${url}/ui/callback`);
     this.spawn("provider", process.execPath, [
       path.join(import.meta.dirname, "provider.mjs"),
       this.issuer,
@@ -96,7 +114,7 @@ export class Cluster {
     await this.waitFor(`${this.issuer}/jwks`);
     await this.startStoppedNodes();
     await this.call("AuthService/SetPolicy", { policy: POLICY });
-    for (const name of ["operator", "viewer", "worker", "team"] as const) {
+    for (const name of ["operator", "viewer", "worker", "team", "owner"] as const) {
       this.tokens[name] = (await this.call("AuthService/CreateToken", { name })).secret;
     }
   }
@@ -122,11 +140,11 @@ export class Cluster {
   }
 
   /** Sends a JSON request to a running node. */
-  post(method: string, data: object, user: User) {
+  post(method: string, data: object, user: User | { secret: string }) {
     const node = this.nodes.find(({ name }) => this.processes.has(name));
     return this.http.post(`${node?.url}/holdfast.v1.${method}`, {
       data,
-      headers: { Authorization: `Bearer ${this.tokens[user]}` },
+      headers: { Authorization: `Bearer ${typeof user === "string" ? this.tokens[user] : user.secret}` },
     });
   }
 
@@ -152,7 +170,7 @@ export class Cluster {
     closeSync(log);
   }
 
-  private waitFor(url: string) {
+  waitFor(url: string) {
     return expect(() => this.http.get(url, { failOnStatusCode: true })).toPass({ timeout: 60_000, intervals: [100] });
   }
 }

@@ -1,8 +1,9 @@
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import path from "node:path";
 import { AxeBuilder } from "@axe-core/playwright";
-import { type BrowserContext, test as base, expect, type Page } from "@playwright/test";
-import { Cluster, findPorts, type Node, type User } from "./cluster";
+import { type BrowserContext, test as base, expect, type Page, type Request } from "@playwright/test";
+import { BINARY, Cluster, findPorts, type Node, type User } from "./cluster";
 
 /** Returns the browser executable. `$CHROMIUM` may be a path or a command name. */
 function findChromium(): string {
@@ -16,6 +17,8 @@ function findChromium(): string {
   return found;
 }
 
+const VIEWPORT = { width: 1440, height: 900 };
+
 interface Fixtures {
   /** The origins that the page may contact. A test adds those of any other cluster that it starts. */
   origins: string[];
@@ -24,13 +27,6 @@ interface Fixtures {
 }
 
 export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: BrowserContext }>({
-  launchOptions: {
-    executablePath: findChromium(),
-    // Chromium does not support its sandbox when it runs as root.
-    chromiumSandbox: process.getuid?.() !== 0,
-    args: ["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
-  },
-
   cluster: [
     async ({ playwright }, use, { project, workerIndex }) => {
       const http = await playwright.request.newContext({ ignoreHTTPSErrors: true });
@@ -45,19 +41,31 @@ export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: Brow
     { scope: "worker" },
   ],
 
-  // Opening a window costs Chromium over a second of CPU time. A new tab is enough to isolate a test,
-  // because the console keeps its state in sessionStorage.
+  // With a profile on disk and certificates that it trusts, Chromium caches the bundle and its compiled code.
+  // It does not with ignoreHTTPSErrors.
   sharedWindow: [
-    async ({ browser, cluster }, use) => {
-      const context = await browser.newContext({
+    async ({ playwright, headless, cluster }, use) => {
+      const context = await playwright.chromium.launchPersistentContext("", {
+        executablePath: findChromium(),
+        headless,
+        // Chromium does not support its sandbox when it runs as root.
+        chromiumSandbox: process.getuid?.() !== 0,
+        args: [
+          "--disable-gpu",
+          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+          `--ignore-certificate-errors-spki-list=${cluster.publicKeyHashes}`,
+        ],
         baseURL: `${cluster.nodes[0].url}/ui/`,
-        // The nodes' certificates come from a CA that the test creates.
-        ignoreHTTPSErrors: true,
-        viewport: { width: 1440, height: 900 },
+        viewport: VIEWPORT,
+        reducedMotion: "reduce",
         timezoneId: "Asia/Kolkata",
       });
       context.setDefaultTimeout(30_000);
-      await context.newPage(); // keeps the window open between tests
+      await context.addInitScript(() => {
+        addEventListener("securitypolicyviolation", (event) => {
+          throw new Error(`CSP violation: ${event.violatedDirective} ${event.blockedURI}`);
+        });
+      });
       await use(context);
       await context.close();
     },
@@ -66,28 +74,35 @@ export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: Brow
 
   origins: ({ cluster }, use) => use([cluster.issuer, ...cluster.nodes.map(({ url }) => url)]),
 
-  // Every test fails on a CSP violation, an external request or an uncaught exception (HF-21.2).
+  // Loading the application in a new tab takes longer than most tests, so a test that ends on the first node signs
+  // out and leaves its tab to the next. Signing out discards all data and the state of every page.
   page: async ({ sharedWindow, cluster, origins }, use) => {
-    const page = await sharedWindow.newPage();
+    const page = sharedWindow.pages()[1] ?? (await sharedWindow.newPage()); // the first tab keeps the window open
     await cluster.startStoppedNodes();
+    // Every test fails on a CSP violation, an external request or an uncaught exception (HF-21.2).
     const problems: string[] = [];
-    page.on("pageerror", (error) => problems.push(error.message));
-    page.on("request", (request) => {
+    const onError = (error: Error) => problems.push(error.message);
+    const onRequest = (request: Request) => {
       if (!origins.includes(new URL(request.url()).origin)) problems.push(`external request: ${request.url()}`);
-    });
-    await page.addInitScript(() => {
-      addEventListener("securitypolicyviolation", (event) => {
-        throw new Error(`CSP violation: ${event.violatedDirective} ${event.blockedURI}`);
-      });
-    });
+    };
+    page.on("pageerror", onError).on("request", onRequest);
     await use(page);
-    await page.close();
+    if (page.url().startsWith(cluster.nodes[0].url)) {
+      // A dialog may cover these buttons.
+      const buttons = page.locator("[aria-label=Dismiss], [aria-label='Sign out']");
+      await buttons.evaluateAll((all: HTMLElement[]) => all.map((element) => element.click()));
+      await page.setViewportSize(VIEWPORT);
+    } else {
+      await page.close();
+    }
+    page.off("pageerror", onError).off("request", onRequest);
     expect(problems).toEqual([]);
   },
 
   signIn: ({ page, cluster }, use) =>
     use(async (user, route, node = cluster.nodes[0]) => {
-      await page.goto(`${node.url}/ui/${route}`);
+      if (page.url().startsWith(node.url)) await open(page, route);
+      else await page.goto(`${node.url}/ui/${route}`);
       await submitToken(page, cluster.tokens[user]);
       await expect(button(page, "Sign out")).toBeVisible();
     }),
@@ -103,11 +118,40 @@ export async function submitToken(page: Page, token: string) {
   await page.keyboard.press("Enter");
 }
 
+export async function signInWithOidc(page: Page, login: string) {
+  await page.context().clearCookies(); // ends an earlier test's session at the provider
+  await button(page, "Sign in with corp").click();
+  await page.locator("[name=login]").fill(login);
+  await page.locator("[name=password]").fill("any");
+  await page.keyboard.press("Enter");
+  await button(page, "Continue").click();
+}
+
+/** Opens a route as a link would, which is much faster than loading the application again. */
+export async function open(page: Page, route: string) {
+  await page.getByRole("main").waitFor();
+  await page.evaluate((path) => {
+    history.pushState(null, "", `/ui/${path}`);
+    dispatchEvent(new PopStateEvent("popstate"));
+  }, route);
+}
+
+/** Takes a backup on the Cluster page, and requires that it can be restored. */
+export async function downloadBackup(page: Page) {
+  await button(page, "Take a backup…").click();
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
+  expect(download.suggestedFilename()).toMatch(/^holdfast-\d{8}T\d{6}Z\.hfb$/);
+  execFileSync(BINARY, ["backup", "verify", await download.path()]);
+}
+
 /** Requires that axe has no serious or critical finding in either theme. */
 export async function expectAccessible(page: Page) {
   await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
-  for (const colorScheme of ["dark", "light"] as const) {
-    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+  // Each change of theme restyles the whole page, so the current one is checked first, and the other is kept.
+  const isDark = await page.evaluate(() => matchMedia("(prefers-color-scheme: dark)").matches);
+  const themes = isDark ? (["dark", "light"] as const) : (["light", "dark"] as const);
+  for (const colorScheme of themes) {
+    await page.emulateMedia({ colorScheme });
     await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
     await page.evaluate(() =>
       Promise.allSettled(
@@ -117,10 +161,13 @@ export async function expectAccessible(page: Page) {
           .map((a) => a.finished),
       ),
     );
-    // The console has no frames, so axe does not need the second tab that it otherwise opens.
-    const { violations } = await new AxeBuilder({ page })
+    // A document needs axe only once. The console has no frames, so axe does not need the second tab that it
+    // otherwise opens. Only the colors differ between the themes.
+    const axeSource = (await page.evaluate(() => "axe" in window)) ? "/* already loaded */" : undefined;
+    const runOnly = colorScheme === themes[0] ? undefined : ["color-contrast", "link-in-text-block"];
+    const { violations } = await new AxeBuilder({ page, axeSource })
       .setLegacyMode()
-      .options({ resultTypes: ["violations"] })
+      .options({ resultTypes: ["violations"], preload: false, runOnly })
       .analyze();
     const findings = violations
       .filter(({ impact }) => impact === "serious" || impact === "critical")

@@ -1,9 +1,12 @@
 import type { OidcSignIn } from "@gen/auth_pb";
 import { type User, UserManager, WebStorageStateStore } from "oidc-client-ts";
+import { consoleRoot } from "@/lib/root";
 import { createStore } from "@/lib/store";
 
-const TOKEN_KEY = "holdfast.token";
-const OIDC_KEY = "holdfast.oidc";
+// A proxy can serve several clusters from one origin, and none may be sent the token of another (HF-21.5).
+const KEY_PREFIX = `holdfast ${consoleRoot.pathname} `;
+const TOKEN_KEY = `${KEY_PREFIX}token`;
+const OIDC_KEY = `${KEY_PREFIX}oidc`;
 
 /** The tab's bearer token or, without one, the reason why it was signed out. */
 export const credentials = createStore<{ token: string | null; problem?: string }>({
@@ -16,7 +19,7 @@ export function signIn(token: string) {
 }
 
 export function signOut(problem?: string) {
-  sessionStorage.clear();
+  for (const key of Object.keys(sessionStorage)) if (key.startsWith(KEY_PREFIX)) sessionStorage.removeItem(key);
   credentials.set({ token: null, problem });
 }
 
@@ -24,12 +27,14 @@ function oidcClient() {
   const saved = sessionStorage.getItem(OIDC_KEY);
   if (!saved) throw new Error("no sign-in was started in this tab");
   const options: OidcSignIn = JSON.parse(saved);
+  const store = new WebStorageStateStore({ store: sessionStorage, prefix: KEY_PREFIX });
   const manager = new UserManager({
     authority: options.issuer,
     client_id: options.clientId,
     scope: options.scopes.join(" "),
-    redirect_uri: `${location.origin}${import.meta.env.BASE_URL}callback`,
-    stateStore: new WebStorageStateStore({ store: sessionStorage }),
+    redirect_uri: `${consoleRoot}callback`,
+    stateStore: store,
+    userStore: store,
     automaticSilentRenew: false,
     requestTimeoutInSeconds: 10,
   });

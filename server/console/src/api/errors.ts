@@ -10,6 +10,12 @@ export const reasonOf = (error: unknown) => detailOf(error)?.reason;
 export const homeOf = (error: unknown) =>
   reasonOf(error) === ErrorReason.WRONG_CLUSTER ? detailOf(error)?.home : undefined;
 
+/** Reports whether the node refused a valid read, which it does if the feature is turned off. */
+export const isFeatureOff = (error: unknown) =>
+  reasonOf(error) === ErrorReason.INVALID_ARGUMENT && !detailOf(error)?.field;
+
+export const isRevisionConflict = (error: unknown) => detailOf(error)?.field === "expected_revision";
+
 const PERMANENT = [
   Code.PermissionDenied,
   Code.Unauthenticated,
@@ -27,6 +33,8 @@ const TITLES: Partial<Record<ErrorReason, string>> = {
   [ErrorReason.NOT_LEADER]: "The leader is unreachable",
   [ErrorReason.OUTCOME_UNKNOWN]: "The outcome is unknown",
   [ErrorReason.RATE_LIMITED]: "Too many requests",
+  [ErrorReason.SHUTTING_DOWN]: "This node is shutting down",
+  [ErrorReason.INVALID_ARGUMENT]: "The request was refused",
   [ErrorReason.INVALID_NAME]: "Invalid lock name",
   [ErrorReason.NOT_HOLDER]: "This grant has already ended",
   [ErrorReason.SESSION_EXPIRED]: "This session has already ended",

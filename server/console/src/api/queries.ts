@@ -2,7 +2,6 @@ import type { DescMessage, DescMethodUnary, Message, MessageInitShape, MessageSh
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { createConnectQueryKey } from "@connectrpc/connect-query";
 import { AdminService } from "@gen/admin_pb";
-import { AuthService } from "@gen/auth_pb";
 import { BrowseService } from "@gen/browse_pb";
 import { ClusterService } from "@gen/cluster_pb";
 import { hashKey, QueryClient, type QueryKey, useQuery } from "@tanstack/react-query";
@@ -57,6 +56,7 @@ function usePolling<T>(
     data: isPermanent(error) ? undefined : query.data,
     error,
     readAt: query.dataUpdatedAt,
+    isFetching: query.isFetching,
     refetch: query.refetch,
   };
 }
@@ -85,11 +85,14 @@ export interface Paging {
 }
 
 const MAX_CALLS_PER_PAGE = 25;
+const MAX_PAGE_SIZE = 1000;
 
 interface PageOptions<I extends DescMessage, R, Row> {
   rows: (response: R) => Row[];
   size?: number;
   refresh?: Refresh;
+  /** Identifies the filter that `rows` applies. Calls then ask for the largest pages, so a page can exceed `size`. */
+  search?: string;
   /** Request fields that depend on the current time. `key` stands for them in the query key. */
   relative?: { key: number; input: () => MessageInitShape<I> };
 }
@@ -101,9 +104,14 @@ interface PageOptions<I extends DescMessage, R, Row> {
 export function usePage<I extends DescMessage, R extends Message & { nextPageToken: string }, Row>(
   method: DescMethodUnary<I, GenMessage<R>>,
   input: MessageInitShape<I>,
-  { rows: rowsOf, size = 50, refresh = Refresh.fast, relative }: PageOptions<I, R, Row>,
+  { rows: rowsOf, size = 50, refresh = Refresh.fast, search, relative }: PageOptions<I, R, Row>,
 ) {
-  const list = hashKey([createConnectQueryKey({ schema: method, input, cardinality: "finite" }), relative?.key, size]);
+  const list = hashKey([
+    createConnectQueryKey({ schema: method, input, cardinality: "finite" }),
+    relative?.key,
+    search,
+    size,
+  ]);
   const [position, setPosition] = useState({ list, tokens: [] as string[] });
   const tokens = position.list === list ? position.tokens : [];
 
@@ -113,7 +121,8 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
     const responses: R[] = [];
     let pageToken = tokens.at(-1) ?? "";
     do {
-      const response = await call(method, { ...request, pageToken, pageSize: size - rows.length }, { signal });
+      const pageSize = search ? MAX_PAGE_SIZE : size - rows.length;
+      const response = await call(method, { ...request, pageToken, pageSize }, { signal });
       responses.push(response);
       rows.push(...rowsOf(response));
       pageToken = response.nextPageToken;
@@ -137,7 +146,6 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
 }
 
 export const useStatus = () => useRead(ClusterService.method.getStatus, {});
-export const useIdentity = () => useRead(AuthService.method.whoAmI, {}, Refresh.slow);
 export const useNamespaces = () => useRead(BrowseService.method.listNamespaces, { pageSize: 1000 }, Refresh.medium);
 
 /** The freezes of a namespace, ordered by prefix. The list is empty until it has been read. */

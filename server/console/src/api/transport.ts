@@ -1,8 +1,9 @@
-import type { DescMessage, DescMethodUnary, MessageInitShape } from "@bufbuild/protobuf";
-import type { Interceptor } from "@connectrpc/connect";
+import type { DescMessage, DescMethodUnary, DescService, MessageInitShape } from "@bufbuild/protobuf";
+import { createClient, type Interceptor } from "@connectrpc/connect";
 import { callUnaryMethod } from "@connectrpc/connect-query";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { ErrorReason } from "@gen/errors_pb";
+import { apiRoot } from "@/lib/root";
 import { credentials, refresh, signOut } from "./credentials";
 import { describeError, reasonOf } from "./errors";
 
@@ -35,10 +36,15 @@ const fallBackToStaleRead: Interceptor = (next) => async (request) => {
 };
 
 const transport = createConnectTransport({
-  baseUrl: location.origin,
+  baseUrl: apiRoot.href,
+  // Unlike JSON, it keeps unknown fields, so a tab from before an upgrade does not drop them from the policy.
+  useBinaryFormat: true,
   defaultTimeoutMs: 15_000,
   interceptors: [authenticate, fallBackToStaleRead],
 });
+
+/** Returns a client for the streaming methods of a service. */
+export const clientOf = <S extends DescService>(service: S) => createClient(service, transport);
 
 /** Calls a method on the node that served the console. */
 export function call<I extends DescMessage, O extends DescMessage>(

@@ -3,6 +3,7 @@ import { Button, Group, Modal, NativeSelect, Stack, Text, TextInput } from "@man
 import { useDisclosure } from "@mantine/hooks";
 import { useMutation } from "@tanstack/react-query";
 import type { ReactNode } from "react";
+import { useAllowed } from "@/api/access";
 import { queryClient } from "@/api/queries";
 import { call } from "@/api/transport";
 import { printable } from "@/lib/format";
@@ -12,6 +13,8 @@ import { ErrorNotice } from "./states";
 
 interface ControlProps {
   label: string;
+  /** Marks an action that cannot be undone. */
+  danger?: boolean;
   /** The message that announces success. */
   done: string;
   /** Makes the call. `field` returns the value of one of the form's inputs. */
@@ -20,7 +23,7 @@ interface ControlProps {
 }
 
 /** A button that asks for confirmation in a form. Key it by its target, so that an open form cannot change targets. */
-function Control({ label, done, run, children }: ControlProps) {
+export function Control({ label, danger, done, run, children }: ControlProps) {
   const action = useMutation({
     mutationFn: (form: FormData) => run((name) => String(form.get(name)).trim()),
     onSuccess: () => {
@@ -32,7 +35,7 @@ function Control({ label, done, run, children }: ControlProps) {
   const [opened, { open, close }] = useDisclosure(false, { onOpen: action.reset });
   return (
     <>
-      <Button variant="default" onClick={open}>
+      <Button variant="default" c={danger ? "var(--danger)" : undefined} onClick={open}>
         {label}…
       </Button>
       <Modal opened={opened} onClose={close} title={label}>
@@ -49,7 +52,7 @@ function Control({ label, done, run, children }: ControlProps) {
               <Button variant="default" onClick={close}>
                 Cancel
               </Button>
-              <Button type="submit" loading={action.isPending}>
+              <Button type="submit" color={danger ? "red.9" : undefined} loading={action.isPending}>
                 {label}
               </Button>
             </Group>
@@ -64,6 +67,7 @@ export const describePrefix = (prefix: string) => printable(prefix) || "the whol
 
 export function FreezeButton({ prefix }: { prefix: string }) {
   const namespace = useNamespace();
+  if (!useAllowed("revoke", namespace, [prefix])) return null;
   return (
     <Control
       key={prefix}
@@ -79,6 +83,7 @@ export function FreezeButton({ prefix }: { prefix: string }) {
 
 export function ThawButton({ prefix }: { prefix: string }) {
   const namespace = useNamespace();
+  if (!useAllowed("revoke", namespace, [prefix])) return null;
   return (
     <Control
       key={prefix}
@@ -93,6 +98,7 @@ export function ThawButton({ prefix }: { prefix: string }) {
 
 export function ClearButton({ name, grantId }: { name: string; grantId: bigint }) {
   const namespace = useNamespace();
+  if (!useAllowed("revoke", namespace, [name])) return null;
   return (
     <Control
       key={grantId}
@@ -112,7 +118,15 @@ const DEADLINES = [
   { value: "3600", label: "1 hour" },
 ];
 
-export function RequestReleaseButton({ sessionId, grantId }: { sessionId: bigint; grantId?: bigint }) {
+interface GrantProps {
+  sessionId: bigint;
+  grantId?: bigint;
+  claims?: { name: string }[];
+}
+
+export function RequestReleaseButton({ sessionId, grantId, claims }: GrantProps) {
+  const names = claims?.map(({ name }) => name);
+  if (!useAllowed("revoke", useNamespace(), names)) return null;
   return (
     <Control
       key={grantId}

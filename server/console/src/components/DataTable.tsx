@@ -12,6 +12,10 @@ export interface Column<Row> {
   right?: boolean;
 }
 
+/** Returns the column of a row's buttons, or no column if the user may not use them. */
+export const actionColumn = <Row,>(allowed: boolean, cell: Column<Row>["cell"]): Column<Row>[] =>
+  allowed ? [{ title: "Action", right: true, cell }] : [];
+
 interface Props<Row> {
   columns: Column<Row>[];
   rows: Row[];

@@ -6,9 +6,11 @@ import { Button, Group, Modal, Stack, Textarea } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useLocation } from "react-router";
+import { useAllowed } from "@/api/access";
 import { queryClient, useRead } from "@/api/queries";
 import { call } from "@/api/transport";
 import { formatDuration, humanize, millis } from "@/lib/format";
+import { useNamespace } from "@/lib/location";
 import { announce } from "@/shell/Toast";
 import { Claims, Since, Who } from "./cells";
 import { type Column, DataTable } from "./DataTable";
@@ -42,9 +44,15 @@ export function RevokeProvider({ children }: { children: ReactNode }) {
   );
 }
 
-export function RevokeButton({ sessionId, grantId }: Partial<Target>) {
+/** Without `claims`, the button needs access to the whole namespace, as revoking a session does (HF-15.2). */
+export function RevokeButton({ sessionId, grantId, claims }: Partial<Target> & { claims?: { name: string }[] }) {
   const open = use(OpenContext);
-  if (!sessionId || !grantId) return null;
+  const allowed = useAllowed(
+    "revoke",
+    useNamespace(),
+    claims?.map(({ name }) => name),
+  );
+  if (!allowed || !sessionId || !grantId) return null;
   return (
     <Button variant="default" c="var(--danger)" onClick={() => open({ sessionId, grantId })}>
       {grantId === "all" ? "Revoke session…" : "Revoke…"}
@@ -52,9 +60,16 @@ export function RevokeButton({ sessionId, grantId }: Partial<Target>) {
   );
 }
 
-export function RevokeBlockerButton({ step: { blocker } }: { step: WaitStep }) {
+export function RevokeBlockerButton({ step: { blocker, claims } }: { step: WaitStep }) {
   if (blocker?.kind !== BlockerKind.HOLDER) return null;
-  return <RevokeButton key={blocker.grantId} sessionId={blocker.sessionId} grantId={blocker.grantId} />;
+  return (
+    <RevokeButton
+      key={blocker.grantId}
+      sessionId={blocker.sessionId}
+      grantId={blocker.grantId}
+      claims={claims.length > 0 ? claims : [blocker]}
+    />
+  );
 }
 
 function RevokeForm({ target, onClose }: { target: Target; onClose: () => void }) {

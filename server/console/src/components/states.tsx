@@ -2,7 +2,7 @@ import type { NamespaceHome } from "@gen/errors_pb";
 import { Button, Center, Loader, Stack, Text } from "@mantine/core";
 import { createContext, type ReactNode } from "react";
 import { useLocation } from "react-router";
-import { describeError, homeOf } from "@/api/errors";
+import { describeError, homeOf, isFeatureOff } from "@/api/errors";
 import type { Read } from "@/api/queries";
 import { formatTime, printable } from "@/lib/format";
 import { ClusterLink } from "./ClusterLink";
@@ -90,8 +90,41 @@ export function ReadState<T>({ read }: { read: Read<T> }) {
   );
 }
 
+export function AuthenticationOff() {
+  return (
+    <Notice tone="neutral" title="Authentication is off">
+      Anyone may do anything. Roles and API tokens are stored but not enforced. To turn it on, give every node
+      --admin-token-file.
+    </Notice>
+  );
+}
+
+/** The title and the explanation of each feature that a node can run without (HF-21.7). */
+const FEATURES = {
+  audit: [
+    "The audit log is off on this node",
+    "It is on by default only with authentication. Restart the node with --audit-enabled to record actions from then on.",
+  ],
+  history: [
+    "History is off on this node",
+    "Restart the node without --history-enabled=false to record who holds and waits for each lock from then on.",
+  ],
+  stats: [
+    "Statistics are off on this node",
+    "Restart the node without --stats-enabled=false to see charts, the busiest locks and lock order inversions.",
+  ],
+} as const;
+
+interface LoadedProps<T> {
+  read: Read<T>;
+  /** The optional feature that the read depends on. */
+  feature?: keyof typeof FEATURES;
+  children: (data: T) => ReactNode;
+}
+
 /** Renders the data of a read together with its state. */
-export function Loaded<T>({ read, children }: { read: Read<T>; children: (data: T) => ReactNode }) {
+export function Loaded<T>({ read, feature, children }: LoadedProps<T>) {
+  if (feature && isFeatureOff(read.error)) return <Empty title={FEATURES[feature][0]}>{FEATURES[feature][1]}</Empty>;
   return (
     <ReadTimeContext value={read.readAt}>
       <ReadState read={read} />

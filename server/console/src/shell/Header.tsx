@@ -12,8 +12,9 @@ import { useHotkeys } from "@mantine/hooks";
 import { LogOut, type LucideIcon, Moon, Pause, Play, Search, Sun } from "lucide-react";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { useNavigate } from "react-router";
+import { useIdentity } from "@/api/access";
 import { credentials, signOut } from "@/api/credentials";
-import { paused, useIdentity } from "@/api/queries";
+import { paused } from "@/api/queries";
 import { Clipped } from "@/components/cells";
 import { useLinks, useParam } from "@/lib/location";
 import logo from "../logo.svg";
@@ -34,7 +35,7 @@ export function Header({ burger }: { burger: ReactNode }) {
           Holdfast
         </Text>
       </Group>
-      <LockSearch />
+      <SearchBox />
       <Box visibleFrom="xs">
         <HealthTag />
       </Box>
@@ -66,7 +67,7 @@ function IconButton({ Icon, label, onClick }: { Icon: LucideIcon; label: string;
   );
 }
 
-function LockSearch() {
+function SearchBox() {
   const [query] = useParam("q");
   const [draft, setDraft] = useState(query);
   const input = useRef<HTMLInputElement>(null);
@@ -88,8 +89,8 @@ function LockSearch() {
           type="search"
           size="xs"
           maw={420}
-          aria-label="Search locks"
-          placeholder="Search locks"
+          aria-label="Search locks and clients"
+          placeholder="Search locks and clients"
           leftSection={<Search size={14} />}
           rightSection={<Kbd size="xs">/</Kbd>}
           value={draft}

@@ -1,11 +1,12 @@
 import type { GetStatusResponse } from "@gen/cluster_pb";
-import { Link, useHref, useLocation } from "react-router";
+import { Link, useLocation } from "react-router";
 import { describeError, reasonOf } from "@/api/errors";
 import { paused, useStatus } from "@/api/queries";
 import { Tag, type Tone } from "@/components/layout";
 import { Notice } from "@/components/states";
 import { formatDuration } from "@/lib/format";
 import { useLinks } from "@/lib/location";
+import { consoleUrl } from "@/lib/root";
 
 export function clusterHealth(status: GetStatusResponse): { tone: Tone; value: string } {
   if (!status.healthy) return { tone: "danger", value: "No quorum" };
@@ -79,12 +80,12 @@ export function HealthBanner() {
 }
 
 function OtherNodes({ status }: { status: GetStatusResponse }) {
-  const here = useHref(useLocation());
+  const { pathname, search } = useLocation();
   return status.members
     .filter((member) => member.nodeId !== status.nodeId && /^https?:\/\//.test(member.clientUrl))
     .map((member) => (
       <span key={member.nodeId}>
-        <a href={member.clientUrl + here}>Open this page on {member.name || member.nodeId}</a>.{" "}
+        <a href={consoleUrl(member.clientUrl, pathname + search)}>Open this page on {member.name || member.nodeId}</a>.{" "}
       </span>
     ));
 }

@@ -1,6 +1,7 @@
 import { NativeSelect, Stack, Text } from "@mantine/core";
 import {
   Gauge,
+  KeyRound,
   LayoutDashboard,
   Lock,
   Network,
@@ -9,6 +10,7 @@ import {
   ScrollText,
   Server,
   ShieldCheck,
+  Stethoscope,
   Workflow,
 } from "lucide-react";
 import { NavLink, useLocation, useNavigate } from "react-router";
@@ -25,8 +27,10 @@ const NAMESPACE_PAGES = [
 
 const CLUSTER_PAGES = [
   { path: "/cluster", label: "Cluster", Icon: Server },
+  { path: "/doctor", label: "Doctor", Icon: Stethoscope },
   { path: "/namespaces", label: "Namespaces", Icon: Network },
   { path: "/roles", label: "Roles", Icon: ShieldCheck },
+  { path: "/tokens", label: "API tokens", Icon: KeyRound },
   { path: "/quotas", label: "Quotas", Icon: Gauge },
   { path: "/audit", label: "Audit log", Icon: ScrollText },
 ];

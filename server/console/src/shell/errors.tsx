@@ -1,6 +1,7 @@
 import { Link, useRouteError } from "react-router";
 import { Page } from "@/components/layout";
 import { Empty, Notice } from "@/components/states";
+import { consoleRoot } from "@/lib/root";
 
 export function NotFoundPage() {
   return (
@@ -17,7 +18,7 @@ export function NotFoundPage() {
 export function CrashPage() {
   return (
     <Notice tone="danger" title="The console could not show this page">
-      {String(useRouteError())} <a href={import.meta.env.BASE_URL}>Reload the console</a>
+      {String(useRouteError())} <a href={consoleRoot.href}>Reload the console</a>
     </Notice>
   );
 }

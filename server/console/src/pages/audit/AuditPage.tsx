@@ -107,7 +107,7 @@ export function AuditPage() {
           </Button>
         }
       >
-        <Loaded read={read}>
+        <Loaded read={read} feature="audit">
           {({ rows }) => <DataTable rows={rows} columns={[...columns, details]} empty={empty} />}
         </Loaded>
         <Pager paging={paging} />

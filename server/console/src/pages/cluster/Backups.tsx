@@ -1,14 +1,20 @@
-import type { BackupStatus } from "@gen/cluster_pb";
+import type { BackupStatus, GetStatusResponse } from "@gen/cluster_pb";
+import { useAllowed, useIdentity } from "@/api/access";
 import { Footnote, Panel, Properties, Tag } from "@/components/layout";
+import { Empty } from "@/components/states";
 import { formatBytes, formatCount, formatDuration, millis } from "@/lib/format";
+import { DownloadBackup } from "./DownloadBackup";
 
 // The threshold of the alert HoldfastBackupArchiveLagging.
 const MAX_ARCHIVE_LAG_MS = 120_000;
 
-export function Backups({ backup }: { backup: BackupStatus }) {
+export function Backups({ status }: { status: GetStatusResponse }) {
+  const { backup } = status;
+  const allowed = useAllowed("admin");
+  const known = useIdentity().data !== undefined;
   return (
-    <Panel title="Backups">
-      {backup.store ? (
+    <Panel title="Backups" actions={allowed && <DownloadBackup status={status} />}>
+      {backup?.store ? (
         <Properties
           items={{
             State: <State backup={backup} />,
@@ -23,10 +29,17 @@ export function Backups({ backup }: { backup: BackupStatus }) {
           }}
         />
       ) : (
-        <Footnote>The leader takes no scheduled backups. Set --backup-url on every node.</Footnote>
+        <NoSchedule status={status} />
       )}
+      {known && !allowed && <Footnote>Taking a backup requires the admin action.</Footnote>}
     </Panel>
   );
+}
+
+function NoSchedule({ status }: { status: GetStatusResponse }) {
+  if (status.redacted) return <Empty title="The state of the backups requires the monitor action" />;
+  if (!status.backup) return <Empty title="The state of the backups is unknown">Only the leader can report it.</Empty>;
+  return <Empty title="Scheduled backups are off">To turn them on, restart every node with --backup-url.</Empty>;
 }
 
 function State({ backup }: { backup: BackupStatus }) {

@@ -77,7 +77,7 @@ function Status({ status }: { status: GetStatusResponse }) {
         {status.redacted && <Footnote>Counts and member details require the monitor action.</Footnote>}
       </Panel>
       <Standbys status={status} />
-      {status.backup && <Backups backup={status.backup} />}
+      <Backups status={status} />
       <Panel title="This node">
         <Properties
           items={{

@@ -14,7 +14,7 @@ export function Inversions() {
   const read = useRead(StatsService.method.listInversions, { namespace: useNamespace() }, Refresh.medium);
   return (
     <Panel title="Lock order" description="Inconsistent orders of the last 24 hours, which can deadlock in the future">
-      <Loaded read={read}>
+      <Loaded read={read} feature="stats">
         {({ inversions, violations, incomplete }) => (
           <>
             <DataTable

@@ -58,7 +58,7 @@ export function History({ name, windowMs }: { name: string; windowMs: number }) 
         </div>
       }
     >
-      <Loaded read={read}>
+      <Loaded read={read} feature="history">
         {({ rows, responses }) => {
           const incomplete = responses.find((response) => !response.complete);
           const newest = responses[0]?.newestTime;

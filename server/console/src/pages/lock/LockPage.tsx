@@ -96,7 +96,9 @@ function Holders({ lock }: { lock: Lock }) {
         total={lock.holdersTotal}
         rowKey={({ grant }) => grant?.id}
         maxHeight="22rem"
-        empty={<Empty title={lock.coveredBy.length > 0 ? "Covered, but not held directly" : "Nobody holds this name"} />}
+        empty={
+          <Empty title={lock.coveredBy.length > 0 ? "Covered, but not held directly" : "Nobody holds this name"} />
+        }
         columns={[
           { title: "Holder", cell: (holder) => <Who client={holder} /> },
           { title: "Holds", cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} /> },
@@ -108,8 +110,8 @@ function Holders({ lock }: { lock: Lock }) {
             right: true,
             cell: ({ sessionId, grant }) => (
               <Group gap="xs" justify="flex-end">
-                <RequestReleaseButton sessionId={sessionId} grantId={grant?.id} />
-                <RevokeButton sessionId={sessionId} grantId={grant?.id} />
+                <RequestReleaseButton sessionId={sessionId} grantId={grant?.id} claims={grant?.claims} />
+                <RevokeButton sessionId={sessionId} grantId={grant?.id} claims={grant?.claims} />
               </Group>
             ),
           },
@@ -142,7 +144,7 @@ function Queue({ lock }: { lock: Lock }) {
 
 function LockStatistics({ name }: { name: string }) {
   return (
-    <Loaded read={useStats(name)}>
+    <Loaded read={useStats(name)} feature="stats">
       {(stats) => (
         <>
           <StatsFigures stats={stats} />

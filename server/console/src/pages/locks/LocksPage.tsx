@@ -1,11 +1,13 @@
 import { BrowseService } from "@gen/browse_pb";
 import { Button } from "@mantine/core";
 import { Link } from "react-router";
+import { useAllowed, useIdentity } from "@/api/access";
 import { Refresh, usePage } from "@/api/queries";
 import { DataTable, Pager } from "@/components/DataTable";
 import { LockPath } from "@/components/LockPath";
 import { Page, Panel } from "@/components/layout";
-import { Empty, Loaded } from "@/components/states";
+import { SessionList } from "@/components/SessionList";
+import { Empty, Loaded, Loading } from "@/components/states";
 import { formatTime, printable } from "@/lib/format";
 import { useLinks, useNamespace, useParam } from "@/lib/location";
 import { nameColumn, summaryColumns } from "./columns";
@@ -24,13 +26,35 @@ export function LocksPage() {
     >
       <Freezes />
       {query ? (
-        <SearchResults query={query} prefix={prefix} />
+        <>
+          <SearchResults query={query} prefix={prefix} />
+          <Clients query={query} />
+        </>
       ) : (
         <div className="card">
           <LockTree key={prefix} root={prefix} />
         </div>
       )}
     </Page>
+  );
+}
+
+/** Someone who looks for a host or a program rarely knows its namespace, so this searches all that it may. */
+function Clients({ query }: { query: string }) {
+  const selected = useNamespace();
+  const everywhere = useAllowed("read", "*");
+  const identity = useIdentity();
+  return (
+    <Panel
+      title={`Clients that match “${printable(query)}”`}
+      description={`By metadata, principal or session ID, in ${everywhere ? "every namespace of this cluster" : selected}`}
+    >
+      {identity.data || identity.error ? (
+        <SessionList namespace={everywhere ? "*" : selected} search={query} />
+      ) : (
+        <Loading />
+      )}
+    </Panel>
   );
 }
 

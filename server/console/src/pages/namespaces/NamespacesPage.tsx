@@ -29,7 +29,10 @@ export function NamespacesPage() {
               <Homes directory={directory} />
             </>
           ) : (
-            <Empty title="This cluster is not sharded">It serves every namespace itself.</Empty>
+            <Empty title="This cluster is not sharded">
+              It serves every namespace itself. To spread namespaces over several clusters, start their nodes with
+              --sharding-name.
+            </Empty>
           )
         }
       </Loaded>

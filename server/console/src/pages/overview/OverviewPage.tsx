@@ -9,7 +9,7 @@ export function OverviewPage() {
   return (
     <Page title="Overview" actions={<WindowControl />}>
       <BlockingNow />
-      <Loaded read={stats}>
+      <Loaded read={stats} feature="stats">
         {(data) => (
           <>
             <StatsFigures stats={data} />

@@ -1,12 +1,16 @@
 import { AuthService, type LockPolicy, type Quota } from "@gen/auth_pb";
 import { BrowseService, type QuotaUsage } from "@gen/browse_pb";
-import { Box, Group, Progress } from "@mantine/core";
+import { Box, Button, Group, Progress } from "@mantine/core";
+import { useState } from "react";
+import { useAllowed } from "@/api/access";
 import { Refresh, usePage, useRead } from "@/api/queries";
 import { Clipped } from "@/components/cells";
-import { type Column, DataTable, Pager } from "@/components/DataTable";
+import { actionColumn, type Column, DataTable, Pager } from "@/components/DataTable";
 import { Page, Panel, Tag } from "@/components/layout";
 import { Empty, Loaded } from "@/components/states";
 import { formatBytes, formatCount, formatDuration, NONE } from "@/lib/format";
+import { LIMITS, limitOf, type QuotaSubject } from "@/lib/quotas";
+import { QuotaDialog } from "./QuotaDialog";
 
 const subjectColumn: Column<Quota | QuotaUsage> = {
   title: "Applies to",
@@ -29,21 +33,13 @@ const usageColumns: Column<QuotaUsage>[] = [
   },
 ];
 
-const limitColumn = (title: string, limit: (quota: Quota) => number | bigint, format = formatCount): Column<Quota> => ({
-  title,
-  right: true,
-  cell: (quota) => (limit(quota) ? format(limit(quota)) : NONE),
-});
-
-const limitColumns = [
+const limitColumns: Column<Quota>[] = [
   subjectColumn,
-  limitColumn("Sessions", (quota) => quota.maxSessions),
-  limitColumn("Grants", (quota) => quota.maxGrants),
-  limitColumn("Waiters", (quota) => quota.maxWaiters),
-  limitColumn("Watches", (quota) => quota.maxWatches),
-  limitColumn("State size", (quota) => quota.maxBytes, formatBytes),
-  limitColumn("Operations/s", (quota) => quota.rate),
-  limitColumn("Burst", (quota) => quota.burst || quota.rate),
+  ...LIMITS.map(({ field, title, format }) => ({
+    title,
+    right: true,
+    cell: (quota: Quota) => (limitOf(quota, field) ? format(limitOf(quota, field)) : NONE),
+  })),
 ];
 
 const durationColumn = (
@@ -76,6 +72,8 @@ export function QuotasPage() {
     { rows: (response) => response.usage, refresh: Refresh.medium },
   );
   const policy = useRead(AuthService.method.getPolicy, {}, Refresh.slow);
+  const mayEdit = useAllowed("admin");
+  const [editing, setEditing] = useState<QuotaSubject | "new">();
   return (
     <Page title="Quotas" description="A request must fit the quotas of both its namespace and its principal.">
       <Panel title="Usage">
@@ -84,12 +82,30 @@ export function QuotasPage() {
         </Loaded>
         <Pager paging={paging} />
       </Panel>
-      <Panel title="Limits" description="A dash means unlimited, and * is the default">
+      <Panel
+        title="Limits"
+        description="A dash means unlimited, and * is the default"
+        actions={
+          mayEdit && (
+            <Button variant="default" onClick={() => setEditing("new")}>
+              New quota…
+            </Button>
+          )
+        }
+      >
         <Loaded read={policy}>
           {(data) => (
             <DataTable
               rows={data.policy?.quotas ?? []}
-              columns={limitColumns}
+              rowKey={({ namespace, principal }) => `${namespace} ${principal}`}
+              columns={[
+                ...limitColumns,
+                ...actionColumn<Quota>(mayEdit, (quota) => (
+                  <Button variant="default" onClick={() => setEditing(quota)}>
+                    Edit…
+                  </Button>
+                )),
+              ]}
               empty={<Empty title="The policy has no quotas" />}
             />
           )}
@@ -104,6 +120,7 @@ export function QuotasPage() {
           />
         </Panel>
       )}
+      {editing && <QuotaDialog subject={editing} onClose={() => setEditing(undefined)} />}
     </Page>
   );
 }

@@ -6,12 +6,12 @@ import { Claims, Clipped, Expiry, Since } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Page, Panel, Properties } from "@/components/layout";
 import { RevokeButton } from "@/components/Revoke";
+import { isAtRisk } from "@/components/SessionList";
 import { Empty, Loaded, Notice } from "@/components/states";
 import { WaitsTable } from "@/components/WaitsTable";
 import { formatDuration, humanize, printable } from "@/lib/format";
 import { NamespaceContext } from "@/lib/location";
 import { NotFoundPage } from "@/shell/errors";
-import { isAtRisk } from "./SessionsPage";
 
 const grantColumns: Column<HeldGrant>[] = [
   { title: "Holds", cell: ({ holder }) => <Claims claims={holder?.grant?.claims} metadata={holder?.metadata} all /> },
@@ -22,7 +22,9 @@ const grantColumns: Column<HeldGrant>[] = [
   {
     title: "Action",
     right: true,
-    cell: ({ holder }) => <RevokeButton sessionId={holder?.sessionId} grantId={holder?.grant?.id} />,
+    cell: ({ holder }) => (
+      <RevokeButton sessionId={holder?.sessionId} grantId={holder?.grant?.id} claims={holder?.grant?.claims} />
+    ),
   },
 ];
 
@@ -38,7 +40,13 @@ function Session({ sessionId }: { sessionId: bigint }) {
     <Page
       title="Session"
       description={<span className="mono">{sessionId}</span>}
-      actions={alive && <RevokeButton sessionId={sessionId} grantId="all" />}
+      actions={
+        alive && (
+          <NamespaceContext value={read.data?.session?.namespace ?? ""}>
+            <RevokeButton sessionId={sessionId} grantId="all" />
+          </NamespaceContext>
+        )
+      }
     >
       <Loaded read={read}>
         {({ session, grants, waits, ended, detail }) =>
