@@ -49,6 +49,9 @@ func (t *Table) placement(namespace string) Placement {
 
 func (p Placement) served() bool { return p.State != "sealed" && p.State != "away" }
 
+// IsAway reports whether another cluster may be serving a namespace.
+func (t *Table) IsAway(namespace string) bool { return !t.placement(namespace).served() }
+
 // misdirected reports whether a client's command names a namespace that is not served (HF-30.10).
 func (t *Table) misdirected(c Command) bool {
 	switch {

@@ -40,11 +40,12 @@ func (r *request) holdRecord() HoldRecord {
 
 // HoldRecords returns at least the grants and requests that claim name, cover it from an ancestor or, with
 // subtree, claim one of its descendants. It may repeat one. truncated is true if it stopped early, which
-// it does after about 5,000 results or 50,000 holds.
+// it does after about 5,000 results or 50,000 holds. It is also true while the namespace has a backlog, because a
+// request that has left its queue remains unfinished until the backlog emits its outcome (HF-2.3a).
 func (t *Table) HoldRecords(namespace, name string, subtree bool) (records []HoldRecord, truncated bool) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
-		return nil, false
+		return nil, t.hasBacklogIn(namespace)
 	}
 	var scan holdRecordScan
 	for _, c := range expandClaims(nil, []Claim{{Name: name, Mode: X}}) {
@@ -53,7 +54,7 @@ func (t *Table) HoldRecords(namespace, name string, subtree bool) (records []Hol
 			scan.addWaiters(l, c.Mode)
 		}
 	}
-	return scan.records, scan.work > maxHoldRecordWork
+	return scan.records, scan.work > maxHoldRecordWork || t.hasBacklogIn(namespace)
 }
 
 // holdRecordScan collects the grants and requests that conflict with the claims of an exclusive acquire.
@@ -93,8 +94,13 @@ func (s *holdRecordScan) addHolders(l *lock, mode Mode, implied bool) {
 
 func (s *holdRecordScan) addWaiters(l *lock, mode Mode) {
 	for m := range modeCount {
-		for qe := l.firstOf[m]; qe != nil && !compatible[mode][m] && s.proceed(); qe = qe.nextInMode {
-			s.add(qe.request.holdRecord())
+		if m != None && compatible[mode][m] { // suspended requests are listed under None (HF-4.13)
+			continue
+		}
+		for qe := l.firstOf[m]; qe != nil && s.proceed(); qe = qe.nextInMode {
+			if !compatible[mode][qe.wanted] {
+				s.add(qe.request.holdRecord())
+			}
 		}
 	}
 }

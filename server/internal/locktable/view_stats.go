@@ -6,14 +6,19 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // The views in this file give the present state for statistics (HF-19.5). The empty prefix selects a
 // whole namespace, and the namespace policy.Wildcard selects the whole table.
 
-// maxScannedSessions bounds the search for the oldest grants of a whole namespace.
-const maxScannedSessions = 20_000
+const (
+	// maxScannedSessions bounds the search for the oldest grants of a whole namespace.
+	maxScannedSessions = 20_000
+	// maxScannedHolds bounds the search for the upgrades below a prefix.
+	maxScannedHolds = 20_000
+)
 
 // Occupancy returns the number of grants and waiters at or below prefix.
 func (t *Table) Occupancy(namespace, prefix string) (grants, waiters int) {
@@ -106,14 +111,16 @@ type CurrentWait struct {
 }
 
 // CurrentWaits returns the first waiters at or below prefix, and whether those are all. It stops once
-// it has examined about maxClaims claims.
+// it has examined about maxClaims claims. They are not all while a backlog may be ending some (HF-2.3a).
 func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []CurrentWait, complete bool) {
 	_, total := t.Occupancy(namespace, prefix)
+	upgrades, complete := t.upgradesBelow(namespace, prefix)
+	total, complete = total+len(upgrades), complete && !t.hasBacklogIn(namespace)
 	if total == 0 {
-		return nil, true
+		return nil, complete
 	}
 	for ns := range t.matchingNamespaces(namespace) {
-		for r := range ns.eachWaiter(prefix) {
+		for r := range ns.eachWaiter(prefix, upgrades) {
 			w := CurrentWait{Namespace: ns.name, Claims: r.named, Waited: t.globals.time - r.arrivedAt}
 			if g, l := r.firstBlockingGrant(); g != nil {
 				w.Blocking = &Blocking{Name: l.name, Holder: g.holder(g.namedClaims(nil)), Requests: 1, Time: r.timeBlockedBy(g)}
@@ -132,12 +139,47 @@ func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []C
 			break
 		}
 	}
-	return waits, len(waits) == total
+	return waits, complete && len(waits) == total
 }
 
-// eachWaiter yields the waiters at or below prefix in the wait order. The prefix must be empty or in use.
-func (ns *namespace) eachWaiter(prefix string) iter.Seq[*request] {
+// hasBacklogIn reports whether a namespace, or any for policy.Wildcard, has deferred work.
+func (t *Table) hasBacklogIn(namespace string) bool {
+	return t.backlog.byNamespace[namespace] != nil || namespace == policy.Wildcard && len(t.backlog.byNamespace) > 0
+}
+
+// upgradesBelow returns the waiting upgrades of names below prefix that are not in its queue, because they do
+// not change their grant's mode there. complete is false if prefix has too many holders to examine.
+func (t *Table) upgradesBelow(namespace, prefix string) (upgrades []*request, complete bool) {
+	ns := t.namespaces[namespace]
+	if ns == nil || prefix == "" {
+		return nil, true
+	}
+	l := ns.find(prefix)
+	if l == nil || l.queued == ns.order.Len {
+		return nil, true
+	}
+	scanned := 0
+	for h := range l.eachHold() {
+		if scanned++; scanned > maxScannedHolds {
+			return upgrades, false
+		}
+		r := t.grantOf(h).pendingConvert
+		if r != nil && r.isQueued() && lockname.InSubtree(r.named[0].Name, prefix) &&
+			!slices.ContainsFunc(r.entries, func(qe queueEntry) bool { return qe.lock == l }) {
+			upgrades = append(upgrades, r)
+		}
+	}
+	return upgrades, true
+}
+
+// eachWaiter yields the given upgrades, and then the queue of prefix, which must be empty or in use.
+func (ns *namespace) eachWaiter(prefix string, upgrades []*request) iter.Seq[*request] {
 	return func(yield func(*request) bool) {
+		for _, r := range upgrades {
+			if !yield(r) {
+				return
+			}
+		}
 		if prefix == "" {
 			for r := ns.order.First; r != nil && yield(r); {
 				r = r.order.Next

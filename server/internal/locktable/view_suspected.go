@@ -63,7 +63,7 @@ func (t *Table) SuspectedDeadlocks(namespace string) (found []SuspectedDeadlock,
 	}
 	g := &sessionGraph{cutoff: t.globals.time - suspectAfter, nodeOf: map[*session]*sessionNode{}, ahead: map[*request][]stall{}}
 	built := g.meter.run(maxSuspectSteps, func() {
-		for r := range ns.eachWaiter("") {
+		for r := range ns.eachWaiter("", nil) {
 			g.addEdges(r)
 		}
 	})

@@ -17,10 +17,12 @@ type pair struct {
 	tuning   locktable.Tuning
 	table    *locktable.Table
 	model    *model.Table
+	records  records
 	backlog  bool // the last batch left a backlog
 	mustWait int  // number of acquires that MustWait predicted would block
 }
 
+// newPair returns an empty pair. The caller must close its records.
 func newPair(tuning locktable.Tuning) *pair {
 	return &pair{
 		tuning: tuning,
@@ -67,6 +69,9 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 	}
 	if err := p.table.CheckInvariants(); err != nil {
 		return fx, "invariant violated: " + err.Error()
+	}
+	if difference := p.diffRecords(b, fx, batch.Commands, want); difference != "" {
+		return fx, difference
 	}
 	if b.Index%restoreEvery == 0 {
 		return fx, p.restore()

@@ -222,6 +222,7 @@ func runSeed(seed uint64, cov *coverage) *failure {
 func runScenario(c chooser, length int, seed uint64, cov *coverage) *failure {
 	tuning := randomTuning(c)
 	g, p := newGenerator(c), newPair(tuning)
+	defer p.records.close()
 	cov.scenarios++
 	var batches []locktable.Batch
 	for range length {

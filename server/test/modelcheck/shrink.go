@@ -12,6 +12,7 @@ import (
 // difference. The description is empty if there is none.
 func replay(tuning locktable.Tuning, batches []locktable.Batch) (int, string) {
 	p := newPair(tuning)
+	defer p.records.close()
 	for i, b := range batches {
 		if _, difference := p.apply(b); difference != "" {
 			return i, difference
@@ -120,6 +121,7 @@ func (f *failure) String() string {
 	fmt.Fprintf(&b, "table and model differ (seed %d, batch work %d, pass limit %d, dedup entries %d)\n", f.seed,
 		f.tuning.BatchWork, f.tuning.PassLimit, f.tuning.DedupEntries)
 	p := newPair(f.tuning)
+	defer p.records.close()
 	for _, batch := range f.batches {
 		fmt.Fprintf(&b, "batch %d at %d\n", batch.Index, batch.Stamp)
 		fx, difference := p.apply(batch)

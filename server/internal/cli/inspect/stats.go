@@ -61,7 +61,8 @@ func newStatsCommand(env *cmdutil.Env) *cobra.Command {
 the most contended locks and the longest holders.
 
 A figure is exact unless it is marked: ~ is an estimate, >= is a lower bound, and ?
-means that the node did not track the name, because too many others were in use.`,
+means that the node did not track the name, because too many others were in use or its
+namespace has just moved.`,
 		Example: `  holdfast stats
   holdfast stats orders/42 --window 1h --series
   holdfast stats --output json | jq '.worstBlockers[0]'`,

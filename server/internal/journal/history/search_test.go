@@ -40,6 +40,22 @@ func TestHoldsWaitsAndEnds(t *testing.T) {
 	n.want(Query{Name: "unused", Stale: true}, "12- not applied")
 }
 
+// HF-20.4: a wait that began in an earlier block is found although it is in no queue.
+func TestWaitsOutsideTheQueue(t *testing.T) {
+	n := newNode(t, func(c *Config) { c.blockBytes = 0 })
+	a, b := n.session("a"), n.session("b")
+	n.apply(&lt.Freeze{Groups: admins, Namespace: namespace, Prefix: "db"})
+	n.acquire(a, lt.X, "db") // entry 5
+	n.flush()
+	n.cycle(b, "other", 2)
+	n.want(n.instant("db/t", 9), "5- a waits [db:X]")
+
+	// The backlog ends the wait only after the grants of the other session.
+	n.acquireMany(b, 1500, "")
+	n.apply(&lt.CloseSession{Session: b.Session}, &lt.CloseSession{Session: a.Session})
+	n.want(n.instant("db/t", 11), "5- a waits [db:X]")
+}
+
 // HF-20.1: the backlog ends these grants over several entries.
 func TestRevokerOfLargeSession(t *testing.T) {
 	n := newNode(t, func(c *Config) { c.blockBytes = 0 })

@@ -84,7 +84,7 @@ func (m *Metrics) Applied(e *journal.Entry) {
 		}
 	}
 	for i, c := range e.Commands {
-		if refusedClaims(c, &effects.Results[i]) != nil {
+		if refusedClaims(c, &effects.Results[i], effects.Events) != nil {
 			m.requests.Inc()
 			m.contended.Inc()
 			if _, ok := c.(*locktable.Acquire); ok {

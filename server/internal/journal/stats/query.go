@@ -50,19 +50,22 @@ type query struct {
 func (r *Recorder) Report(now time.Time, request Query, view func(func(*locktable.Table))) *Report {
 	q := &query{Query: request, prefixes: request.Access.Subtrees(request.Prefix), allHolding: true, allWaits: true}
 	// Reading the past first means that a wait or hold that ends meanwhile is not counted twice.
-	q.period = r.period(now, q.Window)
+	q.period = r.period(now, q.Window, q.Namespace)
 	total := Scope{Namespace: q.Namespace, Name: q.Prefix}
 	for _, prefix := range q.prefixes {
 		key := join(strings.TrimPrefix(q.Namespace, policy.Wildcard), prefix)
 		q.roots = append(q.roots, key)
 		view(func(t *locktable.Table) { q.readTable(t, prefix, &total) })
 	}
-	total.Activity = sum(q.figures.buckets, q.roots...)
+	total.Activity = q.activity(q.start, q.figures.buckets, q.roots...)
 
 	out := &Report{Start: q.start, End: q.end, Truncated: q.truncated, Restricted: !q.Access.Visible(q.Prefix), Total: total}
 	out.Children, out.ChildrenExact = q.children(out.Restricted)
 	out.MostContended, out.MostContendedExact = q.mostContended()
 	out.LongestHolders, out.LongestHoldersExact = q.longestHolders(total.Activity)
+	if q.precedesArrival(q.start) {
+		out.ChildrenExact, out.MostContendedExact, out.LongestHoldersExact = false, false, false
+	}
 	out.WorstBlockers = q.worstBlockers()
 	if q.Series {
 		out.Series = q.timeSeries(total.Activity)
@@ -107,10 +110,13 @@ func (q *query) inNamespace(namespace string) bool {
 	return q.Namespace == namespace || q.Namespace == policy.Wildcard
 }
 
-// sum adds up disjoint scopes over some buckets.
-func sum(buckets []*bucket, keys ...string) Activity {
+// precedesArrival reports whether another cluster may have served the namespace at or after a time (HF-19.4).
+func (p *period) precedesArrival(t time.Time) bool { return !p.arrival.IsZero() && !t.After(p.arrival) }
+
+// activity adds up disjoint scopes over the buckets of a period that begins at start.
+func (p *period) activity(start time.Time, buckets []*bucket, keys ...string) Activity {
 	var total tally
-	exact := true
+	exact := !p.precedesArrival(start)
 	for _, b := range buckets {
 		for _, key := range keys {
 			if r, found := b.nearest(key); found {
@@ -137,7 +143,7 @@ func topScopes[S any](q *query, scores map[string]S, compare func(a, b S) int) (
 	})
 	for _, key := range keys[:min(len(keys), q.Limit)] {
 		namespace, name, _ := strings.Cut(key, "/")
-		top = append(top, Scope{Namespace: namespace, Name: name, Activity: sum(q.figures.buckets, key)})
+		top = append(top, Scope{Namespace: namespace, Name: name, Activity: q.activity(q.start, q.figures.buckets, key)})
 	}
 	return top
 }
@@ -147,7 +153,7 @@ func (q *query) children(restricted bool) (_ []Scope, exact bool) {
 	exact = true
 	for _, root := range q.roots {
 		if restricted {
-			activity := sum(q.figures.buckets, root)
+			activity := q.activity(q.start, q.figures.buckets, root)
 			requests[root], exact = activity.Counts[Requests], exact && activity.Accuracy == Exact
 			continue
 		}
@@ -259,17 +265,17 @@ func (q *query) redact(holders []Holder) []Holder {
 // timeSeries uses the finer resolution unless that has lost events which the total includes.
 func (q *query) timeSeries(total Activity) []Interval {
 	at := q.series
-	if fine := sum(at.buckets, q.roots...); fine.Counts != total.Counts || fine.Accuracy != total.Accuracy {
+	if fine := q.activity(q.start, at.buckets, q.roots...); fine.Counts != total.Counts || fine.Accuracy != total.Accuracy {
 		at = q.figures
 	}
 	var series []Interval
 	for start := q.start; ; {
 		end := start.Truncate(at.width).Add(at.width)
 		if !end.Before(q.end) {
-			return append(series, Interval{start, q.end, sum(at.buckets, q.roots...)})
+			return append(series, Interval{start, q.end, q.activity(start, at.buckets, q.roots...)})
 		}
 		rest := since(at.buckets, end)
-		series = append(series, Interval{start, end, sum(at.buckets[:len(at.buckets)-len(rest)], q.roots...)})
+		series = append(series, Interval{start, end, q.activity(start, at.buckets[:len(at.buckets)-len(rest)], q.roots...)})
 		start, at.buckets = end, rest
 	}
 }

@@ -201,3 +201,33 @@ func TestLongestHolderIsFoundAmongManySessions(t *testing.T) {
 	expect(t, "holders", []any{describe(r.LongestHolders), r.LongestHoldersExact}, []any{[]string{"stuck a 0s holding"}, true})
 	expect(t, "refused", r.Total.Counts[Refused], 25_000)
 }
+
+// HF-19.4: another cluster served the namespace for a part of the period.
+func TestNothingIsExactAcrossAMove(t *testing.T) {
+	n := newNode()
+	n.apply(&locktable.EnableSharding{Name: "west"}, &locktable.Reconcile{})
+	n.sleep(time.Minute)
+	n.apply(&locktable.SetPlacement{Placement: locktable.Placement{Namespace: "default", Generation: 1}})
+	n.sleep(time.Minute)
+	n.client("default", "a").acquire(0, "used")
+	marks := func(r *Report) []any {
+		return []any{r.Total.Accuracy, r.Series[0].Accuracy, r.Series[len(r.Series)-1].Accuracy, r.ChildrenExact, r.MostContendedExact, r.LongestHoldersExact}
+	}
+	expect(t, "across the move", marks(n.report("")), []any{LowerBound, Untracked, Exact, false, false, false})
+	expect(t, "unused name", n.report("unused").Total.Accuracy, Untracked)
+	expect(t, "after the move", marks(n.report("", window(30*second))), []any{Exact, Exact, Exact, true, true, true})
+}
+
+// HF-19.5: an upgrade that leaves its grant's mode on the prefix unchanged is not in the prefix's queue.
+func TestUpgradeBelowThePrefixIsContended(t *testing.T) {
+	n := newNode()
+	a, b := n.client("default", "a"), n.client("default", "b")
+	share := func(c client) locktable.GrantID {
+		return n.apply(&locktable.Acquire{Caller: c.Caller, Claims: []locktable.Claim{{Name: "db/t", Mode: locktable.IX}}})[0].Grant.ID
+	}
+	share(a)
+	n.apply(&locktable.Convert{Caller: b.Caller, Grant: share(b), Mode: locktable.X, WaitLimit: 60_000})
+	n.sleep(5 * second)
+	r := n.report("db")
+	expect(t, "waiting time", []any{r.MostContended[0].Waited, r.MostContendedExact}, []any{5 * second, true})
+}

@@ -3,10 +3,12 @@
 package stats
 
 import (
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 // maxClockStep is how far the time of an entry may lie before that of an earlier one. After a larger
@@ -24,10 +26,15 @@ type Recorder struct {
 	first   time.Time      // start of the recording; zero before the first entry or snapshot
 	latest  time.Time      // greatest time of any entry
 	gap     bool           // entries before first are missing
+	// arrivals has the time at which each namespace last moved to this cluster, which lacks its earlier events.
+	// The directory bounds the number of namespaces that can move (HF-31.5).
+	arrivals map[string]time.Time
 }
 
 // NewRecorder returns a Recorder for the start of the log.
-func NewRecorder() *Recorder { return &Recorder{archive: emptyArchive} }
+func NewRecorder() *Recorder {
+	return &Recorder{archive: emptyArchive, arrivals: map[string]time.Time{}}
+}
 
 func emptyArchive() archive { return archive{} }
 
@@ -42,6 +49,7 @@ func (r *Recorder) restoredAt(now time.Time) {
 
 func (r *Recorder) reset(now time.Time) {
 	r.open, r.archive, r.first, r.latest, r.gap = nil, emptyArchive, now, time.Time{}, true
+	clear(r.arrivals)
 }
 
 // Applied records an entry.
@@ -54,8 +62,11 @@ func (r *Recorder) Applied(e *journal.Entry) {
 		r.open.addEvent(&effects.Events[i])
 	}
 	for i, c := range e.Commands {
-		if claims := refusedClaims(c, &effects.Results[i]); claims != nil {
+		if claims := refusedClaims(c, &effects.Results[i], effects.Events); claims != nil {
 			r.open.addRefusal(effects.Results[i].Namespace, claims)
+		}
+		if c, ok := c.(*locktable.SetPlacement); ok && effects.Admission != nil && effects.Admission.ArrivedAt(c.Placement.Namespace) == effects.Index {
+			r.arrivals[strings.Clone(c.Placement.Namespace)] = r.latest
 		}
 	}
 }
@@ -86,6 +97,7 @@ func (r *Recorder) advance(now time.Time) {
 // period is an immutable copy of the buckets of a window.
 type period struct {
 	start, end      time.Time
+	arrival         time.Time // of the namespace; zero if it has not moved here
 	truncated       bool
 	figures, series resolution
 }
@@ -95,13 +107,14 @@ type resolution struct {
 	buckets []*bucket
 }
 
-func (r *Recorder) period(now time.Time, window time.Duration) period {
+func (r *Recorder) period(now time.Time, window time.Duration, namespace string) period {
 	r.mu.Lock()
 	var open []*bucket
 	if r.open != nil {
 		open = append(open, r.open.snapshot())
 	}
 	closed, first, gap, end := r.archive, r.first, r.gap, later(now.Round(0), r.latest)
+	arrival := r.arrivals[namespace]
 	r.mu.Unlock()
 
 	for _, b := range open {
@@ -113,7 +126,7 @@ func (r *Recorder) period(now time.Time, window time.Duration) period {
 		buckets := closed()[tier]
 		return resolution{tiers[tier].width, since(append(buckets[:len(buckets):len(buckets)], open...), start)}
 	}
-	return period{start: later(start, first), end: end, truncated: gap && first.After(start), figures: at(figures), series: at(series)}
+	return period{start: later(start, first), end: end, arrival: arrival, truncated: gap && first.After(start), figures: at(figures), series: at(series)}
 }
 
 func later(a, b time.Time) time.Time {

@@ -93,14 +93,14 @@ func TestAccuracyIsTruthful(t *testing.T) {
 		}
 		n.elapsed += 7 * second
 		now := n.now()
-		readers.Go(func() { n.period(now, time.Hour) })
+		readers.Go(func() { n.period(now, time.Hour, "default") })
 	}
 	readers.Wait()
 	for _, w := range []time.Duration{DefaultWindow, time.Hour} {
-		p, seen := n.period(n.now(), w), map[Accuracy]int{}
+		p, seen := n.period(n.now(), w, "default"), map[Accuracy]int{}
 		for name, want := range truth {
 			for _, at := range []resolution{p.figures, p.series} {
-				got := sum(at.buckets, "default/"+name)
+				got := new(period).activity(epoch, at.buckets, "default/"+name)
 				seen[got.Accuracy]++
 				if got.Counts[Requests] > want || got.Accuracy == Exact && got.Counts[Requests] != want {
 					t.Fatalf("%s has %+v, want %d requests", name, got, want)

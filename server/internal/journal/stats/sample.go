@@ -1,6 +1,11 @@
 package stats
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+)
 
 // Counter identifies a count in Activity. LockActivity in stats.proto defines each of them.
 type Counter uint8
@@ -86,8 +91,8 @@ func countersOfEnd(reason locktable.EndReason) counterSet {
 
 // refusedClaims returns the locks of a new request that was refused, for which there is no event.
 // It returns nil for any other command.
-func refusedClaims(command locktable.Command, result *locktable.Result) []locktable.Claim {
-	if !locktable.IsRefusal(command, result) || result.First != 0 {
+func refusedClaims(command locktable.Command, result *locktable.Result, events []locktable.Event) []locktable.Claim {
+	if !locktable.IsRefusal(command, result) || result.First != 0 || wasQueued(result.At, events) {
 		return nil
 	}
 	if c, ok := command.(*locktable.Acquire); ok {
@@ -97,4 +102,16 @@ func refusedClaims(command locktable.Command, result *locktable.Result) []lockta
 		return []locktable.Claim{{Name: result.Converting}}
 	}
 	return nil
+}
+
+// wasQueued reports whether the command at a position queued a request. A non-reentrant one can be queued and
+// then end as Held within the same command, and its events have already counted it.
+func wasQueued(at locktable.Index, events []locktable.Event) bool {
+	i, _ := slices.BinarySearchFunc(events, at.Offset, func(e locktable.Event, offset uint32) int { return cmp.Compare(e.At.Offset, offset) })
+	for ; i < len(events) && events[i].At == at; i++ {
+		if events[i].Kind == locktable.EventQueued {
+			return true
+		}
+	}
+	return false
 }
