@@ -171,8 +171,10 @@ func (spec *grantSpec) passedWaiter() *request {
 		if _, named := findClaim(spec.named, l.name); named {
 			mode = X
 		}
-		if qe := l.firstConflicting(mode, &l.firstOf); qe != nil && (first == nil || qe.isAheadOf(first)) {
-			first = qe
+		for m, qe := range l.firstOf { // unlike firstConflicting, this includes satisfied entries
+			if qe != nil && !compatible[mode][m] && (first == nil || qe.isAheadOf(first)) {
+				first = qe
+			}
 		}
 	}
 	if first == nil || spec.arrival.before(first.request.arrival) {

@@ -193,3 +193,12 @@ func TestEnclosedWaiterIsRequeuedBehindChildren(t *testing.T) {
 		batchAt(3, 0, enclosed, child),
 		batchAt(4, 0, &locktable.Convert{Caller: callerFor(1), Grant: 1, Name: "a", Mode: locktable.SIX, WaitLimit: 50}))
 }
+
+// HF-28.12: a waiter is passed on a name even if its owner already holds that name in the mode that it wants.
+func TestPassingASatisfiedEntryInheritsTheDeadline(t *testing.T) {
+	assertAgree(t, locktable.Tuning{BatchWork: 1024, PassLimit: 3, DedupEntries: 4, RetainedSessions: 100},
+		openSessions(90_000, 90_000),
+		batchAt(2, 0, acquire(1, "", 0, claim("b", locktable.X)), &locktable.RequestRelease{Grant: 1, RevokeAfter: 5000}),
+		batchAt(3, 0, acquire(2, "", 0, claim("a/x", locktable.S)), acquire(2, "", 60_000, claim("a", locktable.IS), claim("b", locktable.X))),
+		batchAt(4, 0, acquire(1, "", 0, claim("a", locktable.S))))
+}
