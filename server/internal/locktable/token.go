@@ -1,7 +1,5 @@
 package locktable
 
-import "time"
-
 // Fencing tokens (HF-6).
 //
 // The counter starts at the Unix time in microseconds, and a recovery sets it to that time again. In between
@@ -30,14 +28,14 @@ const (
 // FirstToken returns the lowest fencing token of an epoch.
 func FirstToken(epoch uint32) Token { return (EpochOrigin+Token(epoch))*tokensPerEpoch + 1 }
 
-// BootstrapFloor returns the token floor of a cluster that is created at the given time. A time outside the
+// BootstrapFloor returns the token floor of a cluster that is created at a Unix time in microseconds. A time outside the
 // range of epochs must come from a wrong clock. ok is then false, and the floor is the lowest one, which any
 // recovery can exceed.
-func BootstrapFloor(now time.Time) (floor uint64, ok bool) {
-	if epoch := now.Unix() - EpochOrigin; epoch < 0 || epoch >= MaxEpoch {
+func BootstrapFloor(now int64) (floor uint64, ok bool) {
+	if epoch := now/tokensPerEpoch - EpochOrigin; epoch < 0 || epoch >= MaxEpoch {
 		return uint64(FirstToken(0) - 1), false
 	}
-	return uint64(now.UnixMicro()), true
+	return uint64(now), true
 }
 
 // MinNextEpoch returns the lowest epoch that is above the table's epoch and all of its tokens.

@@ -21,7 +21,7 @@ func TestBootstrapFloor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		floor, ok := BootstrapFloor(now)
+		floor, ok := BootstrapFloor(now.UnixMicro())
 		table := New()
 		table.Apply(Batch{Index: 1, Commands: []Command{&Bootstrap{ClusterID: "c", TokenFloor: floor}}})
 		if floor != want || ok != (want != lowest) || table.MinNextEpoch() > MaxEpoch {

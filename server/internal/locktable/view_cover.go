@@ -34,7 +34,8 @@ func (t *Table) CoveredBy(namespace, name string) (steps []WaitStep) {
 func (l *lock) appendSubtreeHolders(to []Blocker) []Blocker {
 	start, wanted, scanned := len(to), min(int(l.conflictingHolds(IX)), maxBlockers), 0
 	for h := range l.eachHold() {
-		if scanned++; len(to)-start == wanted || scanned > maxCoverScan {
+		scanned++
+		if len(to)-start == wanted || scanned > maxCoverScan {
 			break
 		}
 		if g := l.ns.t.grantOf(h); h.mode.Covers(S) {
@@ -51,7 +52,8 @@ func (l *lock) appendSubtreeHolders(to []Blocker) []Blocker {
 func (l *lock) appendSubtreeTombstones(to []Blocker) []Blocker {
 	start, wanted, scanned := len(to), min(int(l.delayed.conflicting(IX)), maxBlockers), 0
 	for ts := range l.eachTombstone() {
-		if scanned++; len(to)-start == wanted || scanned > maxCoverScan {
+		scanned++
+		if len(to)-start == wanted || scanned > maxCoverScan {
 			break
 		}
 		if b := ts.blocker(l); b.Mode.Covers(S) {

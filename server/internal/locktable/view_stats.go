@@ -160,7 +160,8 @@ func (t *Table) upgradesBelow(namespace, prefix string) (upgrades []*request, co
 	}
 	scanned := 0
 	for h := range l.eachHold() {
-		if scanned++; scanned > maxScannedHolds {
+		scanned++
+		if scanned > maxScannedHolds {
 			return upgrades, false
 		}
 		r := t.grantOf(h).pendingConvert

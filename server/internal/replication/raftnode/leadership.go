@@ -93,7 +93,7 @@ func (n *Node) ensureBootstrapped() bool {
 		return true
 	}
 	now := time.Now()
-	floor, ok := locktable.BootstrapFloor(now)
+	floor, ok := locktable.BootstrapFloor(now.UnixMicro())
 	if !ok {
 		n.log.Warn("the clock is wrong, so fencing tokens start at their minimum and may be below those of an earlier cluster", "clock", now)
 	}
