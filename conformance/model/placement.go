@@ -1,11 +1,12 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
 
-// The model has one cluster. It does not import settings or API tokens, has no directory records, and does
+// The model has one cluster. It does not import settings, tombstones or API tokens, has no directory records, and does
 // not limit the tombstones of a seal or the release requests of a drain.
 
 type (
@@ -35,7 +36,7 @@ type (
 	}
 )
 
-var placementStates = []string{"serving", "draining", "lapsed", "revoking", "sealed", "away"}
+var placementStates = []string{"serving", "draining", "revoking", "lapsed", "sealed", "away"}
 
 func (t *Table) placement(namespace string) Placement {
 	if p, ok := t.Placements[namespace]; ok {
@@ -122,9 +123,9 @@ func (t *Table) place(namespace string, p Placement, floor int64) Result {
 // forget deletes the settings of a namespace, and returns the policy's revision if it changed (HF-30.7).
 func (t *Table) forget(namespace string, exported bool) (revision uint64) {
 	t.Freezes = without(t.Freezes, func(f Freeze) bool { return f.Namespace == namespace })
-	t.Tombstones = without(t.Tombstones, func(g *Tombstone) bool {
-		return exported && g.Namespace == namespace && g.Until > t.T && len(g.Claims) > 0
-	})
+	if carried := t.tombstonesUpTo(namespace, t.Counter); exported && len(carried) > 0 {
+		t.backlog = append(t.backlog, workItem{label: namespace, dropUpTo: carried[len(carried)-1].ID})
+	}
 	p := Policy{
 		Quotas: without(t.Policy.Quotas, func(q Quota) bool { return q.Scope == "namespace" && q.Name == namespace }),
 		Locks:  without(t.Policy.Locks, func(l LockPolicy) bool { return l.Namespace == namespace }),
@@ -139,6 +140,13 @@ func (t *Table) forget(namespace string, exported bool) (revision uint64) {
 	}
 	t.setPolicy(Command{Policy: p})
 	return t.Revision
+}
+
+// tombstonesUpTo returns the tombstones of a namespace whose IDs are at most last, in ID order.
+func (t *Table) tombstonesUpTo(namespace string, last int64) []*Tombstone {
+	found := without(t.Tombstones, func(g *Tombstone) bool { return g.Namespace != namespace || g.ID > last })
+	slices.SortFunc(found, func(a, b *Tombstone) int { return cmp.Compare(a.ID, b.ID) })
+	return found
 }
 
 // drained reports whether a move stops a request (HF-30.4, HF-30.5).

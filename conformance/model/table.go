@@ -95,6 +95,7 @@ type (
 		tombstone *Tombstone
 		waiter    *Request
 		label     string // end reason of a grant, or the namespace
+		dropUpTo  int64  // if set, the item stands for the namespace's tombstones up to this ID (HF-30.14)
 	}
 	// Table is the state of the model. T is the cluster time and Counter the fencing token counter.
 	// A Table is not safe for concurrent use.
@@ -253,6 +254,9 @@ func (t *Table) drainBacklog() {
 				t.removeGrant(e.grant)
 			case e.tombstone != nil:
 				t.Tombstones = drop(t.Tombstones, e.tombstone)
+			default:
+				t.Tombstones = drop(t.Tombstones, t.tombstonesUpTo(namespace, e.dropUpTo)[0])
+				t.backlog = slices.Insert(t.backlog, 0, e)
 			}
 		}
 		if t.grantWaiters(namespace) {
@@ -306,7 +310,8 @@ func (t *Table) serve(namespace string) {
 
 // isPending reports whether a backlog item refers to an object that still has to be ended.
 func (t *Table) isPending(e workItem) bool {
-	return e.session != nil || e.tombstone != nil || slices.Contains(t.Grants, e.grant) || slices.Contains(t.Decided, e.waiter)
+	return e.session != nil || slices.Contains(t.Tombstones, e.tombstone) || slices.Contains(t.Grants, e.grant) ||
+		slices.Contains(t.Decided, e.waiter) || e.dropUpTo != 0 && len(t.tombstonesUpTo(e.label, e.dropUpTo)) > 0
 }
 
 // grantWaiters grants waiters and resolves deadlocks until neither is possible (HF-8.2). It reports

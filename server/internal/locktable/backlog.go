@@ -230,6 +230,8 @@ func (t *Table) isItemDone(item *backlogItem) bool {
 		return t.nextGrantOfOwner(item) == nil
 	case itemEndTombstone:
 		return item.tombstone.dropped
+	case itemDropTombstones:
+		return t.nextTombstoneToDrop(item) == nil
 	case itemPendingGrants, itemAdmit, itemNotify:
 		return item.done
 	}
@@ -262,6 +264,10 @@ func (t *Table) processItem(ns *namespace, item *backlogItem) {
 		t.endScheduledGrant(t.nextGrantOfOwner(item))
 	case itemEndTombstone:
 		t.dropTombstone(item.tombstone)
+	case itemDropTombstones:
+		ts := t.nextTombstoneToDrop(item)
+		t.deadlines.remove(&ts.timer)
+		t.dropTombstone(ts)
 	case itemPendingGrants:
 		t.clearPendingGrants(ns)
 	case itemAdmit:

@@ -381,6 +381,18 @@ func (c *SetPlacement) Size() int {
 	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Placement.Namespace) + len(c.Placement.Home) + len(c.Settings)
 }
 
+func (c *ImportTombstones) Kind() string               { return "import_tombstones" }
+func (c *ImportTombstones) Subject() Subject           { return Subject{} }
+func (c *ImportTombstones) Sender() (string, []string) { return "", nil }
+func (c *ImportTombstones) Idempotent() bool           { return true }
+func (c *ImportTombstones) MinVersion() uint32         { return initialVersion }
+func (c *ImportTombstones) keepAlive(*Table)           {}
+func (c *ImportTombstones) apply(t *Table)             { t.importTombstones(c) }
+
+func (c *ImportTombstones) Size() int {
+	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Namespace) + len(c.Page)
+}
+
 func (c *Reconcile) Kind() string               { return "reconcile" }
 func (c *Reconcile) Subject() Subject           { return Subject{} }
 func (c *Reconcile) Sender() (string, []string) { return "", nil }

@@ -31,6 +31,7 @@ func (t *Table) attachTombstone(ts *tombstone) {
 	t.chargeTombstone(ts, +1)
 	t.meter.add(entitySteps + holdSteps*len(ts.claims))
 	ts.ns = t.ensureNamespace(ts.namespace)
+	mapOf(&ts.ns.tombstones).Set(ts.grant, ts)
 	for _, c := range ts.claims {
 		l := ts.ns.ensureLock(c.Name)
 		l.inflate()
@@ -51,6 +52,7 @@ func (t *Table) attachTombstone(ts *tombstone) {
 
 func (t *Table) dropTombstone(ts *tombstone) {
 	delete(t.tombstones, ts.grant)
+	mapOf(&ts.ns.tombstones).Delete(ts.grant)
 	t.chargeTombstone(ts, -1)
 	t.meter.add(entitySteps + holdSteps*len(ts.claims))
 	for _, c := range ts.claims {

@@ -18,6 +18,7 @@ type namespace struct {
 	sessions      int                 // includes retained ended sessions
 	grants        int                 // includes ending grants
 	holding       list.List[*session] // sessions with grants; only views may depend on the order
+	tombstones    tombstonesByGrant
 	names         nameIndex
 	noContention  *contention         // shared by the locks that are not inflated; read-only
 	order         list.List[*request] // the wait order (HF-4.4)
@@ -61,9 +62,9 @@ func (t *Table) ensureNamespace(name string) *namespace {
 	return ns
 }
 
-// removeIfEmpty deletes a namespace that has no sessions, locks or deferred grants.
+// removeIfEmpty deletes a namespace that has no sessions, locks, tombstones or deferred grants.
 func (ns *namespace) removeIfEmpty() {
-	if ns.sessions == 0 && ns.names.len() == 0 && ns.pendingGrants == nil {
+	if ns.sessions == 0 && ns.names.len() == 0 && mapOf(&ns.tombstones).Len() == 0 && ns.pendingGrants == nil {
 		delete(ns.t.namespaces, ns.name)
 	}
 }

@@ -33,8 +33,8 @@ type PlacementState uint8
 const (
 	Serving  PlacementState = iota
 	Draining                // only holders get new grants (HF-30.4)
-	Lapsed                  // the drain has timed out, so the namespace grants locks again (HF-30.4)
 	Revoking                // the holders' sessions have ended, and nothing is granted (HF-30.5)
+	Lapsed                  // the move has timed out, so the namespace grants locks again (HF-30.4)
 	Sealed                  // no longer served, and ready for export (HF-30.6)
 	Away                    // in another cluster
 )
@@ -43,7 +43,7 @@ func (s PlacementState) String() string {
 	if s > Away {
 		return fmt.Sprintf("state %d", s)
 	}
-	return [...]string{"serving", "draining", "lapsed", "revoking", "sealed", "away"}[s]
+	return [...]string{"serving", "draining", "revoking", "lapsed", "sealed", "away"}[s]
 }
 
 // Placement is this cluster's part in serving one namespace.
@@ -101,11 +101,18 @@ func (t *Table) Placements() (all []Placement) {
 	return all
 }
 
-// Remaining counts the grants of a namespace, including ending ones, and its unexpired tombstones. It scans
-// the tombstones of all namespaces.
+// DrainingPlacements returns the placements that are Draining or Revoking, sorted by namespace.
+func (t *Table) DrainingPlacements() (all []Placement) {
+	for _, namespace := range slices.Sorted(maps.Keys(t.draining)) {
+		all = append(all, t.Placement(namespace))
+	}
+	return all
+}
+
+// Remaining counts the grants of a namespace, including ending ones, and its tombstones.
 func (t *Table) Remaining(namespace string) (grants, tombstones int) {
 	if ns := t.namespaces[namespace]; ns != nil {
-		return ns.grants, len(t.tombstonesIn(namespace))
+		return ns.grants, mapOf(&ns.tombstones).Len()
 	}
 	return 0, 0
 }
@@ -139,7 +146,11 @@ func (t *Table) setPlacement(c *SetPlacement) {
 		return
 	}
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
-	if !next.After(previous) {
+	if next.State > Away || lockname.ValidateNamespace(next.Namespace) != nil {
+		t.refuse(errors.New("invalid namespace or state"))
+		return
+	}
+	if !next.After(previous) || next.Generation < t.importGeneration(next.Namespace) {
 		t.succeed()
 		return
 	}
@@ -150,13 +161,17 @@ func (t *Table) setPlacement(c *SetPlacement) {
 		rest, err = t.policyWithout(next.Namespace)
 	}
 	if err != nil {
+		if c.MayDecline && previous.State == Away && next.State == Serving && len(c.Settings) > 0 {
+			next.State = Away
+			t.storePlacement(next, previous)
+		}
 		t.refuse(err)
 		return
 	}
 	t.succeed()
 	t.globals.tokenCounter = max(c.TokenFloor, t.globals.tokenCounter)
 	if imported != nil {
-		t.importSettings(imported)
+		t.replaceSettings(next.Namespace, imported.policy, imported.freezes)
 	}
 	t.storePlacement(next, previous)
 	//exhaustive:enforce
@@ -170,7 +185,10 @@ func (t *Table) setPlacement(c *SetPlacement) {
 		t.evictSessions(next.Namespace, false)
 	}
 	if rest != nil {
-		t.deleteSettings(next.Namespace, rest, previous.State == Sealed)
+		t.replaceSettings(next.Namespace, rest, nil)
+		if previous.State == Sealed { // Otherwise no export has the tombstones.
+			t.dropTombstonesLater(next.Namespace)
+		}
 	}
 	t.reviewAndServe(next.Namespace)
 }
@@ -178,12 +196,12 @@ func (t *Table) setPlacement(c *SetPlacement) {
 // checkPlacement returns the reason to refuse a placement, or else the settings to import, if any.
 func (t *Table) checkPlacement(p Placement, settings []byte) (imported *importPlan, err error) {
 	switch {
-	case p.State > Away || lockname.ValidateNamespace(p.Namespace) != nil:
-		err = errors.New("invalid namespace or state")
 	case len(settings) > 0 && p.State >= Sealed:
 		err = errors.New("a namespace that is not served cannot import settings")
 	case len(settings) > 0:
 		imported, err = t.planImport(p.Namespace, settings)
+	case p.State == Revoking: // The seal would be refused, after the holders had lost their locks.
+		_, err = t.CheckExport(p.Namespace, true)
 	case p.State == Sealed:
 		err = t.checkDrained(p.Namespace)
 	}
@@ -198,10 +216,8 @@ func (t *Table) checkDrained(namespace string) error {
 	if t.inGrace() {
 		return errors.New("the grace period of a recovery is running")
 	}
-	if tombstones := t.tombstonesIn(namespace); !fitInExport(tombstones) {
-		return fmt.Errorf("%d tombstones remain; a move carries at most %d, or %d KiB", len(tombstones), maxExportedTombstones, maxExportedBytes>>10)
-	}
-	return nil
+	_, err := t.CheckExport(namespace, false)
+	return err
 }
 
 func (t *Table) storePlacement(next, previous Placement) {
@@ -209,6 +225,10 @@ func (t *Table) storePlacement(next, previous Placement) {
 	if previous.State >= Sealed && next.State < Sealed {
 		p.arrivedAt = t.at.Entry
 	}
+	t.replacePlacement(p)
+}
+
+func (t *Table) replacePlacement(p *storedPlacement) {
 	if old := t.admission.placements[p.Namespace]; old != nil {
 		t.store.drop(old)
 	}

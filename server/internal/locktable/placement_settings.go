@@ -1,62 +1,28 @@
 package locktable
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-// Export and import of what a namespace takes to another cluster (HF-30.7). Clusters do not share cluster
-// time, so an export has only durations.
+// Export and import of the policy entries and freezes of a namespace (HF-30.7). Clusters do not share cluster
+// time, so an export has only durations. Tombstones are in placement_tombstones.go.
 
-const (
-	// exportFormat starts an export. Exports are stored in the log, so a new format needs a new semantics version.
-	exportFormat = 1
-
-	maxExportedTombstones = 1000
-	maxExportedBytes      = 256 << 10 // of encoded tombstones
-
-	// maxExportedDuration exceeds every lock delay and minimum hold, and rules out an overflow.
-	maxExportedDuration Millis = 366 * 24 * 3600 * 1000
-)
+// exportFormat starts each page of an export. Exports are stored in the log, so a new format needs a new
+// semantics version.
+const exportFormat = 1
 
 var errMalformedExport = errors.New("the export is malformed, or comes from a newer version")
 
 // importPlan is an export that has been validated against the table.
 type importPlan struct {
-	namespace  string
-	policy     *policy.Policy // the whole policy after the import
-	freezes    []*frozenPrefix
-	tombstones []*tombstone // without IDs
+	policy  *policy.Policy // the whole policy after the import
+	freezes []*frozenPrefix
 }
 
-// tombstonesIn returns the unexpired tombstones of a namespace in no particular order.
-func (t *Table) tombstonesIn(namespace string) (all []*tombstone) {
-	for _, ts := range t.tombstones {
-		if ts.namespace == namespace && !ts.expired && len(ts.claims) > 0 {
-			all = append(all, ts)
-		}
-	}
-	return all
-}
-
-func fitInExport(tombstones []*tombstone) bool {
-	if len(tombstones) > maxExportedTombstones {
-		return false
-	}
-	size := 0
-	for _, ts := range tombstones {
-		size += len(ts.encode(nil))
-	}
-	return size <= maxExportedBytes
-}
-
-// ExportSettings encodes the policy entries, freezes and tombstones of a namespace. The result is never
-// empty. It is certain to have all tombstones only if the namespace is Sealed.
+// ExportSettings encodes the policy entries and freezes of a namespace. The result is never empty.
 func (t *Table) ExportSettings(namespace string) []byte {
 	e := &encoder{}
 	e.Uint(exportFormat)
@@ -66,18 +32,6 @@ func (t *Table) ExportSettings(namespace string) []byte {
 		e.Text(f.Reason)
 		e.Text(f.Principal)
 		e.Int(t.globals.time - f.Since)
-	})
-	tombstones := t.tombstonesIn(namespace)
-	if !fitInExport(tombstones) {
-		tombstones = nil
-	}
-	slices.SortFunc(tombstones, func(a, b *tombstone) int { return cmp.Compare(a.grant, b.grant) })
-	encodeList(e, tombstones, func(e *encoder, ts *tombstone) {
-		e.Text(ts.principal)
-		e.claims(ts.claims)
-		e.Int(ts.deadline - t.globals.time)
-		e.Bool(ts.minHold)
-		e.Bool(ts.imposed)
 	})
 	e.document(t.admission.Policy.Extract(namespace))
 	return e.Encoder
@@ -97,15 +51,12 @@ func (t *Table) planImport(namespace string, settings []byte) (*importPlan, erro
 	if of := d.Text(); of != namespace {
 		return nil, fmt.Errorf("the settings are those of namespace %.64q", of)
 	}
-	plan := &importPlan{namespace: namespace}
+	plan := &importPlan{}
 	plan.freezes = decodeList(d, func(d *decoder) *frozenPrefix {
 		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), now - d.Int()}}
 	})
-	plan.tombstones = decodeList(d, func(d *decoder) *tombstone {
-		return &tombstone{namespace: namespace, principal: d.Text(), claims: d.claims(), deadline: now + d.Int(), minHold: d.Bool(), imposed: d.Bool()}
-	})
 	entries := d.document()
-	if !d.Done() || !plan.isWellFormed(now) {
+	if !d.Done() || !plan.isWellFormed() {
 		return nil, errMalformedExport
 	}
 	if n := t.freezeCount - len(t.freezes[namespace]) + len(plan.freezes); n > MaxFreezes {
@@ -124,46 +75,13 @@ func (t *Table) planImport(namespace string, settings []byte) (*importPlan, erro
 }
 
 // isWellFormed checks what the table's data structures rely on, because an export comes from another cluster.
-func (p *importPlan) isWellFormed(now Millis) bool {
+func (p *importPlan) isWellFormed() bool {
 	for i := 1; i < len(p.freezes); i++ {
 		if p.freezes[i-1].Prefix >= p.freezes[i].Prefix {
 			return false
 		}
 	}
-	return len(p.freezes) <= MaxFreezesPerNamespace && len(p.tombstones) <= maxExportedTombstones &&
-		!slices.ContainsFunc(p.tombstones, func(ts *tombstone) bool {
-			return ts.deadline <= now || ts.deadline > now+maxExportedDuration || !areValidClaims(ts.claims)
-		})
-}
-
-// areValidClaims reports whether claims are valid, sorted and distinct. They need not include their
-// ancestors: the tombstone of a waiting conversion has only the claims that would change (HF-23.2).
-func areValidClaims(claims []Claim) bool {
-	for i, c := range claims {
-		if c.Mode == None || c.Take > c.Permits || lockname.Validate(c.Name) != nil || i > 0 && claims[i-1].Name >= c.Name {
-			return false
-		}
-	}
-	return len(claims) > 0
-}
-
-// importSettings must precede the change of placement. The caller must then call reviewAndServe.
-func (t *Table) importSettings(p *importPlan) {
-	t.replaceSettings(p.namespace, p.policy, p.freezes)
-	if t.admission.Serves(p.namespace) { // the tombstones were imported when it arrived
-		return
-	}
-	for _, ts := range p.tombstones {
-		for i, c := range ts.claims {
-			// A semaphore has one size. If a local tombstone has fixed another, block the whole name.
-			if l := t.ensureNamespace(p.namespace).find(c.Name); c.takesPermits() && l != nil && l.semaphore != nil && l.semaphore.permits != c.Permits {
-				ts.claims[i] = Claim{Name: c.Name, Mode: X}
-			}
-		}
-		ts.grant = GrantID(t.nextToken())
-		t.attachTombstone(ts)
-		t.store.add(ts)
-	}
+	return len(p.freezes) <= MaxFreezesPerNamespace
 }
 
 // policyWithout returns the policy that remains when a namespace has left.
@@ -175,17 +93,8 @@ func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
 	return rest, nil
 }
 
-// deleteSettings removes what a namespace leaves behind. Tombstones stay unless an export has carried them.
-func (t *Table) deleteSettings(namespace string, rest *policy.Policy, exported bool) {
-	t.replaceSettings(namespace, rest, nil)
-	if exported {
-		for _, ts := range t.tombstonesIn(namespace) {
-			t.deadlines.remove(&ts.timer)
-			t.dropTombstone(ts)
-		}
-	}
-}
-
+// replaceSettings installs a policy, and replaces the freezes of a namespace. The caller must then call
+// reviewAndServe.
 func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*frozenPrefix) {
 	for _, f := range t.freezes[namespace] {
 		t.freezeCount--

@@ -27,16 +27,38 @@ func placeAt(generation uint64, state PlacementState) *SetPlacement {
 func (f *fixture) handOver(tb testing.TB) *SetPlacement {
 	generation := f.Placement(DefaultNamespace).Generation
 	f.mustApply(tb, placeAt(generation, Revoking), Done)
+	f.finishBacklogs()
 	f.mustApply(tb, placeAt(generation, Sealed), Done)
 	c := placeAt(generation+1, Serving)
 	c.TokenFloor, c.Settings = f.TokenCounter(), f.ExportSettings(DefaultNamespace)
 	return c
 }
 
+func (f *fixture) finishBacklogs() (batches int) {
+	for ; f.hasBacklog(); batches++ {
+		f.apply(nil)
+	}
+	return batches
+}
+
+// pages returns the commands that import the tombstones of the default namespace.
+func (f *fixture) pages(generation uint64, pageBytes int) (commands []*ImportTombstones) {
+	for page := f.ExportTombstones(DefaultNamespace, 0, pageBytes); page.Data != nil; page = f.ExportTombstones(DefaultNamespace, page.Last, pageBytes) {
+		commands = append(commands, &ImportTombstones{Namespace: DefaultNamespace, Generation: generation, Index: uint32(len(commands)), Page: page.Data})
+	}
+	return commands
+}
+
+// moveTo sends every command twice, and restores the target from a snapshot between the two.
 func (f *fixture) moveTo(t *testing.T, target *fixture) {
 	c := f.handOver(t)
+	for _, page := range f.pages(c.Placement.Generation, 1) {
+		target.mustApply(t, page, Done)
+		target.Table = target.restored(t)
+		target.mustApply(t, page, Done)
+	}
 	target.mustApply(t, c, Done)
-	target.mustApply(t, c, Done) // a duplicate
+	target.mustApply(t, c, Done)
 	f.mustApply(t, placeAt(c.Placement.Generation, Away), Done)
 	f.Table, target.Table = f.restored(t), target.restored(t)
 }
@@ -171,18 +193,121 @@ func TestDepartureIsRefusedIfRemainingPolicyIsInvalid(t *testing.T) {
 	}
 }
 
-// HF-30.6
-func TestSealWaitsUntilTombstonesFit(t *testing.T) {
-	for count, padding := range map[int]int{maxExportedTombstones + 1: 0, 700: 400} {
-		east, _ := newClusters(t)
-		for i := range count {
-			east.mustApply(t, east.acquireX(1, "", fmt.Sprint(i, strings.Repeat("x", padding))), Granted)
+// HF-30.7: a declined generation can never be served.
+func TestDeclinedNamespaceStaysAway(t *testing.T) {
+	east, west := newClusters(t)
+	c := east.handOver(t)
+	damaged := *c
+	damaged.Settings, damaged.MayDecline = c.Settings[:1], true
+	west.mustApply(t, &damaged, Rejected)
+	west.mustApply(t, c, Done)
+	if got := west.Placement(DefaultNamespace); got.State != Away || got.Generation != 1 {
+		t.Errorf("got %+v, want away in generation 1", got)
+	}
+}
+
+// largestClaims returns the claims with the most and the longest ancestors.
+func largestClaims(id int) (claims []Claim) {
+	for i := range 64 {
+		claims = append(claims, Claim{Name: fmt.Sprintf("%0400d-%02d%s", id, i, strings.Repeat("/x", 31)), Mode: X})
+	}
+	return claims
+}
+
+// HF-30.5, HF-30.6, HF-30.14
+func TestRevocationIsRefusedIfTombstonesWouldNotFit(t *testing.T) {
+	east, _ := newClusters(t)
+	const fitting = 36
+	var last Result
+	for i := range fitting + 1 {
+		last = east.mustApply(t, &Acquire{Namespace: DefaultNamespace, TTL: day, Claims: largestClaims(i), GrantOptions: GrantOptions{MinHold: day}}, Granted)
+		if _, err := east.CheckExport(DefaultNamespace, true); (err == nil) != (i < fitting) {
+			t.Fatalf("with %d grants, got %v", i+1, err)
 		}
-		east.mustApply(t, placeAt(0, Revoking), Done)
-		east.mustHold(t, 0)
-		east.mustApply(t, placeAt(0, Sealed), Rejected)
-		east.index += day
-		east.mustApply(t, placeAt(0, Sealed), Done)
+	}
+	if err := east.mustApply(t, placeAt(0, Revoking), Rejected).Err; !strings.Contains(err.Error(), "at most 32768 KiB") {
+		t.Errorf("got %v, want the limit", err)
+	}
+	east.mustHold(t, fitting+1)
+	for _, s := range east.liveSessionsIn(DefaultNamespace) {
+		east.mustApply(t, &CloseSession{Session: s.id}, Done)
+	}
+	east.finishBacklogs()
+	east.mustApply(t, placeAt(0, Sealed), Rejected)
+	east.mustApply(t, &ClearTombstone{Namespace: DefaultNamespace, Grant: last.Grant.ID, Name: largestClaims(fitting)[0].Name}, Done)
+	east.mustApply(t, placeAt(0, Sealed), Done)
+	page := east.ExportTombstones(DefaultNamespace, 0, ExportPageBytes).Data
+	if got, err := decodeTombstones(DefaultNamespace, page); len(page) > 64<<10 || len(got) != 1 || err != nil {
+		t.Errorf("got a page of %d bytes with %d tombstones (%v), want one below 64 KiB", len(page), len(got), err)
+	}
+}
+
+// HF-30.14
+func TestMoveCarriesManyTombstonesInBoundedBatches(t *testing.T) {
+	const count = 30_000
+	east, west := newClusters(t)
+	for i := range count {
+		east.mustApply(t, east.acquireX(1, "", fmt.Sprint("daily/", i)), Granted)
+	}
+	c := east.handOver(t)
+	for _, page := range east.pages(1, ExportPageBytes) {
+		_, before := west.Remaining(DefaultNamespace)
+		west.mustApply(t, page, Done)
+		if _, after := west.Remaining(DefaultNamespace); page.Size() > ExportPageBytes || after-before > 5000 {
+			t.Fatalf("a page has %d bytes and %d tombstones", page.Size(), after-before)
+		}
+	}
+	west.mustApply(t, c, Done)
+	east.mustApply(t, placeAt(1, Away), Done)
+	east.Table = east.restored(t)
+	if batches := east.finishBacklogs(); batches < count/DefaultTuning.BatchWork-1 || len(east.tombstones) != 0 || len(west.tombstones) != count {
+		t.Errorf("after %d batches, the source has %d tombstones and the target %d", batches, len(east.tombstones), len(west.tombstones))
+	}
+}
+
+// HF-30.14
+func TestImportOfTombstonesIsOrdered(t *testing.T) {
+	east, west := newClusters(t)
+	east.mustApply(t, tryName("a"), Granted)
+	east.mustApply(t, &Acquire{Namespace: DefaultNamespace, TTL: day, Claims: []Claim{{Name: "b", Mode: X}}}, Granted)
+	c := east.handOver(t)
+	early, late := east.pages(1, 1), east.pages(2, 1)
+	want := func(count int) {
+		t.Helper()
+		if _, got := west.Remaining(DefaultNamespace); got != count {
+			t.Fatalf("got %d tombstones, want %d", got, count)
+		}
+	}
+	west.mustApply(t, early[1], Rejected)
+	west.mustApply(t, early[0], Done)
+	west.mustApply(t, early[1], Done)
+	want(2)
+
+	// A later attempt replaces the tombstones, so the earlier one must not serve with what is left.
+	west.mustApply(t, late[0], Done)
+	west.mustApply(t, early[1], Done)
+	west.mustApply(t, c, Done)
+	west.mustApply(t, tryName("b"), Rejected)
+	want(1)
+
+	late[1].Age = day - 5000
+	west.mustApply(t, late[1], Done)
+	west.mustApply(t, placeAt(2, Serving), Done)
+	west.mustApply(t, tryName("b"), Held)
+	west.index += 5000
+	west.mustApply(t, tryName("b"), Granted)
+}
+
+// HF-16.11
+func TestCheckRoom(t *testing.T) {
+	_, west := newClusters(t)
+	west.mustApply(t, &SetCapacity{Capacity{Bytes: 1000}}, Done)
+	if fits, exceeds := west.CheckRoom(1000), west.CheckRoom(1001); fits != nil || exceeds == nil {
+		t.Errorf("got %v and %v, want only the second to fail", fits, exceeds)
+	}
+	west.mustApply(t, &SetMemoryFull{Full: true}, Done)
+	if west.CheckRoom(0) == nil {
+		t.Error("a cluster whose memory is full has room")
 	}
 }
 
@@ -193,16 +318,17 @@ func FuzzImport(f *testing.F) {
 		allowLocking("*", "token:a"), tryName("a/b"), tryClaim(permitsOf("p", 1, 2)),
 		&Freeze{Namespace: DefaultNamespace, Prefix: "b"}, &Freeze{Namespace: DefaultNamespace, Prefix: "c"},
 	})
-	valid := east.handOver(f).Settings
-	for i := range valid {
-		f.Add(valid[:i])
-		f.Add(slices.Concat(valid[:i], []byte{valid[i] ^ 1}, valid[i+1:]))
+	for _, valid := range [][]byte{east.handOver(f).Settings, east.pages(1, ExportPageBytes)[0].Page} {
+		for i := range valid {
+			f.Add(valid[:i])
+			f.Add(slices.Concat(valid[:i], []byte{valid[i] ^ 1}, valid[i+1:]))
+		}
 	}
-	f.Fuzz(func(t *testing.T, settings []byte) {
+	f.Fuzz(func(t *testing.T, page []byte) {
 		_, west := newClusters(t)
 		c := placeAt(1, Serving)
-		c.Settings = settings
-		west.apply([]Command{c, tryName("a")})
+		c.Settings = page
+		west.apply([]Command{&ImportTombstones{Namespace: DefaultNamespace, Generation: 1, Page: page}, c, placeAt(1, Serving), tryName("a")})
 		if west.restored(t).Hash() != west.Hash() {
 			t.Error("the hash changed in a restore")
 		}

@@ -34,6 +34,20 @@ type (
 		Placement  Placement
 		TokenFloor uint64 // later tokens exceed it
 		Settings   []byte // from ExportSettings; empty keeps the current settings
+		// MayDecline makes the namespace Away in the new generation if the settings are refused. A duplicate
+		// of the command then has no effect, so the namespace can safely go elsewhere.
+		MayDecline bool
+	}
+
+	// ImportTombstones adds a page of tombstones to a namespace before it is served (HF-30.14). It succeeds
+	// without effect if that page has been added, or if the placement has reached Generation.
+	ImportTombstones struct {
+		Guard      IncarnationGuard
+		Namespace  string
+		Generation uint64 // in which the namespace is to be served
+		Index      uint32 // number of earlier pages
+		Age        Millis // shortens the tombstones
+		Page       []byte // from ExportTombstones
 	}
 
 	// Reconcile lets a new or recovered cluster serve its namespaces (HF-30.9).

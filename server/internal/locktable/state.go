@@ -289,7 +289,7 @@ type backlogItem struct {
 	namespace string
 	sessionID SessionID // itemEndSession, itemEndOwner
 	arrival   Index     // itemEndWait; the next request for itemAdmit
-	grant     GrantID   // itemEndGrant, itemEndTombstone; the last one for itemEndOwner, the next for itemNotify
+	grant     GrantID   // itemEndGrant, itemEndTombstone; the last one for itemEndOwner and itemDropTombstones, the next for itemNotify
 	name      string    // the owner key of itemEndOwner, or the lock of itemNotify
 	mode      Mode      // itemNotify
 	announced bool      // itemEndSession: EventSessionEnded was emitted
@@ -308,10 +308,11 @@ const (
 	itemEndWait
 	itemEndGrant
 	itemEndTombstone
-	itemPendingGrants // serve the namespace
-	itemEndOwner      // the rest of a deadlock victim's grants
-	itemAdmit         // the rest of an examination of deferred requests
-	itemNotify        // the rest of a lock's listeners
+	itemPendingGrants  // serve the namespace
+	itemEndOwner       // the rest of a deadlock victim's grants
+	itemAdmit          // the rest of an examination of deferred requests
+	itemNotify         // the rest of a lock's listeners
+	itemDropTombstones // those of a namespace that an export has carried away or replaces
 )
 
 // deadlockReport records a resolved deadlock (HF-8.5).

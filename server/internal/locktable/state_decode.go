@@ -241,7 +241,7 @@ func (n *nonce) decode(d *decoder) {
 func (item *backlogItem) decode(d *decoder) {
 	item.seq = d.Int()
 	item.kind = backlogKind(d.Uint())
-	d.FailIf(item.kind < itemEndSession || item.kind > itemNotify)
+	d.FailIf(item.kind < itemEndSession || item.kind > itemDropTombstones)
 	item.sessionID = SessionID(d.Uint())
 	item.arrival = d.index()
 	item.grant = GrantID(d.Int())

@@ -237,6 +237,12 @@ func replayGoldenShardingLog(t *testing.T) *Table {
 	}
 	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"other", 4, Away, "west"}}, Done)
 	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"other", 5, Serving, "east"}}, Done)
+	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{"arriving", 1, Away, "west"}}, Done)
+	source := newFixture(0)
+	source.mustApply(t, &Acquire{Namespace: "arriving", TTL: 1000, Claims: []Claim{{Name: "a", Mode: X}}, GrantOptions: GrantOptions{MinHold: day}}, Granted)
+	source.index += 1000
+	source.apply(nil)
+	f.mustApply(t, &ImportTombstones{Guard: f.Guard(), Namespace: "arriving", Generation: 2, Page: source.ExportTombstones("arriving", 0, 1).Data}, Done)
 	for _, name := range []string{"a", "b"} {
 		f.mustApply(t, acquire(1, exclusive(name)), Granted)
 	}

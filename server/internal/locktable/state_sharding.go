@@ -7,6 +7,10 @@ type storedPlacement struct {
 	entityHeader
 	Placement
 	arrivedAt uint64 // see AdmissionState.ArrivedAt
+
+	// The progress of ImportTombstones. The next placement resets it.
+	importGeneration uint64
+	importedPages    uint32
 }
 
 func (p *storedPlacement) encode(to []byte) []byte {
@@ -17,11 +21,14 @@ func (p *storedPlacement) encode(to []byte) []byte {
 	e.Uint(uint64(p.State))
 	e.Text(p.Home)
 	e.Uint(p.arrivedAt)
+	e.Uint(p.importGeneration)
+	e.Uint(uint64(p.importedPages))
 	return e.Encoder
 }
 
 func (d *decoder) placement() *storedPlacement {
 	p := &storedPlacement{Placement: Placement{d.Text(), d.Uint(), PlacementState(d.Uint()), d.Text()}, arrivedAt: d.Uint()}
+	p.importGeneration, p.importedPages = d.Uint(), uint32(d.Uint())
 	d.FailIf(p.State > Away)
 	return p
 }

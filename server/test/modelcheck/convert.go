@@ -103,7 +103,7 @@ func arguments(command locktable.Command) model.Command {
 		return m
 	case *locktable.Reconcile:
 		return guardedCommand("Reconcile", c.Guard, c.TokenFloor)
-	case *locktable.UpdateDirectory, *locktable.SyncTokens: // not in the model
+	case *locktable.UpdateDirectory, *locktable.SyncTokens, *locktable.ImportTombstones: // not in the model
 	}
 	panic(fmt.Sprintf("unknown command %T", command))
 }

@@ -1,6 +1,7 @@
 package modelcheck
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -85,15 +86,23 @@ func dumpPlacements(b *strings.Builder, m *model.Table) {
 // (HF-30.7).
 func checkExport(source *locktable.Table) error {
 	const namespace = "default"
-	target := locktable.New()
-	result := target.Apply(locktable.Batch{Index: 1, Version: 1, Commands: []locktable.Command{
-		&locktable.EnableSharding{Name: "west"},
-		&locktable.SetPlacement{Placement: locktable.Placement{Namespace: namespace, Generation: 1}, Settings: source.ExportSettings(namespace)},
-	}}).Results[1]
-	_, got := target.Remaining(namespace)
-	_, want := source.Remaining(namespace)
-	if result.Outcome != locktable.Done || got != want || len(target.Freezes(namespace)) != len(source.Freezes(namespace)) {
-		return fmt.Errorf("imported %d of %d tombstones and the freezes %v: %s", got, want, target.Freezes(namespace), result.Detail)
+	commands := []locktable.Command{&locktable.EnableSharding{Name: "west"}}
+	for page := source.ExportTombstones(namespace, 0, 100); page.Data != nil; page = source.ExportTombstones(namespace, page.Last, 100) {
+		commands = append(commands, &locktable.ImportTombstones{Namespace: namespace, Generation: 1, Index: uint32(len(commands) - 1), Page: page.Data})
 	}
-	return target.CheckInvariants()
+	commands = append(commands, &locktable.SetPlacement{
+		Placement: locktable.Placement{Namespace: namespace, Generation: 1}, Settings: source.ExportSettings(namespace),
+	})
+	target := locktable.New()
+	for _, result := range target.Apply(locktable.Batch{Index: 1, Version: 1, Commands: commands}).Results {
+		if result.Outcome != locktable.Done {
+			return fmt.Errorf("the import was refused: %w", result.Err)
+		}
+	}
+	got, gotErr := target.CheckExport(namespace, false)
+	want, wantErr := source.CheckExport(namespace, false)
+	if got != want || len(target.Freezes(namespace)) != len(source.Freezes(namespace)) {
+		return fmt.Errorf("imported %d of %d bytes of tombstones and the freezes %v", got, want, target.Freezes(namespace))
+	}
+	return errors.Join(gotErr, wantErr, target.CheckInvariants())
 }

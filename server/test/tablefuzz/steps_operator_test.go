@@ -222,9 +222,18 @@ func (w *world) move(s step) {
 	command := &locktable.SetPlacement{Guard: w.table.Guard(), Placement: next, TokenFloor: w.table.TokenCounter() + uint64(s.at(1))}
 	command.Guard.Epoch += choose[uint32](s, optBadGuard, 0, 1, 0)
 	if current.State < locktable.Away {
-		w.exported[next.Namespace] = w.table.ExportSettings(next.Namespace)
-	} else if next.State == locktable.Serving && !s.has(optFlag) {
-		command.Settings = w.exported[next.Namespace]
+		pages := [][]byte{w.table.ExportSettings(next.Namespace)}
+		for page := w.table.ExportTombstones(next.Namespace, 0, 1); page.Data != nil; page = w.table.ExportTombstones(next.Namespace, page.Last, 1) {
+			pages = append(pages, page.Data)
+		}
+		w.exported[next.Namespace] = pages
+	} else if pages := w.exported[next.Namespace]; next.State == locktable.Serving && !s.has(optFlag) && pages != nil {
+		for i, page := range pages[1:] {
+			w.propose(&locktable.ImportTombstones{
+				Guard: command.Guard, Namespace: next.Namespace, Generation: next.Generation, Index: uint32(i), Age: int64(s.at(1)), Page: page,
+			})
+		}
+		command.Settings, command.MayDecline = pages[0], true
 	}
 	w.propose(command)
 }

@@ -36,7 +36,7 @@ type world struct {
 	lastSender   *session
 	calls        []*peerv1.Call
 	declarations [3]*v1.Declaration
-	exported     map[string][]byte // settings by namespace
+	exported     map[string][][]byte // by namespace: its settings, and the pages of its tombstones
 }
 
 // hooks let tests observe a run. Both are optional.
@@ -84,7 +84,7 @@ func run(s script, h hooks) (f *failure) {
 			f = &failure{"panic", fmt.Sprintf("panic: %v\n%s", p, debug.Stack())}
 		}
 	}()
-	w := &world{hooks: h, tuning: loweredTuning(s.tuning), consumers: newConsumers(), exported: map[string][]byte{}}
+	w := &world{hooks: h, tuning: loweredTuning(s.tuning), consumers: newConsumers(), exported: map[string][][]byte{}}
 	defer w.consumers.close()
 	w.table = locktable.NewWithTuning(w.tuning)
 	w.propose(&locktable.Bootstrap{ClusterID: "fuzz", SessionKey: 1})

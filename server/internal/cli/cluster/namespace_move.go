@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 )
 
 // A move is polled often at first, because that of an idle namespace takes only a few commits.
@@ -44,10 +45,11 @@ func newNamespaceMoveCommand(env *cmdutil.Env) *cobra.Command {
 	var abort, detach bool
 	cmd := &cobra.Command{
 		Use: "move NAME --to CLUSTER", Short: "Move a namespace to another cluster", Args: cobra.ExactArgs(1),
-		Long: `Move a namespace with its roles, quotas, lock policies and freezes. Its home stops making
-new grants and asks the holders to release. Once they have, the target takes over, and
-waiting clients continue there with higher fencing tokens. If locks are still held after
---drain-timeout, the move is aborted or, with --revoke, they are revoked.
+		Long: `Move a namespace with its roles, quotas, lock policies, freezes and minimum holds. Its home
+stops making new grants and asks the holders to release. Once they have, the target takes
+over, and waiting clients continue there with higher fencing tokens. If locks are still held
+after --drain-timeout, the move is aborted or, with --revoke, they are revoked. A move that
+could not finish is refused, or aborted before it revokes anything.
 
 The directory cluster runs the move, and resumes it after any crash. Interrupting this
 command does not stop it: repeat the command to follow it again, or use --abort.
@@ -110,7 +112,7 @@ func awaitHome(ctx context.Context, env *cmdutil.Env, entry *holdfastv1.Director
 	last, err := followMove(ctx, env, entry)
 	if err != nil {
 		failure := *exit.From(err)
-		failure.Hint = "the directory cluster carries on without this command; see: holdfast namespace list"
+		failure.Hint = "the directory cluster carries on without this command; see 'holdfast namespace list', or 'holdfast cluster doctor' at the source if the directory is down"
 		return &failure
 	}
 	name := last.GetNamespace()
@@ -144,6 +146,9 @@ func followMove(ctx context.Context, env *cmdutil.Env, entry *holdfastv1.Directo
 		}
 		entry = laterEntry(entry, directory)
 		progress := formatMoveProgress(entry.GetMove())
+		if move := entry.GetMove(); move.GetError() != "" {
+			progress += " (" + doctor.MoveRemedy(directory, entry.GetNamespace(), move) + ")"
+		}
 		if isMoving(entry) && interval == maxMovePollInterval && progress != shown && env.Format == output.Text {
 			fmt.Fprintln(env.Stderr, output.Printable(progress))
 			shown = progress

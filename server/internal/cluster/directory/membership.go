@@ -53,6 +53,22 @@ func (n *Node) checkMembership(ctx context.Context) time.Duration {
 	if polled && n.startup.Err() != nil || s.IsDirectory || !s.Reconciled {
 		return idleInterval
 	}
+	taken := n.findTakenOver(ctx, s)
+	n.takenOver.Store(len(taken) > 0)
+	for _, p := range taken {
+		n.Logger.Error("this cluster was declared lost, and must stop serving a namespace", "namespace", p.GetNamespace(), "home", p.GetHome())
+		change := &dirv1.Place{Placement: &dirv1.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: away, Home: p.GetHome()}}
+		_, err := n.apply(ctx, "", &dirv1.ApplyRequest{Cluster: s.self, Directory: s.attachedTo(), Change: &dirv1.ApplyRequest_Place{Place: change}})
+		if err != nil {
+			return retryInterval
+		}
+	}
+	return idleInterval
+}
+
+// findTakenOver asks the directory which of a member's namespaces have another home. It returns none after an
+// error, because a member keeps serving while the directory is down.
+func (n *Node) findTakenOver(ctx context.Context, s state) []*dirv1.Placement {
 	req := &dirv1.CheckMembershipRequest{Name: s.Name, Cluster: s.self, Directory: s.attachedTo()}
 	n.Local.View(func(t *locktable.Table) {
 		for _, p := range t.Placements() {
@@ -62,24 +78,14 @@ func (n *Node) checkMembership(ctx context.Context) time.Duration {
 		}
 	})
 	if len(req.GetServing()) == 0 {
-		return idleInterval
+		return nil
 	}
-	// An error changes nothing, because a member keeps serving while the directory is down.
 	reply, _ := n.Transport.Call(ctx, n.Directory, req)
 	resp, _ := reply.(*dirv1.CheckMembershipResponse)
-	n.takenOver.Store(len(resp.GetTakenOver()) > 0)
-	for _, p := range resp.GetTakenOver() {
-		n.Logger.Error("this cluster was declared lost, and must stop serving a namespace", "namespace", p.GetNamespace(), "home", p.GetHome())
-		change := &dirv1.Place{Placement: &dirv1.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: away, Home: p.GetHome()}}
-		err := n.apply(ctx, "", &dirv1.ApplyRequest{Cluster: s.self, Directory: s.attachedTo(), Change: &dirv1.ApplyRequest_Place{Place: change}})
-		if err != nil {
-			return retryInterval
-		}
-	}
-	return idleInterval
+	return resp.GetTakenOver()
 }
 
-// listTakenOver responds to checkMembership. A stale directory may not know the member yet, but then it
+// listTakenOver responds to findTakenOver. A stale directory may not know the member yet, but then it
 // has no later generation of the member's namespaces either.
 func (n *Node) listTakenOver(req *dirv1.CheckMembershipRequest) (*dirv1.CheckMembershipResponse, error) {
 	s, resp := n.load(), &dirv1.CheckMembershipResponse{}

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -23,12 +21,14 @@ import (
 //
 //	directory                  east           west
 //	east 4, draining           4 draining
-//	                           4 sealed
+//	east 4, checked                                          both clusters could finish the move
+//	                           4 sealed                      or first revoking, if grants remain
 //	west 5, activating                                       the point of no return
 //	                                          5 serving
 //	west 5, completed          5 away
 //
-// An abort gives generation 5 to east instead, which supersedes a seal that is still in flight.
+// An abort gives generation 5 to east instead, which supersedes a seal that is still in flight. deadline.go has
+// the ways in which a move ends early.
 
 const (
 	phaseDraining   = v1.MovePhase_MOVE_PHASE_DRAINING
@@ -37,9 +37,6 @@ const (
 	phaseCompleted  = v1.MovePhase_MOVE_PHASE_COMPLETED
 	phaseAborting   = v1.MovePhase_MOVE_PHASE_ABORTING
 	phaseAborted    = v1.MovePhase_MOVE_PHASE_ABORTED
-
-	// lapseDelay is how long after a drain's deadline the source waits for the directory's decision.
-	lapseDelay = 2 * time.Second
 
 	maxEntries = 4096
 	// maxDirectoryBytes leaves room for the entries to grow, because a copy must fit in a request of 1 MiB.
@@ -100,19 +97,24 @@ func (n *Node) startMove(ctx context.Context, principal string, req *v1.MoveName
 	case s.dir.GetClusters()[target] == nil:
 		return nil, invalidf("cluster", "%s is not one of %s", target, strings.Join(sortedKeys(s.dir.GetClusters()), ", "))
 	case inProgress(move) && move.GetTarget() != target:
-		return nil, invalidf("namespace", "the move of %s to %s has not finished", namespace, move.GetTarget())
+		return nil, invalidf("namespace", "the move of %s to %s has not finished; wait for it, or run: holdfast namespace move %s --abort", namespace, move.GetTarget(), namespace)
 	case inProgress(move) || seen.GetHome() == target: // The update below confirms that s is current.
 	case listed && req.GetCreate():
-		return nil, invalidf("namespace", "%s already exists in cluster %s", namespace, seen.GetHome())
+		return nil, invalidf("namespace", "%s already exists in cluster %s; move it instead", namespace, seen.GetHome())
 	default:
 		if err := n.preflight(ctx, s, seen.GetHome(), req); err != nil {
 			return nil, err
 		}
 		now := n.Now()
+		deadline := now.Add(req.GetDrainTimeout().AsDuration())
 		entry.Move = &v1.NamespaceMove{
 			Id: seen.GetGeneration() + 1, Source: seen.GetHome(), Target: target, Phase: phaseDraining, Revoke: req.GetRevoke(),
-			StartTime: timestamppb.New(now), Deadline: timestamppb.New(now.Add(req.GetDrainTimeout().AsDuration())), StartedBy: principal,
+			StartTime: timestamppb.New(now), Deadline: timestamppb.New(deadline), StartedBy: principal,
 		}
+		if req.GetRevoke() {
+			deadline = deadline.Add(responseTimeout)
+		}
+		entry.Expiry, entry.Checked = timestamppb.New(deadline), false
 	}
 	err = n.update(ctx, func(d *dirv1.Directory) error {
 		if current := entryOf(d, namespace); !proto.Equal(current, seen) {
@@ -137,21 +139,51 @@ func (n *Node) startMove(ctx context.Context, principal string, req *v1.MoveName
 // preflight avoids draining a namespace for a move that cannot succeed.
 func (n *Node) preflight(ctx context.Context, s state, source string, req *v1.MoveNamespaceRequest) error {
 	namespace := req.GetNamespace()
-	export, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{Name: source, Namespace: namespace})
-	if err != nil {
-		return unavailablef(namespace, "cluster %s: %v", source, err)
-	}
-	if req.GetCreate() && findPlacement(export, namespace).GetGrants() > 0 {
+	departure, err := n.checkSource(ctx, s, source, namespace, req.GetRevoke())
+	if err == nil && req.GetCreate() && findPlacement(departure, namespace).GetGrants() > 0 {
 		return invalidf("namespace", "%s has locks in cluster %s; move it instead", namespace, source)
 	}
-	target, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{Name: req.GetCluster(), Namespace: namespace, CheckSettings: export.GetSettings()})
-	if isRefusal(err) {
-		return invalidf("cluster", "%s: %v", req.GetCluster(), err)
-	} else if err != nil {
-		return unavailablef(namespace, "cluster %s: %v", req.GetCluster(), err)
+	field := "namespace"
+	if err == nil {
+		field, err = "cluster", n.checkTarget(ctx, s, req.GetCluster(), namespace, departure)
 	}
-	if export.GetAuthenticates() && !target.GetAuthenticates() {
-		return invalidf("cluster", "%s does not authenticate its clients, so the move would open %s to everyone", req.GetCluster(), namespace)
+	switch {
+	case isRefusal(err):
+		return invalidf(field, "%v", err)
+	case err != nil:
+		return unavailablef(namespace, "%v", err)
+	}
+	return nil
+}
+
+// checkSource fails unless a cluster could hand over a namespace now. It returns the input of checkTarget.
+func (n *Node) checkSource(ctx context.Context, s state, source, namespace string, revoke bool) (*dirv1.InspectResponse, error) {
+	report, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{
+		Name: source, Namespace: namespace, Query: &dirv1.InspectRequest_Departure{Departure: &dirv1.Departure{Revoke: revoke}},
+	})
+	return report, describeObstacle(source, report, err)
+}
+
+// checkTarget fails unless a cluster could take over a namespace now, and grant its locks at once.
+func (n *Node) checkTarget(ctx context.Context, s state, target, namespace string, departure *dirv1.InspectResponse) error {
+	report, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{
+		Name: target, Namespace: namespace, Query: &dirv1.InspectRequest_Arrival{Arrival: departure.GetArrival()},
+	})
+	if err == nil && departure.GetAuthenticates() && !report.GetAuthenticates() {
+		return refusef("%s does not authenticate its clients, so the move would open %s to everyone", target, namespace)
+	}
+	return describeObstacle(target, report, err)
+}
+
+// describeObstacle returns a refusal if a cluster has refused, and another error if the obstacle may pass.
+func describeObstacle(name string, report *dirv1.InspectResponse, err error) error {
+	switch {
+	case isRefusal(err):
+		return refusef("cluster %s: %v", name, err)
+	case err != nil:
+		return fmt.Errorf("cluster %s: %w", name, err)
+	case report.GetGraceMs() > 0:
+		return fmt.Errorf("cluster %s: the grace period of its recovery lasts another %d s", name, (report.GetGraceMs()+999)/1000)
 	}
 	return nil
 }
@@ -165,53 +197,113 @@ func (n *Node) inspectReady(ctx context.Context, s state, req *dirv1.InspectRequ
 	return report, err
 }
 
-// advanceMove takes the next step of a move, given that the home's record agrees with the entry.
+// advanceMove takes the next step of a move, given that the home's record agrees with the entry. If a cluster
+// refuses the step, the caller aborts the move.
 func (r *round) advanceMove(ctx context.Context, entry *dirv1.Entry, have *dirv1.Placement) error {
-	switch move := entry.GetMove(); {
+	namespace, move := have.GetNamespace(), entry.GetMove()
+	mustRevoke := move.GetRevoke() && !entry.GetChecked() && !r.node.Now().Before(move.GetDeadline().AsTime())
+	switch {
 	case !inProgress(move):
 		return nil
 	case !isUndecided(move):
-		return r.node.finishMove(ctx, have.GetNamespace(), entry)
+		return r.node.finishMove(ctx, namespace, entry)
+	case have.GetState() == lapsed:
+		return r.node.abortFor(ctx, namespace, entry, dirv1.AbortCause_ABORT_CAUSE_TIMEOUT, errors.New("the source lost contact with the directory"))
 	case have.GetState() == sealed:
-		return r.node.commitMove(ctx, r.state, have.GetNamespace(), entry)
-	case r.report.GetGraceMs() > 0:
-		return refusef("waiting for the grace period of cluster %s", r.name)
-	case have.GetGrants() > 0:
+		return r.commitMove(ctx, namespace, entry)
+	case have.GetGrants() > 0 && !mustRevoke:
 		r.wait = min(r.wait, busyInterval)
 		return nil
+	case !entry.GetChecked():
+		return r.recheckMove(ctx, namespace, entry, have.GetGrants() > 0)
 	}
-	return r.place(ctx, entry, have, &dirv1.Placement{
-		Namespace: have.GetNamespace(), Generation: entry.GetGeneration(), State: sealed, Home: entry.GetMove().GetTarget(),
+	return r.place(ctx, entry, have, &dirv1.Placement{Namespace: namespace, Generation: entry.GetGeneration(), State: sealed, Home: move.GetTarget()})
+}
+
+// recheckMove repeats the preflight before the source ends any session, because the drain may have lasted for
+// hours. The source checks the size of its tombstones once more in the command that revokes.
+func (r *round) recheckMove(ctx context.Context, namespace string, seen *dirv1.Entry, revoke bool) error {
+	departure, err := r.node.checkSource(ctx, r.state, r.name, namespace, revoke)
+	if err == nil {
+		err = r.checkTarget(ctx, seen.GetMove().GetTarget(), namespace, departure)
+	}
+	if err != nil {
+		return r.awaitBriefly(ctx, namespace, seen, err)
+	}
+	r.wait = 0
+	edit := ifUnchanged(namespace, seen, func(entry *dirv1.Entry) {
+		entry.Checked, entry.Expiry = true, timestamppb.New(r.node.Now().Add(handoverTimeout))
+		if revoke {
+			entry.Move.Phase = phaseRevoking
+		}
 	})
+	if revoke {
+		return r.node.decide(ctx, "namespace.revoke", namespace, edit)
+	}
+	return r.node.update(ctx, edit)
+}
+
+// checkTarget lets an unresponsive target delay a round by at most one timeout, however many moves lead to it.
+func (r *round) checkTarget(ctx context.Context, target, namespace string, departure *dirv1.InspectResponse) error {
+	if err := r.silent[target]; err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := r.node.checkTarget(ctx, r.state, target, namespace, departure)
+	if !isRefusal(err) {
+		r.silent[target] = err
+	}
+	return err
+}
+
+// hasEnded reports whether the move in seen has been committed or aborted.
+func hasEnded(d *dirv1.Directory, namespace string, seen *dirv1.Entry) bool {
+	return entryOf(d, namespace).GetGeneration() != seen.GetGeneration()
 }
 
 // commitMove makes the target the home of a namespace that the pinned incarnation of the source has sealed.
-func (n *Node) commitMove(ctx context.Context, s state, namespace string, seen *dirv1.Entry) error {
-	source, target := seen.GetHome(), seen.GetMove().GetTarget()
-	export, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{Name: source, Namespace: namespace})
+func (r *round) commitMove(ctx context.Context, namespace string, seen *dirv1.Entry) error {
+	n, target := r.node, seen.GetMove().GetTarget()
+	pages, source, err := n.fetchExport(ctx, r.state, namespace, seen)
 	if err != nil {
 		return err
 	}
-	if p := findPlacement(export, namespace); p.GetState() != sealed || p.GetGeneration() != seen.GetGeneration() {
-		return errConflict // A deposed leader responded, or the move has ended.
+	last := pages[len(pages)-1] // The commit stores it, so the export is complete if and only if the move is committed.
+	for _, page := range pages[:len(pages)-1] {
+		if _, err := n.storePage(ctx, page, func(s state) error {
+			if hasEnded(s.dir, namespace, seen) {
+				return errConflict
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
 	}
 	// Safety does not depend on this check. It keeps the move abortable while the target is down.
-	if _, err := n.inspectReady(ctx, s, &dirv1.InspectRequest{Name: target, Namespace: namespace, CheckSettings: export.GetSettings()}); err != nil {
-		return refusef("cluster %s: %v", target, err)
+	departure := &dirv1.InspectResponse{Authenticates: source.GetAuthenticates(), Arrival: &dirv1.Arrival{Settings: pages[0].GetData()}}
+	if err := r.checkTarget(ctx, target, namespace, departure); err != nil {
+		return r.awaitBriefly(ctx, namespace, seen, err)
 	}
 	return n.decide(ctx, "namespace.commit", namespace+" to "+target, func(d *dirv1.Directory) error {
+		if hasEnded(d, namespace, seen) {
+			return errConflict
+		}
+		if !same(d.GetClusters()[r.name].GetPinned(), source.GetCluster()) {
+			return errConflict
+		}
 		entry := entryOf(d, namespace)
-		if entry.GetGeneration() != seen.GetGeneration() {
-			return errConflict
-		}
-		if !same(d.GetClusters()[source].GetPinned(), export.GetCluster()) {
-			return errConflict
-		}
 		entry.Generation++
-		entry.Home, entry.Arrival, entry.Move.Phase = target, entry.GetGeneration(), phaseActivating
-		d.TokenFloor = max(d.GetTokenFloor(), export.GetTokenCounter())
+		entry.Home, entry.Arrival, entry.Move.Phase, entry.Expiry = target, entry.GetGeneration(), phaseActivating, nil
+		d.TokenFloor = max(d.GetTokenFloor(), source.GetTokenCounter())
 		return nil
-	}, catalog.DirectoryRecord{Key: settingsPrefix + namespace, Value: export.GetSettings()})
+	}, func(t *locktable.Table) ([]catalog.DirectoryRecord, error) {
+		records, _ := appendPage(t, last)
+		if len(records) == 0 {
+			return nil, errConflict // Another coordinator has replaced the earlier pages.
+		}
+		return records, nil
+	})
 }
 
 // ifUnchanged returns an edit that applies change to an entry that still equals seen.
@@ -241,7 +333,7 @@ func (n *Node) finishMove(ctx context.Context, namespace string, seen *dirv1.Ent
 
 func abort(entry *dirv1.Entry, cause dirv1.AbortCause) {
 	entry.Generation++
-	entry.Move.Phase, entry.AbortCause = phaseAborting, cause
+	entry.Move.Phase, entry.AbortCause, entry.Expiry = phaseAborting, cause, nil
 }
 
 func (n *Node) abortMove(ctx context.Context, req *v1.AbortMoveRequest) (*v1.AbortMoveResponse, error) {
@@ -257,55 +349,10 @@ func (n *Node) abortMove(ctx context.Context, req *v1.AbortMoveRequest) (*v1.Abo
 		case isUndecided(move):
 			abort(entry, dirv1.AbortCause_ABORT_CAUSE_OPERATOR)
 		case move.GetPhase() == phaseActivating || move.GetPhase() == phaseCompleted:
-			return invalidf("namespace", "the move of %s to %s is already committed", namespace, move.GetTarget())
+			return invalidf("namespace", "the move of %s to %s is already committed; once it has finished, undo it with: holdfast namespace move %s --to %s",
+				namespace, move.GetTarget(), namespace, move.GetSource())
 		}
 		resp.Entry = n.describeEntry(namespace, entry)
 		return nil
 	})
-}
-
-// enforceDeadlines ends the drains that have timed out (HF-31.6). A wrong clock affects only when they end.
-func (n *Node) enforceDeadlines(ctx context.Context, s state) error {
-	var due []string
-	for namespace, entry := range s.dir.GetEntries() {
-		if move := entry.GetMove(); move.GetPhase() == phaseDraining && !n.Now().Before(move.GetDeadline().AsTime()) {
-			due = append(due, namespace)
-		}
-	}
-	slices.Sort(due)
-	for _, namespace := range due {
-		seen := s.dir.GetEntries()[namespace]
-		action, change := "namespace.abort", func(entry *dirv1.Entry) { abort(entry, dirv1.AbortCause_ABORT_CAUSE_DEADLINE) }
-		if seen.GetMove().GetRevoke() {
-			action, change = "namespace.revoke", func(entry *dirv1.Entry) { entry.Move.Phase = phaseRevoking }
-		}
-		if err := n.decide(ctx, action, namespace, ifUnchanged(namespace, seen, change)); err != nil && !errors.Is(err, errConflict) {
-			return err
-		}
-	}
-	return nil
-}
-
-// lapseDrains lets a member grant locks again if the directory has not ended a drain in time (HF-31.6). This
-// is safe at any moment, because it has no effect after a seal, and a seal is refused while a grant exists.
-func (n *Node) lapseDrains(ctx context.Context, s state) error {
-	var due []locktable.Placement
-	n.Local.View(func(t *locktable.Table) {
-		for namespace, entry := range s.dir.GetEntries() {
-			if move := entry.GetMove(); inProgress(move) && n.Now().Sub(move.GetDeadline().AsTime()) >= lapseDelay {
-				if p := t.Placement(namespace); p.State == locktable.Draining && p.Generation+1 == move.GetId() {
-					due = append(due, p)
-				}
-			}
-		}
-	})
-	slices.SortFunc(due, func(a, b locktable.Placement) int { return cmp.Compare(a.Namespace, b.Namespace) })
-	for _, p := range due {
-		p.State = locktable.Lapsed
-		if err := n.submit(ctx, &locktable.SetPlacement{Guard: s.guard(), Placement: p}); err != nil {
-			return err
-		}
-		n.Logger.Warn("stopped draining a namespace, because the directory did not act on the deadline", "namespace", p.Namespace)
-	}
-	return nil
 }

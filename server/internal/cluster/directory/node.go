@@ -63,25 +63,29 @@ type Node struct {
 	tokens  atomic.Pointer[tokenExport]
 	moves   *prometheus.CounterVec
 
+	pageBytes int // of the tombstones in an export; tests lower it
+
 	startup    context.Context // done once Admit no longer waits for a membership check
 	endStartup context.CancelFunc
 	takenOver  atomic.Bool // the last membership check found namespaces to give up
 
 	// mu guards the fields below, which any failover may lose. It is never held during a call.
 	mu          sync.Mutex
-	changed     chan struct{}         // closed and replaced when this node changes the directory
-	polls       map[string]pollResult // by cluster name
-	lossSeen    map[uint64]time.Time  // when this node first saw a loss, by its version
-	problem     string                // error of the last call to supervise
+	changed     chan struct{}          // closed and replaced when this node changes the directory
+	polls       map[string]pollResult  // by cluster name
+	lossSeen    map[uint64]time.Time   // when this node first saw a loss, by its version
+	problem     string                 // error of the last call to supervise
+	aborts      map[string]abortDetail // by namespace
 	lastContact time.Time
+	lastSweep   time.Time
 }
 
 // New returns a Node. The caller must also call Run.
 func New(config Config) *Node {
 	startup, endStartup := context.WithCancel(context.Background())
 	return &Node{
-		Config: config, moves: newMoveCounter(), startup: startup, endStartup: endStartup,
-		changed: make(chan struct{}), polls: map[string]pollResult{}, lossSeen: map[uint64]time.Time{},
+		Config: config, moves: newMoveCounter(), startup: startup, endStartup: endStartup, pageBytes: locktable.ExportPageBytes,
+		changed: make(chan struct{}), polls: map[string]pollResult{}, lossSeen: map[uint64]time.Time{}, aborts: map[string]abortDetail{},
 	}
 }
 
@@ -99,7 +103,7 @@ func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) 
 	case *dirv1.InspectRequest:
 		return n.inspect(req)
 	case *dirv1.ApplyRequest:
-		return &dirv1.ApplyResponse{}, n.apply(ctx, principal, req)
+		return n.apply(ctx, principal, req)
 	case *v1.GetDirectoryRequest:
 		return n.describe(), nil
 	case *v1.MoveNamespaceRequest:

@@ -54,7 +54,7 @@ func (n *Node) checkLost(ctx context.Context, s state, name string) error {
 	switch {
 	case name == s.Name && (s.surveyed() || s.Reconciled):
 		return invalidf("cluster", "%s is the directory cluster, and is in service", name)
-	case record == nil && s.surveyed():
+	case record == nil && (s.surveyed() || !n.isRemembered(ctx, s, name)):
 		return invalidf("cluster", "%s is not one of %s", name, strings.Join(sortedKeys(s.dir.GetClusters()), ", "))
 	case record == nil || name == s.Name:
 		return nil
@@ -66,6 +66,29 @@ func (n *Node) checkLost(ctx context.Context, s state, name string) error {
 		return invalidf("cluster", "%s is running; stop it first", name)
 	}
 	return nil
+}
+
+// isRemembered reports whether a member's copy of the directory lists a cluster that this directory does not know.
+func (n *Node) isRemembered(ctx context.Context, s state, name string) bool {
+	for _, report := range n.inspectResponsive(ctx, s) {
+		if report.GetCopy().GetClusters()[name] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// inspectResponsive returns the reports of the members that respond, within the CLI's default timeout.
+func (n *Node) inspectResponsive(ctx context.Context, s state) reports {
+	all := reports{}
+	for _, name := range sortedKeys(s.dir.GetClusters()) {
+		ctx, cancel := context.WithTimeout(ctx, 2*callTimeout/time.Duration(len(s.dir.GetClusters())))
+		if report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{Name: name}); err == nil && name != s.Name {
+			all[name] = report
+		}
+		cancel()
+	}
+	return all
 }
 
 // recheckLoss cancels a declaration if the cluster responds during the grace period. It was only cut off,
@@ -136,10 +159,7 @@ func takeOver(d *dirv1.Directory, lost string, epoch uint32) {
 	for _, entry := range d.GetEntries() {
 		switch move := entry.GetMove(); {
 		case entry.GetHome() == lost:
-			entry.Home, entry.Generation, entry.Move = d.GetName(), entry.GetGeneration()+1, nil
-			if entry.GetArrival() != 0 {
-				entry.Arrival = entry.GetGeneration()
-			}
+			entry.Home, entry.Generation, entry.Move, entry.Expiry = d.GetName(), entry.GetGeneration()+1, nil, nil
 		case isUndecided(move) && move.GetTarget() == lost:
 			abort(entry, dirv1.AbortCause_ABORT_CAUSE_TARGET_LOST)
 		}
@@ -155,5 +175,40 @@ func (n *Node) forceReconcile(ctx context.Context, req *v1.ForceReconcileRequest
 	if req.GetCluster() != s.Name {
 		return invalidf("cluster", "the request reached cluster %s, not %s", s.Name, req.GetCluster())
 	}
+	if err := n.checkSettings(s); err != nil || s.Reconciled { // The backup may be that of another cluster.
+		return err
+	}
+	if p := n.findDeparted(ctx, s); p != nil {
+		return invalidf("cluster", "namespace %s has moved from %s to %s, so both would grant its locks; wait for the reconciliation, which 'holdfast namespace list' explains",
+			p.GetNamespace(), s.Name, p.GetHome())
+	}
 	return n.submit(ctx, &locktable.Reconcile{Guard: s.guard(), TokenFloor: s.dir.GetTokenFloor()})
+}
+
+// findDeparted returns a namespace that this cluster would serve although another one that responds knows
+// better, or nil.
+func (n *Node) findDeparted(ctx context.Context, s state) (departed *dirv1.Placement) {
+	if !s.IsDirectory {
+		ctx, cancel := context.WithTimeout(ctx, 2*callTimeout) // within the CLI's default timeout
+		defer cancel()
+		if taken := n.findTakenOver(ctx, s); len(taken) > 0 {
+			return taken[0]
+		}
+		return nil
+	}
+	all := n.inspectResponsive(ctx, s)
+	n.Local.View(func(t *locktable.Table) {
+		for _, name := range sortedKeys(all) {
+			for _, p := range all[name].GetPlacements() {
+				if own := t.Placement(p.GetNamespace()); own.State < locktable.Sealed && p.GetGeneration() > own.Generation {
+					if p.GetState() < sealed {
+						departed = &dirv1.Placement{Namespace: p.GetNamespace(), Home: name}
+					} else if p.GetHome() != s.Name {
+						departed = p
+					}
+				}
+			}
+		}
+	})
+	return departed
 }

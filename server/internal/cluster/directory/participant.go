@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -17,12 +16,17 @@ const (
 	serving  = dirv1.State_STATE_SERVING
 	draining = dirv1.State_STATE_DRAINING
 	revoking = dirv1.State_STATE_REVOKING
+	lapsed   = dirv1.State_STATE_LAPSED
 	sealed   = dirv1.State_STATE_SEALED
 	away     = dirv1.State_STATE_AWAY
 )
 
-// tableStates lists the lock table's states in the order of dirv1.State.
-var tableStates = []locktable.PlacementState{locktable.Serving, locktable.Draining, locktable.Revoking, locktable.Sealed, locktable.Away}
+// The two types list the same states in the same order.
+func tableState(s dirv1.State) locktable.PlacementState { return locktable.PlacementState(s - serving) }
+
+func reportPlacement(p locktable.Placement) *dirv1.Placement {
+	return &dirv1.Placement{Namespace: p.Namespace, Generation: p.Generation, Home: p.Home, State: serving + dirv1.State(p.State)}
+}
 
 func (n *Node) identify(req *dirv1.IdentifyRequest) error {
 	if s := n.load(); !s.IsDirectory || !same(s.self, req.GetDirectory()) {
@@ -59,44 +63,72 @@ func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest)
 		GraceMs: t.GraceRemaining(), TokenCounter: t.TokenCounter(), Authenticates: n.Authenticates,
 		Copy: &dirv1.Directory{SurveyedBy: s.dir.GetSurveyedBy(), Version: s.dir.GetVersion(), Clusters: s.dir.GetClusters()},
 	}
-	add := func(p locktable.Placement, count bool) {
-		if p.State == locktable.Lapsed {
-			p.State = locktable.Draining // The coordinator has the same choices in both states.
-		}
-		out := &dirv1.Placement{
-			Namespace: p.Namespace, Generation: p.Generation, Home: p.Home, State: serving + dirv1.State(slices.Index(tableStates, p.State)),
-		}
-		if count {
+	placements := []locktable.Placement{t.Placement(req.GetNamespace())}
+	if req.GetNamespace() == "" {
+		placements = t.Placements()
+	}
+	for _, p := range placements {
+		out := reportPlacement(p)
+		if req.GetNamespace() != "" || p.State > locktable.Serving && p.State < locktable.Away {
 			grants, tombstones := t.Remaining(p.Namespace)
 			out.Grants, out.Tombstones = uint32(grants), uint32(tombstones)
 		}
+		if req.GetSurvey() {
+			out.Export = exportsOf(t, p.Namespace).GetComplete()
+		}
 		report.Placements = append(report.Placements, out)
 	}
-	switch namespace := req.GetNamespace(); {
-	case namespace == "":
-		for _, p := range t.Placements() {
-			add(p, p.State > locktable.Serving && p.State < locktable.Sealed)
+	return report, n.answerQuery(t, req, report)
+}
+
+func (n *Node) answerQuery(t *locktable.Table, req *dirv1.InspectRequest, report *dirv1.InspectResponse) error {
+	switch namespace := req.GetNamespace(); query := req.GetQuery().(type) {
+	case *dirv1.InspectRequest_Departure:
+		memory, err := t.CheckExport(namespace, query.Departure.GetRevoke())
+		if err != nil {
+			return refusef("%v; let holders release, and let minimum holds expire or end them with 'holdfast clear'", err)
 		}
-	case len(req.GetCheckSettings()) > 0:
-		if err := t.CheckImport(namespace, req.GetCheckSettings()); err != nil {
-			return nil, refusef("cannot import the settings of %s: %v", namespace, err)
+		// Nothing has reserved the tombstones of revoked grants, which count for more bytes than the grants.
+		if quota := t.AdmissionState().Policy.NamespaceQuota(namespace).MaxBytes; query.Departure.GetRevoke() && quota > 0 && uint64(memory) >= quota {
+			return refusef("the revoked locks would use %d bytes, and so all of the namespace's max_bytes of %d; raise that quota", memory, quota)
 		}
-	default:
-		add(t.Placement(namespace), true)
-		report.Settings = t.ExportSettings(namespace)
+		report.Arrival = &dirv1.Arrival{Settings: t.ExportSettings(namespace), MemoryBytes: memory}
+	case *dirv1.InspectRequest_Arrival:
+		if err := cmp.Or(t.CheckImport(namespace, query.Arrival.GetSettings()), t.CheckRoom(query.Arrival.GetMemoryBytes())); err != nil {
+			return refusef("cannot import %s: %v; make room there, or choose another cluster", namespace, err)
+		}
+	case *dirv1.InspectRequest_TombstonesAfter:
+		page := t.ExportTombstones(namespace, locktable.GrantID(query.TombstonesAfter), n.pageBytes)
+		report.Page, report.LastTombstone, report.LongestTombstoneMs = page.Data, int64(page.Last), page.Longest
+	case *dirv1.InspectRequest_StoredPage:
+		page, err := pageOf(t, namespace, 0, query.StoredPage)
+		report.Page = page.GetData()
+		return err
 	}
-	return report, nil
+	return nil
 }
 
 // apply makes one change. The lock table checks the guard at the command's position in the log.
-func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequest) error {
+func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequest) (*dirv1.ApplyResponse, error) {
 	s, guard := n.load(), guardOf(req.GetCluster(), req.GetDirectory())
-	if s.Name == "" {
-		return errNotSharded
+	switch {
+	case s.Name == "":
+		return nil, errNotSharded
+	case req.GetCluster().GetClusterId() != s.self.GetClusterId():
+		return nil, errWrongIncarnation
+	case req.GetStore() == nil:
+		return &dirv1.ApplyResponse{}, n.change(ctx, s, guard, principal, req)
 	}
-	if req.GetCluster().GetClusterId() != s.self.GetClusterId() {
-		return errWrongIncarnation
-	}
+	next, err := n.storePage(ctx, req.GetStore(), func(s state) error {
+		if guard != s.guard() {
+			return errWrongIncarnation
+		}
+		return nil
+	})
+	return &dirv1.ApplyResponse{NextPage: next}, err
+}
+
+func (n *Node) change(ctx context.Context, s state, guard locktable.IncarnationGuard, principal string, req *dirv1.ApplyRequest) error {
 	commit := func(action, target string, command locktable.Command) error {
 		return n.Local.Audit(ctx, principal, action, target, func() error { return n.submit(ctx, command) })
 	}
@@ -109,9 +141,8 @@ func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequ
 			&locktable.AttachDirectory{Guard: s.guard(), DirectoryID: guard.DirectoryID, DirectoryEpoch: guard.DirectoryEpoch})
 	case *dirv1.ApplyRequest_Place:
 		p := change.Place.GetPlacement()
-		next := locktable.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: tableStates[p.GetState()-serving], Home: p.GetHome()}
-		return commit("sharding.place", fmt.Sprintf("%s %v in generation %d", next.Namespace, next.State, next.Generation),
-			&locktable.SetPlacement{Guard: guard, Placement: next, TokenFloor: change.Place.GetTokenFloor(), Settings: change.Place.GetSettings()})
+		target := fmt.Sprintf("%s %v in generation %d", p.GetNamespace(), tableState(p.GetState()), p.GetGeneration())
+		return n.Local.Audit(ctx, principal, "sharding.place", target, func() error { return n.setPlacement(ctx, guard, change.Place) })
 	case *dirv1.ApplyRequest_Reconcile:
 		return commit("sharding.reconcile", s.Name, &locktable.Reconcile{Guard: guard, TokenFloor: change.Reconcile.GetTokenFloor()})
 	case *dirv1.ApplyRequest_Tokens:
@@ -130,6 +161,22 @@ func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequ
 		return n.write(ctx, s, change.Copy)
 	}
 	return invalidf("change", "missing or unsupported")
+}
+
+// setPlacement decides by the cluster's own record whether to import, because the coordinator's report may be
+// stale, and the export must not replace settings that are in use.
+func (n *Node) setPlacement(ctx context.Context, guard locktable.IncarnationGuard, place *dirv1.Place) error {
+	p := place.GetPlacement()
+	command := &locktable.SetPlacement{
+		Guard: guard, TokenFloor: place.GetTokenFloor(),
+		Placement: locktable.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: tableState(p.GetState()), Home: p.GetHome()},
+	}
+	var have locktable.Placement
+	n.Local.View(func(t *locktable.Table) { have = t.Placement(p.GetNamespace()) })
+	if command.Placement.After(have) && lacksSettings(reportPlacement(have), place.GetExportGeneration()) {
+		return n.importExport(ctx, command, place)
+	}
+	return n.submit(ctx, command)
 }
 
 // isCurrent reports whether a copy is at least as recent as d.

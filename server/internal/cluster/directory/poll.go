@@ -32,6 +32,8 @@ type round struct {
 	state state
 	name  string
 	wait  time.Duration // until the next round
+
+	silent map[string]error // the targets of moves that have not responded in this round
 }
 
 // poll runs a round, and returns the time until the next one is due.
@@ -41,7 +43,7 @@ func (n *Node) poll(ctx context.Context, name string) time.Duration {
 		return idleInterval
 	}
 	last := n.lastPoll(name)
-	r.failures = map[string]error{}
+	r.failures, r.silent = map[string]error{}, map[string]error{}
 	r.err = r.run(ctx, last)
 	if errors.Is(r.err, errConflict) || ctx.Err() != nil {
 		return busyInterval
@@ -92,7 +94,15 @@ func (r *round) run(ctx context.Context, last pollResult) (err error) {
 	if shareErr != nil && !isRefusal(shareErr) {
 		return shareErr
 	}
-	return cmp.Or(r.placeAll(ctx), shareErr)
+	if err := cmp.Or(r.placeAll(ctx), shareErr); err != nil {
+		return err
+	}
+	for _, namespace := range sortedKeys(r.failures) {
+		if !inProgress(entryOf(r.state.dir, namespace).GetMove()) { // The status of a move shows its own failure.
+			return fmt.Errorf("namespace %s: %w", namespace, r.failures[namespace])
+		}
+	}
+	return nil
 }
 
 func (n *Node) inspectCluster(ctx context.Context, s state, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
@@ -131,9 +141,13 @@ func (r *round) pin(ctx context.Context, seen *dirv1.Cluster) error {
 	})
 }
 
-func (r *round) send(ctx context.Context, req *dirv1.ApplyRequest) error {
+func (r *round) call(ctx context.Context, req *dirv1.ApplyRequest) (*dirv1.ApplyResponse, error) {
 	req.Cluster, req.Directory = r.report.GetCluster(), r.state.self
-	_, err := call[*dirv1.ApplyResponse](ctx, r.node, r.state, r.name, req)
+	return call[*dirv1.ApplyResponse](ctx, r.node, r.state, r.name, req)
+}
+
+func (r *round) send(ctx context.Context, req *dirv1.ApplyRequest) error {
+	_, err := r.call(ctx, req)
 	return err
 }
 
@@ -161,13 +175,8 @@ func (r *round) share(ctx context.Context) error {
 func (r *round) placeAll(ctx context.Context) error {
 	agrees := true
 	for _, have := range r.placements() {
-		var err error
-		entry := entryOf(r.state.dir, have.GetNamespace())
-		if want := r.nextPlacement(entry, have); want != nil {
-			agrees, err = false, r.place(ctx, entry, have, want)
-		} else if entry.GetHome() == r.name && r.report.GetReconciled() {
-			err = r.advanceMove(ctx, entry, have)
-		}
+		agreed, err := r.step(ctx, entryOf(r.state.dir, have.GetNamespace()), have)
+		agrees = agrees && agreed
 		if err != nil && (!isRefusal(err) || !r.report.GetReconciled()) {
 			return fmt.Errorf("namespace %s: %w", have.GetNamespace(), err)
 		}
@@ -183,6 +192,24 @@ func (r *round) placeAll(ctx context.Context) error {
 	}
 	r.wait = 0
 	return r.send(ctx, &dirv1.ApplyRequest{Change: &dirv1.ApplyRequest_Reconcile{Reconcile: &dirv1.Reconcile{TokenFloor: r.state.dir.GetTokenFloor()}}})
+}
+
+// step takes the next step for one namespace, and reports whether its record already agreed with the entry.
+func (r *round) step(ctx context.Context, entry *dirv1.Entry, have *dirv1.Placement) (agreed bool, err error) {
+	isHome := entry.GetHome() == r.name
+	if isHome && have.GetState() == away && have.GetGeneration() == entry.GetGeneration() {
+		return false, r.reassignDeclined(ctx, have.GetNamespace(), entry)
+	}
+	want := r.nextPlacement(entry, have)
+	if want != nil {
+		err = r.place(ctx, entry, have, want)
+	} else if isHome && r.report.GetReconciled() {
+		err = r.advanceMove(ctx, entry, have)
+	}
+	if isHome && isUndecided(entry.GetMove()) && isRefusal(err) && !errors.Is(err, errConflict) {
+		err = r.node.abortFor(ctx, have.GetNamespace(), entry, dirv1.AbortCause_ABORT_CAUSE_REFUSED, err)
+	}
+	return want == nil, err
 }
 
 // adoptTokenCounter raises the directory cluster's token counter to that of a new member. The member may
@@ -227,13 +254,12 @@ func (r *round) nextPlacement(entry *dirv1.Entry, have *dirv1.Placement) *dirv1.
 	want := &dirv1.Placement{Namespace: have.GetNamespace(), Generation: entry.GetGeneration(), State: serving, Home: entry.GetHome()}
 	switch move := entry.GetMove(); {
 	case entry.GetHome() != r.name:
-		// A sealed source keeps the settings until the target has them, in case the directory is lost.
+		// A sealed source waits for the target, which may yet decline the namespace.
 		if have.GetState() == away || have.GetState() == sealed && move.GetPhase() == phaseActivating {
 			return nil
 		}
 		want.State = away
-	case have.GetGeneration() < entry.GetArrival():
-		want.Generation = entry.GetArrival()
+	case lacksSettings(have, entry.GetArrival()): // A move can start only after the import.
 	case move.GetPhase() == phaseDraining:
 		want.State, want.Home = draining, move.GetTarget()
 	case move.GetPhase() == phaseRevoking:
@@ -245,18 +271,19 @@ func (r *round) nextPlacement(entry *dirv1.Entry, have *dirv1.Placement) *dirv1.
 	return want
 }
 
-func (r *round) place(ctx context.Context, entry *dirv1.Entry, have, want *dirv1.Placement) (err error) {
+func (r *round) place(ctx context.Context, entry *dirv1.Entry, have, want *dirv1.Placement) error {
 	if have.GetGeneration() > want.GetGeneration() {
 		return refusef("cluster %s has generation %d, which is ahead of the directory", r.name, have.GetGeneration())
 	}
+	if lacksSettings(have, entry.GetArrival()) || want.GetState() == away && entry.GetArrival() != 0 {
+		if err := r.deliverExport(ctx, want.GetNamespace(), entry.GetArrival()); err != nil {
+			return err
+		}
+	}
 	change := &dirv1.Place{Placement: want}
 	if want.GetState() != away {
-		change.TokenFloor = r.state.dir.GetTokenFloor()
-		if have.GetGeneration() < entry.GetArrival() {
-			if change.Settings, err = r.node.storedSettings(want.GetNamespace(), entry.GetArrival()); err != nil {
-				return err
-			}
-		}
+		change.TokenFloor, change.ExportGeneration = r.state.dir.GetTokenFloor(), entry.GetArrival()
+		change.Activates = entry.GetMove().GetPhase() == phaseActivating
 	}
 	r.wait = 0
 	return r.send(ctx, &dirv1.ApplyRequest{Change: &dirv1.ApplyRequest_Place{Place: change}})

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 const (
@@ -90,7 +89,7 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 		return err
 	}
 	if !s.IsDirectory {
-		return n.lapseDrains(ctx, s)
+		return cmp.Or(n.lapseMoves(ctx, s), n.sweepExports(ctx, s))
 	}
 	if err := cmp.Or(n.recordClusters(ctx, s), n.settleLosses(ctx, s)); err != nil {
 		return err
@@ -99,7 +98,7 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 	if !s.surveyed() {
 		return n.survey(ctx, s)
 	}
-	return n.enforceDeadlines(ctx, s)
+	return cmp.Or(n.abortExpiredMoves(ctx, s), n.sweepExports(ctx, s))
 }
 
 // recordClusters copies the configured endpoints to the directory. A cluster that has ever joined stays
@@ -130,7 +129,7 @@ func (n *Node) recordClusters(ctx context.Context, s state) error {
 }
 
 // decide is like update for a decision of the coordinator, which is logged and audited.
-func (n *Node) decide(ctx context.Context, action, target string, edit func(*dirv1.Directory) error, others ...catalog.DirectoryRecord) error {
+func (n *Node) decide(ctx context.Context, action, target string, edit func(*dirv1.Directory) error, others ...recordEdit) error {
 	err := n.Local.Audit(ctx, "", action, target, func() error { return n.update(ctx, edit, others...) })
 	if err == nil {
 		n.Logger.Info("changed the directory", "action", action, "target", target)

@@ -14,11 +14,9 @@ import (
 // movedWorld returns running clusters, in which namespace a has moved to east, and their backups from
 // before that move.
 func movedWorld(t *testing.T) (w *world, backups map[string][]byte) {
-	w, backups = newWorld(t, 0), map[string][]byte{}
+	w = newWorld(t, 0)
 	w.run(time.Second)
-	for name, c := range w.sites {
-		backups[name] = c.backup()
-	}
+	backups = w.backUpAll()
 	w.accept(hub, moveRequest("a", "east"))
 	w.run(time.Second)
 	w.wantHome("a", "east")
@@ -268,6 +266,54 @@ func TestForceReconcile(t *testing.T) {
 	w.wantHome("b", "")
 }
 
+// HF-31.11
+func TestForceReconcileIsRefusedIfNamespaceHasEvidentlyLeft(t *testing.T) {
+	w, backups := movedWorld(t)
+	w.accept(hub, &v1.ForceReconcileRequest{Cluster: hub})
+	backups["east"] = w.sites["east"].backup()
+	w.release("a")
+	w.accept(hub, moveRequest("a", "west"))
+	w.run(time.Second)
+
+	w.restore("east", backups["east"])
+	w.refuse("east", &v1.ForceReconcileRequest{Cluster: "east"}, "namespace a has moved from east to west")
+	w.restore(hub, backups[hub])
+	w.sites["east"].down = true
+	w.refuse(hub, &v1.ForceReconcileRequest{Cluster: hub}, "namespace a has moved from hub to west")
+	w.wipe(hub)
+	w.run(time.Second)
+	w.refuse(hub, &v1.ForceReconcileRequest{Cluster: hub}, "namespace a has moved from hub to west")
+	w.wantHome("a", "west")
+}
+
+// HF-31.10: a mistyped name would keep a recovered directory waiting for the grace period.
+func TestRecoveredDirectoryForgetsOnlyKnownClusters(t *testing.T) {
+	w, _ := movedWorld(t)
+	w.sites["east"].down = true
+	w.restore(hub, newWorld(t, 0).sites[hub].backup())
+	delete(w.sites[hub].node.Clusters, "east")
+	w.run(time.Second)
+	w.refuse(hub, forgetRequest("eats"), "eats is not one of")
+	w.accept(hub, forgetRequest("east"))
+	w.accept(hub, forgetRequest("east"))
+	w.run(2 * holderTTL)
+	w.wantHome("a", hub)
+}
+
+// HF-31.3
+func TestBackupOfAnotherClusterServesNothing(t *testing.T) {
+	for _, from := range []string{hub, "east"} {
+		w, _ := movedWorld(t)
+		w.restore("west", w.sites[from].backup())
+		w.run(2 * holderTTL)
+		w.coordinate(w.sites["west"], time.Second)
+		w.wantText(w.status().GetClusters()[2].GetError(), "the endpoint belongs to cluster "+from)
+		w.refuse("west", &v1.ForceReconcileRequest{Cluster: from}, "its leader needs --sharding-name "+from)
+		w.wantHome("a", "east")
+		w.wantHome("b", hub)
+	}
+}
+
 // HF-31.12
 func TestTokensReachMembers(t *testing.T) {
 	w, _ := movedWorld(t)
@@ -285,26 +331,6 @@ func TestTokensReachMembers(t *testing.T) {
 	check(false)
 	w.restore("west", backup)
 	check(false)
-}
-
-// HF-31.6
-func TestDrainLapsesWhileDirectoryIsDown(t *testing.T) {
-	for revoke, home := range map[bool]string{false: "east", true: "west"} {
-		w, _ := movedWorld(t)
-		req := moveRequest("a", "west")
-		req.Revoke = revoke
-		w.accept(hub, req)
-		w.run(time.Second / 2)
-		w.sites[hub].down = true
-		w.coordinate(w.sites["east"], time.Second)
-		w.wantHome("a", "")
-		w.coordinate(w.sites["east"], 2*time.Second)
-		w.wantHome("a", "east")
-
-		w.sites[hub].down = false
-		w.run(holderTTL + time.Second)
-		w.wantHome("a", home)
-	}
 }
 
 // HF-31.2: the former clients of a new member are redirected to the directory cluster.

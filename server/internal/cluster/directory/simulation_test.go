@@ -30,8 +30,8 @@ type simulation struct {
 	wiped      []string
 }
 
-// HF-31.5, HF-31.7, HF-31.8, HF-31.9, HF-31.10: under any interleaving, a namespace has at most one home,
-// its lock has at most one holder, and its tokens rise. Once the faults end, every namespace is served.
+// HF-31.5, HF-31.7, HF-31.8, HF-31.9, HF-31.10, HF-31.14: under any interleaving, a namespace has at most one home,
+// its lock has at most one holder, its tokens rise, and it keeps its settings. Once the faults end, every namespace is served.
 func TestSimulation(t *testing.T) {
 	total, runs := map[string]int{}, 0
 	for seed := range *seeds {
@@ -46,7 +46,7 @@ func TestSimulation(t *testing.T) {
 		}
 	}
 	t.Log(total)
-	for _, action := range []string{"namespace.commit", "namespace.abort", "namespace.revoke", "sharding.pin", "sharding.take_over"} {
+	for _, action := range []string{"namespace.commit", "namespace.abort", "namespace.revoke", "namespace.reassign", "sharding.pin", "sharding.take_over"} {
 		if total[action] < runs/10 {
 			t.Errorf("%s happened only %d times in %d runs", action, total[action], runs)
 		}
@@ -65,8 +65,7 @@ func pick[T any](s *simulation, from []T) T { return from[s.rng.IntN(len(from))]
 
 func simulate(t *testing.T, seed uint64) *simulation {
 	s := &simulation{world: newWorld(t, seed), restorable: clusterNames, backups: map[string][][]byte{}}
-	keepsSettings := seed%4 == 0 // They survive as long as the directory does.
-	if keepsSettings {
+	if seed%4 == 0 { // A recovery of the directory ends all moves, which hides some faults.
 		s.restorable = []string{"east", "west"}
 	}
 	s.backUp(clusterNames...)
@@ -74,8 +73,9 @@ func simulate(t *testing.T, seed uint64) *simulation {
 		s.act()
 		s.runDueTasks()
 		for _, namespace := range namespaces {
-			if home := s.home(namespace); keepsSettings && home != nil && len(home.table.Freezes(namespace)) != 1 {
-				s.fatalf("lost settings: %s serves %s without its freeze", home.name, namespace)
+			s.home(namespace)
+			if !slices.Contains(s.wiped, hub) { // It may have had the only copy.
+				s.checkSettings(namespace)
 			}
 		}
 	}
@@ -147,6 +147,9 @@ func (s *simulation) act() {
 	switch roll := s.rng.IntN(1000); {
 	case roll < 500:
 		s.spawn(func() { leader.node.poll(ctx, name) })
+	case roll < 530:
+		node := s.sites[name].node
+		s.spawn(func() { _ = node.supervise(ctx) })
 	case roll < 600:
 		s.spawn(func() { _ = leader.node.supervise(ctx) })
 	case roll < 750:
@@ -157,6 +160,8 @@ func (s *simulation) act() {
 		s.release(namespace)
 	case roll < 920:
 		s.advance(time.Duration(s.rng.IntN(400)) * time.Millisecond)
+	case roll < 923:
+		s.sites[name].apply(&locktable.SetMemoryFull{Full: s.rng.IntN(4) == 0})
 	case roll < 965:
 		req := moveRequest(namespace, name)
 		req.Revoke = s.rng.IntN(2) == 0
@@ -225,6 +230,10 @@ func (s *simulation) followAdvice() {
 
 // heal runs the coordinator without faults until nothing is left to do.
 func (s *simulation) heal() {
+	for _, name := range clusterNames {
+		s.sites[name].setPolicyFull(false)
+		s.sites[name].apply(&locktable.SetMemoryFull{})
+	}
 	for range 30 {
 		s.coordinate(s.sites[hub], time.Second)
 		if s.isCalm() {

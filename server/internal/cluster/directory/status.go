@@ -2,6 +2,7 @@ package directory
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/proto"
@@ -9,6 +10,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 // describe implements GetDirectory.
@@ -20,6 +22,7 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 	if !s.IsDirectory && !n.lastContact.IsZero() {
 		resp.LastContact = durationpb.New(n.Now().Sub(n.lastContact))
 	}
+	outOfContact := !s.IsDirectory && n.Now().Sub(n.lastContact) >= responseTimeout
 	n.mu.Unlock()
 	if s.Name != "" && !s.IsDirectory && !s.Reconciled {
 		resp.Error = cmp.Or(resp.GetError(), "waiting for the directory cluster")
@@ -32,27 +35,50 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 		})
 	}
 	for _, namespace := range sortedKeys(s.dir.GetEntries()) {
-		resp.Namespaces = append(resp.Namespaces, n.describeEntry(namespace, s.dir.GetEntries()[namespace]))
+		entry := n.describeEntry(namespace, s.dir.GetEntries()[namespace])
+		if outOfContact && inProgress(entry.GetMove()) {
+			entry.Move.Error = n.describeStranded(s, namespace)
+		}
+		resp.Namespaces = append(resp.Namespaces, entry)
 	}
 	return resp
+}
+
+// describeStranded says whether a member that is not polled keeps a moving namespace out of service.
+func (n *Node) describeStranded(s state, namespace string) (problem string) {
+	n.Local.View(func(t *locktable.Table) {
+		if state := t.Placement(namespace).State; state == locktable.Sealed || state == locktable.Away && entryOf(s.dir, namespace).GetHome() == s.Name {
+			problem = "the namespace is unavailable until the directory cluster reaches cluster " + s.Name
+		}
+	})
+	return problem
 }
 
 var abortMessages = map[dirv1.AbortCause]string{
 	dirv1.AbortCause_ABORT_CAUSE_OPERATOR:    "an operator aborted the move",
 	dirv1.AbortCause_ABORT_CAUSE_DEADLINE:    "the deadline passed",
 	dirv1.AbortCause_ABORT_CAUSE_TARGET_LOST: "the target was declared lost",
+	dirv1.AbortCause_ABORT_CAUSE_TIMEOUT:     "a cluster was not ready in time",
+	dirv1.AbortCause_ABORT_CAUSE_REFUSED:     "the move could not be finished",
 }
 
 func (n *Node) describeEntry(namespace string, entry *dirv1.Entry) *v1.DirectoryEntry {
 	move := proto.CloneOf(entry.GetMove())
 	if phase := move.GetPhase(); phase == phaseAborting || phase == phaseAborted {
 		move.Error = abortMessages[entry.GetAbortCause()]
+		n.mu.Lock()
+		if detail := n.aborts[namespace]; detail.move == move.GetId() && detail.text != "" {
+			move.Error += ": " + detail.text
+		}
+		n.mu.Unlock()
 	}
 	if inProgress(move) {
 		last := n.lastPoll(entry.GetHome())
 		p := findPlacement(last.report, namespace)
 		move.RemainingGrants, move.RemainingTombstones = p.GetGrants(), p.GetTombstones()
-		move.Error = cmp.Or(move.GetError(), errorText(last.failures[namespace]), errorText(last.err))
+		if failure := cmp.Or(last.failures[namespace], last.err); failure != nil {
+			move.Error = strings.TrimPrefix(move.GetError()+"; "+errorText(failure), "; ")
+		}
 	}
 	return &v1.DirectoryEntry{Namespace: namespace, Cluster: entry.GetHome(), Generation: entry.GetGeneration(), Move: move}
 }

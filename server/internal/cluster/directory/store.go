@@ -13,11 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
-// Keys of the records in the lock table. A member stores its copy under directoryKey.
-const (
-	directoryKey   = "directory"
-	settingsPrefix = "settings/" // followed by a namespace; the export of its last move
-)
+// directoryKey is the record of the directory in the lock table, and of a member's copy.
+const directoryKey = "directory"
 
 type storedDirectory struct {
 	dir      *dirv1.Directory // shared, so it must not be modified; empty if there is no record
@@ -40,12 +37,16 @@ func (n *Node) stateOf(t *locktable.Table) state {
 	stored := n.decoded.Load()
 	if stored == nil || stored.revision != t.DirectoryRevision() {
 		stored = &storedDirectory{&dirv1.Directory{}, t.DirectoryRevision()}
-		if err := proto.Unmarshal(t.DirectoryRecord(directoryKey), stored.dir); err != nil {
-			panic(fmt.Sprintf("directory: corrupt record: %v", err)) // Only write stores it, and the log has checksums.
-		}
+		mustDecode(t.DirectoryRecord(directoryKey), stored.dir)
 		n.decoded.Store(stored)
 	}
 	return state{t.Sharding(), *stored, &dirv1.Incarnation{ClusterId: t.ClusterID(), Epoch: t.Epoch()}}
+}
+
+func mustDecode(record []byte, m proto.Message) {
+	if err := proto.Unmarshal(record, m); err != nil {
+		panic(fmt.Sprintf("directory: corrupt record: %v", err)) // Only this package stores it, and the log has checksums.
+	}
 }
 
 // surveyed reports whether this cluster is the directory and may act on its entries (HF-31.9).
@@ -83,9 +84,12 @@ func entryOf(d *dirv1.Directory, namespace string) *dirv1.Entry {
 	return &dirv1.Entry{Home: d.GetName(), Generation: d.GetBaseGeneration()}
 }
 
-// update applies edit to the latest directory, and commits the result together with other records. It
-// calls edit again after a concurrent update, so edit must check whatever the decision was based on.
-func (n *Node) update(ctx context.Context, edit func(*dirv1.Directory) error, others ...catalog.DirectoryRecord) error {
+// recordEdit computes changes to the records of a table. It runs within a view.
+type recordEdit func(*locktable.Table) ([]catalog.DirectoryRecord, error)
+
+// update applies edit to the latest directory, and commits the result together with the records from others. It
+// calls them again after a concurrent update, so they must check whatever the decision was based on.
+func (n *Node) update(ctx context.Context, edit func(*dirv1.Directory) error, others ...recordEdit) error {
 	for {
 		s := n.load()
 		d := proto.CloneOf(s.dir)
@@ -99,7 +103,15 @@ func (n *Node) update(ctx context.Context, edit func(*dirv1.Directory) error, ot
 			return err
 		}
 		d.Version++
-		if err := n.write(ctx, s, d, others...); !errors.Is(err, errConflict) {
+		var records []catalog.DirectoryRecord
+		for _, other := range others { // If they see a later revision than s, the write fails.
+			more, _, err := n.editRecords(other)
+			if err != nil {
+				return err
+			}
+			records = append(records, more...)
+		}
+		if err := n.write(ctx, s, d, records...); !errors.Is(err, errConflict) {
 			return err
 		}
 	}
@@ -122,14 +134,23 @@ func (n *Node) write(ctx context.Context, s state, d *dirv1.Directory, others ..
 	return nil
 }
 
-// storedSettings returns the export with which a namespace arrived in the given generation.
-func (n *Node) storedSettings(namespace string, arrival uint64) (settings []byte, err error) {
-	n.Local.View(func(t *locktable.Table) {
-		if entryOf(n.stateOf(t).dir, namespace).GetArrival() != arrival {
-			err = errConflict
-			return
+// updateRecords is like update for records other than the directory.
+func (n *Node) updateRecords(ctx context.Context, edit recordEdit) error {
+	for {
+		records, revision, err := n.editRecords(edit)
+		if err != nil || len(records) == 0 {
+			return err
 		}
-		settings = t.DirectoryRecord(settingsPrefix + namespace)
+		if err := n.submit(ctx, &locktable.UpdateDirectory{ExpectedRevision: revision, Records: records}); !errors.Is(err, errConflict) {
+			return err
+		}
+	}
+}
+
+func (n *Node) editRecords(edit recordEdit) (records []catalog.DirectoryRecord, revision uint64, err error) {
+	n.Local.View(func(t *locktable.Table) {
+		revision = t.DirectoryRevision()
+		records, err = edit(t)
 	})
-	return settings, err
+	return records, revision, err
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 )
 
@@ -34,11 +36,15 @@ func (n *Node) survey(ctx context.Context, s state) error {
 			return fmt.Errorf("waiting for the grace period of cluster %s", name)
 		}
 	}
+	exports, err := n.collectExports(ctx, s, all)
+	if err != nil {
+		return err
+	}
 	return n.decide(ctx, "sharding.survey", s.Name, func(d *dirv1.Directory) error {
 		if d.GetVersion() != s.dir.GetVersion() {
 			return errConflict
 		}
-		rebuild(d, s.self, all)
+		rebuild(d, s.self, all, exports)
 		return nil
 	})
 }
@@ -51,7 +57,7 @@ func (n *Node) inspectAll(ctx context.Context, s state) (reports, error) {
 		if s.isForgotten(name) && isSettling(record) {
 			return nil, fmt.Errorf("waiting for the grace period of the lost cluster %s", name)
 		}
-		report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{Name: name})
+		report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{Name: name, Survey: true})
 		if err == nil {
 			all[name] = report
 		} else if !s.isForgotten(name) || name == s.Name {
@@ -94,11 +100,52 @@ func (n *Node) attachCluster(ctx context.Context, s state, name string, report *
 	if err := n.attach(ctx, s, name, report); err != nil {
 		return nil, err
 	}
-	report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{Name: name})
+	report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{Name: name, Survey: true})
 	if err == nil && !same(report.GetDirectory(), s.self) {
 		err = errWrongIncarnation
 	}
 	return report, err
+}
+
+// collectExports copies the latest export of each namespace to the directory cluster, and returns their
+// generations. A backup of that cluster may predate a move that another cluster remembers.
+func (n *Node) collectExports(ctx context.Context, s state, all reports) (map[string]uint64, error) {
+	generations := map[string]uint64{}
+	for namespace, entry := range s.dir.GetEntries() {
+		generations[namespace] = entry.GetArrival()
+	}
+	for _, name := range sortedKeys(all) {
+		for _, p := range all[name].GetPlacements() {
+			if p.GetExport().GetGeneration() <= generations[p.GetNamespace()] {
+				continue
+			}
+			if err := n.collectExport(ctx, s, name, p); err != nil {
+				return nil, fmt.Errorf("copy the settings of %s from cluster %s: %w", p.GetNamespace(), name, err)
+			}
+			generations[p.GetNamespace()] = p.GetExport().GetGeneration()
+		}
+	}
+	return generations, nil
+}
+
+func (n *Node) collectExport(ctx context.Context, s state, name string, p *dirv1.Placement) error {
+	namespace := p.GetNamespace()
+	return copyExport(func(index uint32) (*dirv1.ExportPage, error) {
+		report, err := n.inspectCluster(ctx, s, &dirv1.InspectRequest{
+			Name: name, Namespace: namespace, Survey: true, Query: &dirv1.InspectRequest_StoredPage{StoredPage: index},
+		})
+		if err == nil && !proto.Equal(findPlacement(report, namespace).GetExport(), p.GetExport()) {
+			err = errConflict
+		}
+		return &dirv1.ExportPage{Namespace: namespace, Export: p.GetExport(), Index: index, Data: report.GetPage()}, err
+	}, func(page *dirv1.ExportPage) (uint32, error) {
+		return n.storePage(ctx, page, func(s state) error {
+			if s.surveyed() {
+				return errConflict
+			}
+			return nil
+		})
+	})
 }
 
 // candidate is a possible home of a namespace.
@@ -146,8 +193,11 @@ func chooseHomes(d *dirv1.Directory, all reports) (best map[string]candidate, ne
 }
 
 // rebuild gives every namespace a home in a new generation, which also ends the moves in progress.
-func rebuild(d *dirv1.Directory, self *dirv1.Incarnation, all reports) {
+func rebuild(d *dirv1.Directory, self *dirv1.Incarnation, all reports, exports map[string]uint64) {
 	best, next := chooseHomes(d, all)
+	for _, generation := range exports {
+		next = max(next, generation+1)
+	}
 	d.SurveyedBy = self
 	d.BaseGeneration = max(d.GetBaseGeneration(), next, uint64(self.GetEpoch())<<generationShift)
 	for name, report := range all {
@@ -156,9 +206,9 @@ func rebuild(d *dirv1.Directory, self *dirv1.Incarnation, all reports) {
 	}
 	for namespace, c := range best {
 		entry := &dirv1.Entry{Home: c.home, Generation: d.GetBaseGeneration()}
-		// The stored settings remain useful to a home that has none, but must not replace those in use.
-		if arrival := d.GetEntries()[namespace].GetArrival(); arrival <= c.generation {
-			entry.Arrival = arrival
+		// A home whose settings are older imports the export, unless they are in use.
+		if !c.live || exports[namespace] <= c.generation {
+			entry.Arrival = exports[namespace]
 		}
 		d.Entries[namespace] = entry
 	}

@@ -22,6 +22,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // A world is a deterministic model of three clusters. Each has a real lock table and a real Node, and only
@@ -32,11 +33,13 @@ const (
 	hub = "hub" // the directory cluster
 	// holderTTL is the TTL of every session, and also the grace period of every recovery.
 	holderTTL = 3 * time.Second
+	jobHold   = 24 * time.Hour
 )
 
 var (
 	clusterNames = []string{"east", hub, "west"}
 	namespaces   = []string{"a", "b"}
+	jobs         = []string{"daily", "nightly"}
 
 	errLost = errors.New("message lost")
 )
@@ -89,8 +92,8 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// newWorld returns clusters that have not started yet. Each namespace has a freeze, which stands for all
-// of its settings.
+// newWorld returns clusters that have not started yet. Each namespace has a role, a freeze, and minimum
+// holds, each of which needs its own page in an export.
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC),
@@ -99,10 +102,42 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for _, name := range clusterNames {
 		w.wipe(name)
 	}
+	role := policy.Role{Name: "workers", Subjects: []string{"token:worker"}}
 	for _, namespace := range namespaces {
+		role.Rules = append(role.Rules, policy.Rule{Actions: []string{"lock"}, Namespace: namespace})
 		w.sites[hub].apply(&locktable.Freeze{Namespace: namespace, Prefix: "frozen", Reason: "test"})
+		for _, name := range jobs {
+			w.sites[hub].runJob(namespace, name, jobHold)
+		}
 	}
+	w.sites[hub].setPolicy(policy.Document{Roles: []policy.Role{role}})
 	return w
+}
+
+// runJob leaves a minimum hold.
+func (c *cluster) runJob(namespace, name string, minHold time.Duration) {
+	result := c.apply(&locktable.Acquire{
+		Namespace: namespace, TTL: holderTTL.Milliseconds(), Claims: []locktable.Claim{{Name: name, Mode: locktable.X}},
+		GrantOptions: locktable.GrantOptions{MinHold: minHold.Milliseconds()},
+	})
+	c.apply(&locktable.CloseSession{Session: result.Session})
+}
+
+// checkSettings fails if a namespace is served without what newWorld gave it.
+func (w *world) checkSettings(namespace string) {
+	w.t.Helper()
+	home := w.home(namespace)
+	if home == nil {
+		return
+	}
+	if len(home.table.Freezes(namespace)) == 0 || len(home.table.AdmissionState().Policy.Extract(namespace).Roles) == 0 {
+		w.fatalf("lost settings: %s serves %s without its freeze or role", home.name, namespace)
+	}
+	for _, name := range jobs {
+		if !home.table.InUse(namespace, name) {
+			w.fatalf("lost settings: %s serves %s without the minimum hold on %s", home.name, namespace, name)
+		}
+	}
 }
 
 func (w *world) logf(format string, args ...any) {
@@ -131,6 +166,7 @@ func (c *cluster) restart() {
 		config.Directory = []string{hub}
 	}
 	c.node = New(config)
+	c.node.pageBytes = 1
 }
 
 func (w *world) replace(c *cluster) {
@@ -163,6 +199,22 @@ func (w *world) recovered(name string, backup []byte) *cluster {
 }
 
 func (w *world) restore(name string, backup []byte) { w.replace(w.recovered(name, backup)) }
+
+// setPolicyFull leaves no room for an imported role, or makes room again.
+func (c *cluster) setPolicyFull(full bool) {
+	document := c.table.AdmissionState().Policy.Document()
+	document.Roles = slices.DeleteFunc(slices.Clone(document.Roles), func(r policy.Role) bool { return len(r.Rules) == 0 })
+	for i := 0; full && len(document.Roles) < policy.MaxRoles; i++ {
+		document.Roles = append(document.Roles, policy.Role{Name: strconv.Itoa(i)})
+	}
+	c.setPolicy(document)
+}
+
+func (c *cluster) setPolicy(document policy.Document) {
+	if result := c.apply(&locktable.SetPolicy{Policy: document}); result.Outcome != locktable.Done {
+		c.world.fatalf("cannot set the policy of %s: %+v", c.name, result)
+	}
+}
 
 // apply commits at most one command, and works off the backlog.
 func (c *cluster) apply(commands ...locktable.Command) (result locktable.Result) {
@@ -221,8 +273,12 @@ func (w *world) Call(ctx context.Context, endpoints []string, req proto.Message)
 	if _, changes := req.(*dirv1.ApplyRequest); changes && w.fault(20) {
 		w.spawn(func() { _, _ = deliver() }).wakeAt = w.running.wakeAt + w.rng.IntN(maxDelay)
 	}
-	if change, _ := req.(*dirv1.ApplyRequest); len(change.GetPlace().GetSettings()) > 0 {
-		w.inviteAmbush(10)
+	if change, _ := req.(*dirv1.ApplyRequest); change.GetPlace().GetActivates() && w.fault(10) {
+		w.sites[endpoints[0]].setPolicyFull(true)
+		defer w.sites[endpoints[0]].setPolicyFull(false)
+	}
+	if change, _ := req.(*dirv1.ApplyRequest); change.GetPlace().GetActivates() || change.GetStore().GetIndex() == 1 {
+		w.inviteAmbush(5)
 	}
 	resp, err := deliver()
 	if !w.travel() {

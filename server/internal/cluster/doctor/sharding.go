@@ -42,10 +42,33 @@ func (e *exam) move(namespace string, m *v1.NamespaceMove) {
 	switch phase := m.GetPhase(); {
 	case m == nil, phase == v1.MovePhase_MOVE_PHASE_COMPLETED, phase == v1.MovePhase_MOVE_PHASE_ABORTED:
 	case m.GetError() != "":
-		e.report(Warning, "check both clusters; the move resumes by itself",
+		e.report(Warning, MoveRemedy(e.directory, namespace, m),
 			"the move of namespace %s from %s to %s is delayed: %s", namespace, m.GetSource(), m.GetTarget(), m.GetError())
 	default:
 		e.report(Note, "wait, or run `holdfast namespace move "+namespace+" --abort`",
 			"namespace %s is moving from %s to %s, so its acquires wait", namespace, m.GetSource(), m.GetTarget())
 	}
+}
+
+// MoveRemedy says how to return a namespace to service if its move is delayed (HF-31.6).
+func MoveRemedy(d *v1.GetDirectoryResponse, namespace string, m *v1.NamespaceMove) string {
+	var needed string
+	switch {
+	case d.GetCluster() != d.GetDirectory():
+		return "start or restore the directory cluster " + d.GetDirectory() + "; if it is lost for good, start an empty one and run " + forgetCommand(d.GetDirectory())
+	case m.GetPhase() == v1.MovePhase_MOVE_PHASE_ACTIVATING:
+		needed = m.GetTarget()
+	case m.GetPhase() == v1.MovePhase_MOVE_PHASE_ABORTING:
+		needed = m.GetSource()
+	default:
+		return "wait until the move continues or aborts by itself, or run `holdfast namespace move " + namespace + " --abort`"
+	}
+	if needed == d.GetDirectory() {
+		return "the move finishes by itself once cluster " + needed + " accepts the namespace"
+	}
+	return "the move finishes once cluster " + needed + " responds; if it is lost for good, run " + forgetCommand(needed)
+}
+
+func forgetCommand(cluster string) string {
+	return "`holdfast namespace forget-cluster " + cluster + " --grace DURATION` with its longest session TTL"
 }

@@ -11,6 +11,25 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
+// HF-31.6
+func TestMoveRemedy(t *testing.T) {
+	for _, test := range []struct {
+		asked string
+		phase v1.MovePhase
+		want  string
+	}{
+		{"hub", v1.MovePhase_MOVE_PHASE_REVOKING, "namespace move billing --abort"},
+		{"hub", v1.MovePhase_MOVE_PHASE_ACTIVATING, "forget-cluster west"},
+		{"hub", v1.MovePhase_MOVE_PHASE_ABORTING, "forget-cluster east"},
+		{"east", v1.MovePhase_MOVE_PHASE_DRAINING, "restore the directory cluster hub"},
+	} {
+		d, move := &v1.GetDirectoryResponse{Cluster: test.asked, Directory: "hub"}, &v1.NamespaceMove{Source: "east", Target: "west", Phase: test.phase}
+		if got := MoveRemedy(d, "billing", move); !strings.Contains(got, test.want) {
+			t.Errorf("%v in %s: got %q, want %q", test.phase, test.asked, got, test.want)
+		}
+	}
+}
+
 // HF-26.9
 func TestShardingFindings(t *testing.T) {
 	type directory = v1.GetDirectoryResponse

@@ -85,7 +85,7 @@ func (d *Deriver) classify(c locktable.Command, result *locktable.Result) (categ
 		return Admin, true
 	case *locktable.EnableSharding, *locktable.AttachDirectory, *locktable.SetPlacement, *locktable.Reconcile, *locktable.SyncTokens:
 		return Admin, !failed // the directory retries these until they succeed
-	case *locktable.UpdateDirectory, *locktable.SetCapacity:
+	case *locktable.UpdateDirectory, *locktable.ImportTombstones, *locktable.SetCapacity:
 	}
 	return Locks, ok && d.selects(result.Namespace, claimsOf(c, result))
 }
@@ -175,7 +175,7 @@ func (d *Deriver) describeCommand(r *Record, command locktable.Command, result *
 		r.Action = "cluster.reconcile"
 	case *locktable.SyncTokens:
 		r.Action = "token.sync"
-	case *locktable.UpdateDirectory, *locktable.SetCapacity: // have no record
+	case *locktable.UpdateDirectory, *locktable.ImportTombstones, *locktable.SetCapacity: // have no record
 	}
 }
 

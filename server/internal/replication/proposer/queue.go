@@ -84,7 +84,7 @@ func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
 		*locktable.SetCapacity, *locktable.SetPolicy, *locktable.RevokeToken:
 		return immediate, true
 	case *locktable.EnableSharding, *locktable.AttachDirectory, *locktable.SetPlacement, *locktable.Reconcile,
-		*locktable.UpdateDirectory, *locktable.SyncTokens:
+		*locktable.UpdateDirectory, *locktable.SyncTokens, *locktable.ImportTombstones:
 		return immediate, true // a move is a remedy for an overloaded cluster
 	case *locktable.RequestRelease, *locktable.ClearTombstone, *locktable.Freeze, *locktable.Thaw:
 		return immediate, false

@@ -58,10 +58,22 @@ func CheckApply(req *dirv1.ApplyRequest) *v1.Error {
 		return apierror.Invalid("directory.cluster_id", "missing or too long", fmt.Sprintf("1 to %d bytes", maxNodeIDBytes))
 	case max(req.GetPlace().GetTokenFloor(), req.GetReconcile().GetTokenFloor(), req.GetCopy().GetTokenFloor()) > maxFloor:
 		return apierror.Invalid("token_floor", "too large", fmt.Sprintf("at most %d", maxFloor))
+	case req.GetStore() != nil:
+		return checkExportPage(req.GetStore())
 	case req.GetPlace() == nil:
 		return nil
 	case p.GetState() < dirv1.State_STATE_SERVING || p.GetState() > dirv1.State_STATE_AWAY:
 		return apierror.Invalid("place.placement.state", "missing or unsupported", "")
 	}
 	return cmp.Or(RequireNamespace(p.GetNamespace()), CheckClusterName("place.placement.home", p.GetHome()))
+}
+
+func checkExportPage(page *dirv1.ExportPage) *v1.Error {
+	switch pages := page.GetExport().GetPages(); {
+	case page.GetIndex() >= pages || pages > locktable.MaxExportPages:
+		return apierror.Invalid("store.export.pages", "out of range", fmt.Sprintf("above the index, and at most %d", locktable.MaxExportPages))
+	case len(page.GetData()) == 0:
+		return apierror.Invalid("store.data", "required", "")
+	}
+	return RequireNamespace(page.GetNamespace())
 }

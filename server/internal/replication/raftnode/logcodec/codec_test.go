@@ -33,7 +33,7 @@ var allCommands = []locktable.Command{
 	&locktable.Recover{}, &locktable.SetMemoryFull{}, &locktable.SetCapacity{},
 	&locktable.SetPolicy{}, &locktable.CreateToken{}, &locktable.RevokeToken{}, &locktable.RecordAction{},
 	&locktable.EnableSharding{}, &locktable.AttachDirectory{}, &locktable.SetPlacement{}, &locktable.Reconcile{},
-	&locktable.UpdateDirectory{}, &locktable.SyncTokens{},
+	&locktable.UpdateDirectory{}, &locktable.SyncTokens{}, &locktable.ImportTombstones{},
 }
 
 func TestEveryCommandIsCovered(t *testing.T) {

@@ -246,6 +246,8 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 		return &locktable.Reconcile{Guard: d.guard(c.Reconcile.Fence), TokenFloor: c.Reconcile.TokenFloor}
 	case *logv1.Command_UpdateDirectory:
 		return d.updateDirectory(c.UpdateDirectory)
+	case *logv1.Command_ImportTombstones:
+		return d.importTombstones(c.ImportTombstones)
 	case *logv1.Command_SyncTokens:
 		return &locktable.SyncTokens{Guard: d.guard(c.SyncTokens.Fence), Tokens: c.SyncTokens.Tokens}
 	default:

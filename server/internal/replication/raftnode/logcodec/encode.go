@@ -208,6 +208,8 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		m.Command = &logv1.Command_Reconcile{Reconcile: &logv1.Reconcile{Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor}}
 	case *locktable.UpdateDirectory:
 		m.Command = &logv1.Command_UpdateDirectory{UpdateDirectory: e.updateDirectory(c)}
+	case *locktable.ImportTombstones:
+		m.Command = &logv1.Command_ImportTombstones{ImportTombstones: e.importTombstones(c)}
 	case *locktable.SyncTokens:
 		m.Command = &logv1.Command_SyncTokens{SyncTokens: &logv1.SyncTokens{Fence: e.guard(c.Guard), Tokens: c.Tokens}}
 	default:

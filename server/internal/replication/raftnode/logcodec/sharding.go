@@ -17,18 +17,26 @@ func (d *Decoder) guard(m *logv1.Fence) locktable.IncarnationGuard {
 func (e *encoder) setPlacement(c *locktable.SetPlacement) *logv1.SetPlacement {
 	p := c.Placement
 	return &logv1.SetPlacement{
-		Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor, Settings: c.Settings,
+		Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor, Settings: c.Settings, MayDecline: c.MayDecline,
 		Namespace: e.str(p.Namespace), Generation: p.Generation, State: uint32(p.State), Home: e.str(p.Home),
 	}
 }
 
 func (d *Decoder) setPlacement(m *logv1.SetPlacement) *locktable.SetPlacement {
 	return &locktable.SetPlacement{
-		Guard: d.guard(m.Fence), TokenFloor: m.TokenFloor, Settings: m.Settings,
+		Guard: d.guard(m.Fence), TokenFloor: m.TokenFloor, Settings: m.Settings, MayDecline: m.MayDecline,
 		Placement: locktable.Placement{
 			Namespace: d.str(m.Namespace), Generation: m.Generation, State: locktable.PlacementState(m.State), Home: d.str(m.Home),
 		},
 	}
+}
+
+func (e *encoder) importTombstones(c *locktable.ImportTombstones) *logv1.ImportTombstones {
+	return &logv1.ImportTombstones{Fence: e.guard(c.Guard), Namespace: e.str(c.Namespace), Generation: c.Generation, Index: c.Index, AgeMs: c.Age, Page: c.Page}
+}
+
+func (d *Decoder) importTombstones(m *logv1.ImportTombstones) *locktable.ImportTombstones {
+	return &locktable.ImportTombstones{Guard: d.guard(m.Fence), Namespace: d.str(m.Namespace), Generation: m.Generation, Index: m.Index, Age: m.AgeMs, Page: m.Page}
 }
 
 func (e *encoder) updateDirectory(c *locktable.UpdateDirectory) *logv1.UpdateDirectory {

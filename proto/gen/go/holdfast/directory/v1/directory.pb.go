@@ -15,6 +15,7 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	anypb "google.golang.org/protobuf/types/known/anypb"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -39,10 +40,12 @@ const (
 	State_STATE_DRAINING State = 2
 	// It has revoked their grants.
 	State_STATE_REVOKING State = 3
+	// It has given up waiting for the directory, and grants locks again.
+	State_STATE_LAPSED State = 4
 	// It has no sessions, but still has the settings.
-	State_STATE_SEALED State = 4
+	State_STATE_SEALED State = 5
 	// The namespace is in another cluster.
-	State_STATE_AWAY State = 5
+	State_STATE_AWAY State = 6
 )
 
 // Enum value maps for State.
@@ -52,16 +55,18 @@ var (
 		1: "STATE_SERVING",
 		2: "STATE_DRAINING",
 		3: "STATE_REVOKING",
-		4: "STATE_SEALED",
-		5: "STATE_AWAY",
+		4: "STATE_LAPSED",
+		5: "STATE_SEALED",
+		6: "STATE_AWAY",
 	}
 	State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
 		"STATE_SERVING":     1,
 		"STATE_DRAINING":    2,
 		"STATE_REVOKING":    3,
-		"STATE_SEALED":      4,
-		"STATE_AWAY":        5,
+		"STATE_LAPSED":      4,
+		"STATE_SEALED":      5,
+		"STATE_AWAY":        6,
 	}
 )
 
@@ -104,6 +109,10 @@ const (
 	AbortCause_ABORT_CAUSE_DEADLINE AbortCause = 2
 	// The target cluster was declared lost.
 	AbortCause_ABORT_CAUSE_TARGET_LOST AbortCause = 3
+	// A cluster did not respond in time.
+	AbortCause_ABORT_CAUSE_TIMEOUT AbortCause = 4
+	// A cluster refused a step.
+	AbortCause_ABORT_CAUSE_REFUSED AbortCause = 5
 )
 
 // Enum value maps for AbortCause.
@@ -113,12 +122,16 @@ var (
 		1: "ABORT_CAUSE_OPERATOR",
 		2: "ABORT_CAUSE_DEADLINE",
 		3: "ABORT_CAUSE_TARGET_LOST",
+		4: "ABORT_CAUSE_TIMEOUT",
+		5: "ABORT_CAUSE_REFUSED",
 	}
 	AbortCause_value = map[string]int32{
 		"ABORT_CAUSE_UNSPECIFIED": 0,
 		"ABORT_CAUSE_OPERATOR":    1,
 		"ABORT_CAUSE_DEADLINE":    2,
 		"ABORT_CAUSE_TARGET_LOST": 3,
+		"ABORT_CAUSE_TIMEOUT":     4,
+		"ABORT_CAUSE_REFUSED":     5,
 	}
 )
 
@@ -514,10 +527,19 @@ type InspectRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The call fails in an earlier incarnation of this cluster.
 	Pinned *Incarnation `protobuf:"bytes,2,opt,name=pinned,proto3" json:"pinned,omitempty"`
-	// If set, only this namespace is reported, together with its settings.
+	// If set, only this namespace is reported.
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// If set, the call fails unless these settings could be imported for the namespace.
-	CheckSettings []byte `protobuf:"bytes,4,opt,name=check_settings,json=checkSettings,proto3" json:"check_settings,omitempty"`
+	// What else to report about that namespace.
+	//
+	// Types that are valid to be assigned to Query:
+	//
+	//	*InspectRequest_Departure
+	//	*InspectRequest_Arrival
+	//	*InspectRequest_TombstonesAfter
+	//	*InspectRequest_StoredPage
+	Query isInspectRequest_Query `protobuf_oneof:"query"`
+	// Whether to report the stored exports.
+	Survey        bool `protobuf:"varint,8,opt,name=survey,proto3" json:"survey,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -573,11 +595,187 @@ func (x *InspectRequest) GetNamespace() string {
 	return ""
 }
 
-func (x *InspectRequest) GetCheckSettings() []byte {
+func (x *InspectRequest) GetQuery() isInspectRequest_Query {
 	if x != nil {
-		return x.CheckSettings
+		return x.Query
 	}
 	return nil
+}
+
+func (x *InspectRequest) GetDeparture() *Departure {
+	if x != nil {
+		if x, ok := x.Query.(*InspectRequest_Departure); ok {
+			return x.Departure
+		}
+	}
+	return nil
+}
+
+func (x *InspectRequest) GetArrival() *Arrival {
+	if x != nil {
+		if x, ok := x.Query.(*InspectRequest_Arrival); ok {
+			return x.Arrival
+		}
+	}
+	return nil
+}
+
+func (x *InspectRequest) GetTombstonesAfter() int64 {
+	if x != nil {
+		if x, ok := x.Query.(*InspectRequest_TombstonesAfter); ok {
+			return x.TombstonesAfter
+		}
+	}
+	return 0
+}
+
+func (x *InspectRequest) GetStoredPage() uint32 {
+	if x != nil {
+		if x, ok := x.Query.(*InspectRequest_StoredPage); ok {
+			return x.StoredPage
+		}
+	}
+	return 0
+}
+
+func (x *InspectRequest) GetSurvey() bool {
+	if x != nil {
+		return x.Survey
+	}
+	return false
+}
+
+type isInspectRequest_Query interface {
+	isInspectRequest_Query()
+}
+
+type InspectRequest_Departure struct {
+	// Fail unless it could leave, and report its settings and their size.
+	Departure *Departure `protobuf:"bytes,4,opt,name=departure,proto3,oneof"`
+}
+
+type InspectRequest_Arrival struct {
+	// Fail unless it could arrive.
+	Arrival *Arrival `protobuf:"bytes,5,opt,name=arrival,proto3,oneof"`
+}
+
+type InspectRequest_TombstonesAfter struct {
+	// Report one page of its tombstones, starting after this ID. The first page is after 0.
+	TombstonesAfter int64 `protobuf:"varint,6,opt,name=tombstones_after,json=tombstonesAfter,proto3,oneof"`
+}
+
+type InspectRequest_StoredPage struct {
+	// Report this page of its stored export.
+	StoredPage uint32 `protobuf:"varint,7,opt,name=stored_page,json=storedPage,proto3,oneof"`
+}
+
+func (*InspectRequest_Departure) isInspectRequest_Query() {}
+
+func (*InspectRequest_Arrival) isInspectRequest_Query() {}
+
+func (*InspectRequest_TombstonesAfter) isInspectRequest_Query() {}
+
+func (*InspectRequest_StoredPage) isInspectRequest_Query() {}
+
+// Departure describes how a namespace would leave a cluster.
+type Departure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its grants would be revoked, and so become tombstones.
+	Revoke        bool `protobuf:"varint,1,opt,name=revoke,proto3" json:"revoke,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Departure) Reset() {
+	*x = Departure{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Departure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Departure) ProtoMessage() {}
+
+func (x *Departure) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Departure.ProtoReflect.Descriptor instead.
+func (*Departure) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Departure) GetRevoke() bool {
+	if x != nil {
+		return x.Revoke
+	}
+	return false
+}
+
+// Arrival describes what a namespace would bring to a cluster.
+type Arrival struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its exported settings.
+	Settings []byte `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	// Memory that its tombstones need, in counted bytes.
+	MemoryBytes   int64 `protobuf:"varint,2,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Arrival) Reset() {
+	*x = Arrival{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Arrival) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Arrival) ProtoMessage() {}
+
+func (x *Arrival) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Arrival.ProtoReflect.Descriptor instead.
+func (*Arrival) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Arrival) GetSettings() []byte {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Arrival) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
 }
 
 // InspectResponse describes a cluster at one log index.
@@ -595,19 +793,25 @@ type InspectResponse struct {
 	TokenCounter uint64 `protobuf:"varint,5,opt,name=token_counter,json=tokenCounter,proto3" json:"token_counter,omitempty"`
 	// Placement records, sorted by namespace.
 	Placements []*Placement `protobuf:"bytes,6,rep,name=placements,proto3" json:"placements,omitempty"`
-	// Exported settings of the requested namespace.
-	Settings []byte `protobuf:"bytes,7,opt,name=settings,proto3" json:"settings,omitempty"`
+	// For a departure, what the namespace would bring to the target.
+	Arrival *Arrival `protobuf:"bytes,7,opt,name=arrival,proto3" json:"arrival,omitempty"`
 	// The cluster's copy of the directory, without its entries.
 	Copy *Directory `protobuf:"bytes,8,opt,name=copy,proto3" json:"copy,omitempty"`
 	// Whether the responding node authenticates its clients.
 	Authenticates bool `protobuf:"varint,9,opt,name=authenticates,proto3" json:"authenticates,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The requested page. It is empty if no tombstones follow the given ID.
+	Page []byte `protobuf:"bytes,10,opt,name=page,proto3" json:"page,omitempty"`
+	// ID of the last tombstone in that page.
+	LastTombstone int64 `protobuf:"varint,11,opt,name=last_tombstone,json=lastTombstone,proto3" json:"last_tombstone,omitempty"`
+	// Longest remaining time of those tombstones, in milliseconds.
+	LongestTombstoneMs int64 `protobuf:"varint,12,opt,name=longest_tombstone_ms,json=longestTombstoneMs,proto3" json:"longest_tombstone_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +823,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +836,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InspectResponse) GetCluster() *Incarnation {
@@ -677,9 +881,9 @@ func (x *InspectResponse) GetPlacements() []*Placement {
 	return nil
 }
 
-func (x *InspectResponse) GetSettings() []byte {
+func (x *InspectResponse) GetArrival() *Arrival {
 	if x != nil {
-		return x.Settings
+		return x.Arrival
 	}
 	return nil
 }
@@ -698,6 +902,27 @@ func (x *InspectResponse) GetAuthenticates() bool {
 	return false
 }
 
+func (x *InspectResponse) GetPage() []byte {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetLastTombstone() int64 {
+	if x != nil {
+		return x.LastTombstone
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetLongestTombstoneMs() int64 {
+	if x != nil {
+		return x.LongestTombstoneMs
+	}
+	return 0
+}
+
 // Placement is a cluster's own record of a namespace.
 type Placement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -712,14 +937,16 @@ type Placement struct {
 	// Number of grants. It is reported for a requested or draining namespace.
 	Grants uint32 `protobuf:"varint,5,opt,name=grants,proto3" json:"grants,omitempty"`
 	// Number of tombstones, which is reported with the grants.
-	Tombstones    uint32 `protobuf:"varint,6,opt,name=tombstones,proto3" json:"tombstones,omitempty"`
+	Tombstones uint32 `protobuf:"varint,6,opt,name=tombstones,proto3" json:"tombstones,omitempty"`
+	// The cluster's stored export of the namespace, if any. Only the report of a survey has it.
+	Export        *Export `protobuf:"bytes,7,opt,name=export,proto3" json:"export,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +958,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +971,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Placement) GetNamespace() string {
@@ -789,6 +1016,160 @@ func (x *Placement) GetTombstones() uint32 {
 	return 0
 }
 
+func (x *Placement) GetExport() *Export {
+	if x != nil {
+		return x.Export
+	}
+	return nil
+}
+
+// Export identifies what a namespace took along in a move. Its first page has the settings, and the others
+// have the tombstones.
+type Export struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Generation in which the target became the home.
+	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Number of pages.
+	Pages uint32 `protobuf:"varint,2,opt,name=pages,proto3" json:"pages,omitempty"`
+	// SHA-256 of the pages as they were exported, which distinguishes attempts at the same move.
+	Digest []byte `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	// When the last page was exported.
+	Time *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	// Longest remaining time of a tombstone at that moment, in milliseconds.
+	LongestTombstoneMs int64 `protobuf:"varint,5,opt,name=longest_tombstone_ms,json=longestTombstoneMs,proto3" json:"longest_tombstone_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Export) Reset() {
+	*x = Export{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Export) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Export) ProtoMessage() {}
+
+func (x *Export) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Export.ProtoReflect.Descriptor instead.
+func (*Export) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Export) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Export) GetPages() uint32 {
+	if x != nil {
+		return x.Pages
+	}
+	return 0
+}
+
+func (x *Export) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *Export) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Export) GetLongestTombstoneMs() int64 {
+	if x != nil {
+		return x.LongestTombstoneMs
+	}
+	return 0
+}
+
+// StoredExports is a cluster's record of the exports of one namespace. Each page has a record of its own.
+type StoredExports struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The export of the latest committed move that the cluster knows.
+	Complete *Export `protobuf:"bytes,1,opt,name=complete,proto3" json:"complete,omitempty"`
+	// An export that is being stored.
+	Partial *Export `protobuf:"bytes,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	// Number of its pages that are stored.
+	PartialPages  uint32 `protobuf:"varint,3,opt,name=partial_pages,json=partialPages,proto3" json:"partial_pages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredExports) Reset() {
+	*x = StoredExports{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredExports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredExports) ProtoMessage() {}
+
+func (x *StoredExports) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredExports.ProtoReflect.Descriptor instead.
+func (*StoredExports) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *StoredExports) GetComplete() *Export {
+	if x != nil {
+		return x.Complete
+	}
+	return nil
+}
+
+func (x *StoredExports) GetPartial() *Export {
+	if x != nil {
+		return x.Partial
+	}
+	return nil
+}
+
+func (x *StoredExports) GetPartialPages() uint32 {
+	if x != nil {
+		return x.PartialPages
+	}
+	return 0
+}
+
 // ApplyRequest is a change from one incarnation of the directory to one incarnation of a cluster.
 type ApplyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -805,6 +1186,7 @@ type ApplyRequest struct {
 	//	*ApplyRequest_Reconcile
 	//	*ApplyRequest_Copy
 	//	*ApplyRequest_Tokens
+	//	*ApplyRequest_Store
 	Change        isApplyRequest_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -812,7 +1194,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +1206,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +1219,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ApplyRequest) GetCluster() *Incarnation {
@@ -906,6 +1288,15 @@ func (x *ApplyRequest) GetTokens() []byte {
 	return nil
 }
 
+func (x *ApplyRequest) GetStore() *ExportPage {
+	if x != nil {
+		if x, ok := x.Change.(*ApplyRequest_Store); ok {
+			return x.Store
+		}
+	}
+	return nil
+}
+
 type isApplyRequest_Change interface {
 	isApplyRequest_Change()
 }
@@ -935,6 +1326,11 @@ type ApplyRequest_Tokens struct {
 	Tokens []byte `protobuf:"bytes,7,opt,name=tokens,proto3,oneof"`
 }
 
+type ApplyRequest_Store struct {
+	// Store a page of an export.
+	Store *ExportPage `protobuf:"bytes,8,opt,name=store,proto3,oneof"`
+}
+
 func (*ApplyRequest_Attach) isApplyRequest_Change() {}
 
 func (*ApplyRequest_Place) isApplyRequest_Change() {}
@@ -944,6 +1340,8 @@ func (*ApplyRequest_Reconcile) isApplyRequest_Change() {}
 func (*ApplyRequest_Copy) isApplyRequest_Change() {}
 
 func (*ApplyRequest_Tokens) isApplyRequest_Change() {}
+
+func (*ApplyRequest_Store) isApplyRequest_Change() {}
 
 // Attach binds a cluster to an incarnation of the directory.
 type Attach struct {
@@ -956,7 +1354,7 @@ type Attach struct {
 
 func (x *Attach) Reset() {
 	*x = Attach{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1366,7 @@ func (x *Attach) String() string {
 func (*Attach) ProtoMessage() {}
 
 func (x *Attach) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1379,7 @@ func (x *Attach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attach.ProtoReflect.Descriptor instead.
 func (*Attach) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Attach) GetReplace() bool {
@@ -998,15 +1396,18 @@ type Place struct {
 	Placement *Placement `protobuf:"bytes,1,opt,name=placement,proto3" json:"placement,omitempty"`
 	// Later fencing tokens must be higher.
 	TokenFloor uint64 `protobuf:"varint,2,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
-	// Settings to import, if any.
-	Settings      []byte `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
+	// If set, import the stored export, which must have at least this generation.
+	ExportGeneration uint64 `protobuf:"varint,3,opt,name=export_generation,json=exportGeneration,proto3" json:"export_generation,omitempty"`
+	// True if no cluster has served the namespace since the export. The recipient then does not shorten the
+	// tombstones, and declines the namespace if it cannot import the settings.
+	Activates     bool `protobuf:"varint,4,opt,name=activates,proto3" json:"activates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1419,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1432,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Place) GetPlacement() *Placement {
@@ -1048,9 +1449,89 @@ func (x *Place) GetTokenFloor() uint64 {
 	return 0
 }
 
-func (x *Place) GetSettings() []byte {
+func (x *Place) GetExportGeneration() uint64 {
 	if x != nil {
-		return x.Settings
+		return x.ExportGeneration
+	}
+	return 0
+}
+
+func (x *Place) GetActivates() bool {
+	if x != nil {
+		return x.Activates
+	}
+	return false
+}
+
+// ExportPage is a part of an export.
+type ExportPage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the namespace.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The export.
+	Export *Export `protobuf:"bytes,2,opt,name=export,proto3" json:"export,omitempty"`
+	// Number of earlier pages.
+	Index uint32 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	// Content of the page.
+	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportPage) Reset() {
+	*x = ExportPage{}
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportPage) ProtoMessage() {}
+
+func (x *ExportPage) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
+func (*ExportPage) Descriptor() ([]byte, []int) {
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ExportPage) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ExportPage) GetExport() *Export {
+	if x != nil {
+		return x.Export
+	}
+	return nil
+}
+
+func (x *ExportPage) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *ExportPage) GetData() []byte {
+	if x != nil {
+		return x.Data
 	}
 	return nil
 }
@@ -1066,7 +1547,7 @@ type Reconcile struct {
 
 func (x *Reconcile) Reset() {
 	*x = Reconcile{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1559,7 @@ func (x *Reconcile) String() string {
 func (*Reconcile) ProtoMessage() {}
 
 func (x *Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1572,7 @@ func (x *Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile.ProtoReflect.Descriptor instead.
 func (*Reconcile) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Reconcile) GetTokenFloor() uint64 {
@@ -1103,14 +1584,16 @@ func (x *Reconcile) GetTokenFloor() uint64 {
 
 // ApplyResponse confirms that the change is committed or has been superseded.
 type ApplyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// After a page of an export, the index of the first page that the cluster lacks.
+	NextPage      uint32 `protobuf:"varint,1,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1605,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1618,14 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ApplyResponse) GetNextPage() uint32 {
+	if x != nil {
+		return x.NextPage
+	}
+	return 0
 }
 
 // Directory is the replicated map from namespaces to clusters.
@@ -1163,7 +1653,7 @@ type Directory struct {
 
 func (x *Directory) Reset() {
 	*x = Directory{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1665,7 @@ func (x *Directory) String() string {
 func (*Directory) ProtoMessage() {}
 
 func (x *Directory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1678,7 @@ func (x *Directory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Directory.ProtoReflect.Descriptor instead.
 func (*Directory) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Directory) GetName() string {
@@ -1262,7 +1752,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1764,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1777,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Cluster) GetEndpoints() []string {
@@ -1328,7 +1818,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1830,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1843,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Loss) GetEpoch() uint32 {
@@ -1391,19 +1881,23 @@ type Entry struct {
 	Home string `protobuf:"bytes,1,opt,name=home,proto3" json:"home,omitempty"`
 	// Current generation.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Generation in which the home is to import the stored settings, or 0 if there are none.
+	// Generation of the stored export, or 0 if there is none.
 	Arrival uint64 `protobuf:"varint,3,opt,name=arrival,proto3" json:"arrival,omitempty"`
 	// The current or last move.
 	Move *v1.NamespaceMove `protobuf:"bytes,4,opt,name=move,proto3" json:"move,omitempty"`
 	// Why that move was aborted, if it was. The move's own error is never stored.
-	AbortCause    AbortCause `protobuf:"varint,5,opt,name=abort_cause,json=abortCause,proto3,enum=holdfast.directory.v1.AbortCause" json:"abort_cause,omitempty"`
+	AbortCause AbortCause `protobuf:"varint,5,opt,name=abort_cause,json=abortCause,proto3,enum=holdfast.directory.v1.AbortCause" json:"abort_cause,omitempty"`
+	// When the move is aborted unless it has been committed. Unset once it is decided.
+	Expiry *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expiry,proto3" json:"expiry,omitempty"`
+	// Whether both clusters have passed the check that precedes a revocation or seal.
+	Checked       bool `protobuf:"varint,7,opt,name=checked,proto3" json:"checked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1909,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_holdfast_directory_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1922,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Entry) GetHome() string {
@@ -1466,11 +1960,25 @@ func (x *Entry) GetAbortCause() AbortCause {
 	return AbortCause_ABORT_CAUSE_UNSPECIFIED
 }
 
+func (x *Entry) GetExpiry() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expiry
+	}
+	return nil
+}
+
+func (x *Entry) GetChecked() bool {
+	if x != nil {
+		return x.Checked
+	}
+	return false
+}
+
 var File_holdfast_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
-	"%holdfast/directory/v1/directory.proto\x12\x15holdfast.directory.v1\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bholdfast/v1/namespace.proto\"^\n" +
+	"%holdfast/directory/v1/directory.proto\x12\x15holdfast.directory.v1\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bholdfast/v1/namespace.proto\"^\n" +
 	"\x0eForwardRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\arequest\"C\n" +
@@ -1490,12 +1998,23 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\aserving\x18\x04 \x03(\v2 .holdfast.directory.v1.PlacementR\aserving\"Z\n" +
 	"\x17CheckMembershipResponse\x12?\n" +
 	"\n" +
-	"taken_over\x18\x01 \x03(\v2 .holdfast.directory.v1.PlacementR\ttakenOver\"\xa5\x01\n" +
+	"taken_over\x18\x01 \x03(\v2 .holdfast.directory.v1.PlacementR\ttakenOver\"\xed\x02\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12:\n" +
 	"\x06pinned\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\x06pinned\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12%\n" +
-	"\x0echeck_settings\x18\x04 \x01(\fR\rcheckSettings\"\xab\x03\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12@\n" +
+	"\tdeparture\x18\x04 \x01(\v2 .holdfast.directory.v1.DepartureH\x00R\tdeparture\x12:\n" +
+	"\aarrival\x18\x05 \x01(\v2\x1e.holdfast.directory.v1.ArrivalH\x00R\aarrival\x12+\n" +
+	"\x10tombstones_after\x18\x06 \x01(\x03H\x00R\x0ftombstonesAfter\x12!\n" +
+	"\vstored_page\x18\a \x01(\rH\x00R\n" +
+	"storedPage\x12\x16\n" +
+	"\x06survey\x18\b \x01(\bR\x06surveyB\a\n" +
+	"\x05query\"#\n" +
+	"\tDeparture\x12\x16\n" +
+	"\x06revoke\x18\x01 \x01(\bR\x06revoke\"H\n" +
+	"\aArrival\x12\x1a\n" +
+	"\bsettings\x18\x01 \x01(\fR\bsettings\x12!\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\"\xb6\x04\n" +
 	"\x0fInspectResponse\x12<\n" +
 	"\acluster\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
 	"\tdirectory\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x12\x1e\n" +
@@ -1506,10 +2025,14 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\rtoken_counter\x18\x05 \x01(\x04R\ftokenCounter\x12@\n" +
 	"\n" +
 	"placements\x18\x06 \x03(\v2 .holdfast.directory.v1.PlacementR\n" +
-	"placements\x12\x1a\n" +
-	"\bsettings\x18\a \x01(\fR\bsettings\x124\n" +
+	"placements\x128\n" +
+	"\aarrival\x18\a \x01(\v2\x1e.holdfast.directory.v1.ArrivalR\aarrival\x124\n" +
 	"\x04copy\x18\b \x01(\v2 .holdfast.directory.v1.DirectoryR\x04copy\x12$\n" +
-	"\rauthenticates\x18\t \x01(\bR\rauthenticates\"\xc9\x01\n" +
+	"\rauthenticates\x18\t \x01(\bR\rauthenticates\x12\x12\n" +
+	"\x04page\x18\n" +
+	" \x01(\fR\x04page\x12%\n" +
+	"\x0elast_tombstone\x18\v \x01(\x03R\rlastTombstone\x120\n" +
+	"\x14longest_tombstone_ms\x18\f \x01(\x03R\x12longestTombstoneMs\"\x80\x02\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -1520,7 +2043,20 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x06grants\x18\x05 \x01(\rR\x06grants\x12\x1e\n" +
 	"\n" +
 	"tombstones\x18\x06 \x01(\rR\n" +
-	"tombstones\"\x9b\x03\n" +
+	"tombstones\x125\n" +
+	"\x06export\x18\a \x01(\v2\x1d.holdfast.directory.v1.ExportR\x06export\"\xb8\x01\n" +
+	"\x06Export\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x12\x14\n" +
+	"\x05pages\x18\x02 \x01(\rR\x05pages\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\x12.\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x120\n" +
+	"\x14longest_tombstone_ms\x18\x05 \x01(\x03R\x12longestTombstoneMs\"\xa8\x01\n" +
+	"\rStoredExports\x129\n" +
+	"\bcomplete\x18\x01 \x01(\v2\x1d.holdfast.directory.v1.ExportR\bcomplete\x127\n" +
+	"\apartial\x18\x02 \x01(\v2\x1d.holdfast.directory.v1.ExportR\apartial\x12#\n" +
+	"\rpartial_pages\x18\x03 \x01(\rR\fpartialPages\"\xd6\x03\n" +
 	"\fApplyRequest\x12<\n" +
 	"\acluster\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
 	"\tdirectory\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x127\n" +
@@ -1528,19 +2064,28 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x05place\x18\x04 \x01(\v2\x1c.holdfast.directory.v1.PlaceH\x00R\x05place\x12@\n" +
 	"\treconcile\x18\x05 \x01(\v2 .holdfast.directory.v1.ReconcileH\x00R\treconcile\x126\n" +
 	"\x04copy\x18\x06 \x01(\v2 .holdfast.directory.v1.DirectoryH\x00R\x04copy\x12\x18\n" +
-	"\x06tokens\x18\a \x01(\fH\x00R\x06tokensB\b\n" +
+	"\x06tokens\x18\a \x01(\fH\x00R\x06tokens\x129\n" +
+	"\x05store\x18\b \x01(\v2!.holdfast.directory.v1.ExportPageH\x00R\x05storeB\b\n" +
 	"\x06change\"\"\n" +
 	"\x06Attach\x12\x18\n" +
-	"\areplace\x18\x01 \x01(\bR\areplace\"\x84\x01\n" +
+	"\areplace\x18\x01 \x01(\bR\areplace\"\xb3\x01\n" +
 	"\x05Place\x12>\n" +
 	"\tplacement\x18\x01 \x01(\v2 .holdfast.directory.v1.PlacementR\tplacement\x12\x1f\n" +
 	"\vtoken_floor\x18\x02 \x01(\x04R\n" +
-	"tokenFloor\x12\x1a\n" +
-	"\bsettings\x18\x03 \x01(\fR\bsettings\",\n" +
+	"tokenFloor\x12+\n" +
+	"\x11export_generation\x18\x03 \x01(\x04R\x10exportGeneration\x12\x1c\n" +
+	"\tactivates\x18\x04 \x01(\bR\tactivates\"\x8b\x01\n" +
+	"\n" +
+	"ExportPage\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
+	"\x06export\x18\x02 \x01(\v2\x1d.holdfast.directory.v1.ExportR\x06export\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\rR\x05index\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\",\n" +
 	"\tReconcile\x12\x1f\n" +
 	"\vtoken_floor\x18\x01 \x01(\x04R\n" +
-	"tokenFloor\"\x0f\n" +
-	"\rApplyResponse\"\xb0\x04\n" +
+	"tokenFloor\",\n" +
+	"\rApplyResponse\x12\x1b\n" +
+	"\tnext_page\x18\x01 \x01(\rR\bnextPage\"\xb0\x04\n" +
 	"\tDirectory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12C\n" +
 	"\vsurveyed_by\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\n" +
@@ -1566,7 +2111,7 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12/\n" +
 	"\x05grace\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05grace\x12\x18\n" +
-	"\asettled\x18\x04 \x01(\bR\asettled\"\xc9\x01\n" +
+	"\asettled\x18\x04 \x01(\bR\asettled\"\x97\x02\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\tR\x04home\x12\x1e\n" +
 	"\n" +
@@ -1575,21 +2120,26 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\aarrival\x18\x03 \x01(\x04R\aarrival\x12.\n" +
 	"\x04move\x18\x04 \x01(\v2\x1a.holdfast.v1.NamespaceMoveR\x04move\x12B\n" +
 	"\vabort_cause\x18\x05 \x01(\x0e2!.holdfast.directory.v1.AbortCauseR\n" +
-	"abortCause*{\n" +
+	"abortCause\x122\n" +
+	"\x06expiry\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06expiry\x12\x18\n" +
+	"\achecked\x18\a \x01(\bR\achecked*\x8d\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_SERVING\x10\x01\x12\x12\n" +
 	"\x0eSTATE_DRAINING\x10\x02\x12\x12\n" +
 	"\x0eSTATE_REVOKING\x10\x03\x12\x10\n" +
-	"\fSTATE_SEALED\x10\x04\x12\x0e\n" +
+	"\fSTATE_LAPSED\x10\x04\x12\x10\n" +
+	"\fSTATE_SEALED\x10\x05\x12\x0e\n" +
 	"\n" +
-	"STATE_AWAY\x10\x05*z\n" +
+	"STATE_AWAY\x10\x06*\xac\x01\n" +
 	"\n" +
 	"AbortCause\x12\x1b\n" +
 	"\x17ABORT_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ABORT_CAUSE_OPERATOR\x10\x01\x12\x18\n" +
 	"\x14ABORT_CAUSE_DEADLINE\x10\x02\x12\x1b\n" +
-	"\x17ABORT_CAUSE_TARGET_LOST\x10\x032\x8f\x03\n" +
+	"\x17ABORT_CAUSE_TARGET_LOST\x10\x03\x12\x17\n" +
+	"\x13ABORT_CAUSE_TIMEOUT\x10\x04\x12\x17\n" +
+	"\x13ABORT_CAUSE_REFUSED\x10\x052\x8f\x03\n" +
 	"\x10DirectoryService\x12[\n" +
 	"\bIdentify\x12&.holdfast.directory.v1.IdentifyRequest\x1a'.holdfast.directory.v1.IdentifyResponse\x12p\n" +
 	"\x0fCheckMembership\x12-.holdfast.directory.v1.CheckMembershipRequest\x1a..holdfast.directory.v1.CheckMembershipResponse\x12X\n" +
@@ -1611,7 +2161,7 @@ func file_holdfast_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_holdfast_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_holdfast_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_holdfast_directory_v1_directory_proto_goTypes = []any{
 	(State)(0),                      // 0: holdfast.directory.v1.State
 	(AbortCause)(0),                 // 1: holdfast.directory.v1.AbortCause
@@ -1623,69 +2173,85 @@ var file_holdfast_directory_v1_directory_proto_goTypes = []any{
 	(*CheckMembershipRequest)(nil),  // 7: holdfast.directory.v1.CheckMembershipRequest
 	(*CheckMembershipResponse)(nil), // 8: holdfast.directory.v1.CheckMembershipResponse
 	(*InspectRequest)(nil),          // 9: holdfast.directory.v1.InspectRequest
-	(*InspectResponse)(nil),         // 10: holdfast.directory.v1.InspectResponse
-	(*Placement)(nil),               // 11: holdfast.directory.v1.Placement
-	(*ApplyRequest)(nil),            // 12: holdfast.directory.v1.ApplyRequest
-	(*Attach)(nil),                  // 13: holdfast.directory.v1.Attach
-	(*Place)(nil),                   // 14: holdfast.directory.v1.Place
-	(*Reconcile)(nil),               // 15: holdfast.directory.v1.Reconcile
-	(*ApplyResponse)(nil),           // 16: holdfast.directory.v1.ApplyResponse
-	(*Directory)(nil),               // 17: holdfast.directory.v1.Directory
-	(*Cluster)(nil),                 // 18: holdfast.directory.v1.Cluster
-	(*Loss)(nil),                    // 19: holdfast.directory.v1.Loss
-	(*Entry)(nil),                   // 20: holdfast.directory.v1.Entry
-	nil,                             // 21: holdfast.directory.v1.Directory.ClustersEntry
-	nil,                             // 22: holdfast.directory.v1.Directory.EntriesEntry
-	(*anypb.Any)(nil),               // 23: google.protobuf.Any
-	(*durationpb.Duration)(nil),     // 24: google.protobuf.Duration
-	(*v1.NamespaceMove)(nil),        // 25: holdfast.v1.NamespaceMove
+	(*Departure)(nil),               // 10: holdfast.directory.v1.Departure
+	(*Arrival)(nil),                 // 11: holdfast.directory.v1.Arrival
+	(*InspectResponse)(nil),         // 12: holdfast.directory.v1.InspectResponse
+	(*Placement)(nil),               // 13: holdfast.directory.v1.Placement
+	(*Export)(nil),                  // 14: holdfast.directory.v1.Export
+	(*StoredExports)(nil),           // 15: holdfast.directory.v1.StoredExports
+	(*ApplyRequest)(nil),            // 16: holdfast.directory.v1.ApplyRequest
+	(*Attach)(nil),                  // 17: holdfast.directory.v1.Attach
+	(*Place)(nil),                   // 18: holdfast.directory.v1.Place
+	(*ExportPage)(nil),              // 19: holdfast.directory.v1.ExportPage
+	(*Reconcile)(nil),               // 20: holdfast.directory.v1.Reconcile
+	(*ApplyResponse)(nil),           // 21: holdfast.directory.v1.ApplyResponse
+	(*Directory)(nil),               // 22: holdfast.directory.v1.Directory
+	(*Cluster)(nil),                 // 23: holdfast.directory.v1.Cluster
+	(*Loss)(nil),                    // 24: holdfast.directory.v1.Loss
+	(*Entry)(nil),                   // 25: holdfast.directory.v1.Entry
+	nil,                             // 26: holdfast.directory.v1.Directory.ClustersEntry
+	nil,                             // 27: holdfast.directory.v1.Directory.EntriesEntry
+	(*anypb.Any)(nil),               // 28: google.protobuf.Any
+	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 30: google.protobuf.Duration
+	(*v1.NamespaceMove)(nil),        // 31: holdfast.v1.NamespaceMove
 }
 var file_holdfast_directory_v1_directory_proto_depIdxs = []int32{
-	23, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
-	23, // 1: holdfast.directory.v1.ForwardResponse.response:type_name -> google.protobuf.Any
+	28, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
+	28, // 1: holdfast.directory.v1.ForwardResponse.response:type_name -> google.protobuf.Any
 	4,  // 2: holdfast.directory.v1.IdentifyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
 	4,  // 3: holdfast.directory.v1.CheckMembershipRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
 	4,  // 4: holdfast.directory.v1.CheckMembershipRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	11, // 5: holdfast.directory.v1.CheckMembershipRequest.serving:type_name -> holdfast.directory.v1.Placement
-	11, // 6: holdfast.directory.v1.CheckMembershipResponse.taken_over:type_name -> holdfast.directory.v1.Placement
+	13, // 5: holdfast.directory.v1.CheckMembershipRequest.serving:type_name -> holdfast.directory.v1.Placement
+	13, // 6: holdfast.directory.v1.CheckMembershipResponse.taken_over:type_name -> holdfast.directory.v1.Placement
 	4,  // 7: holdfast.directory.v1.InspectRequest.pinned:type_name -> holdfast.directory.v1.Incarnation
-	4,  // 8: holdfast.directory.v1.InspectResponse.cluster:type_name -> holdfast.directory.v1.Incarnation
-	4,  // 9: holdfast.directory.v1.InspectResponse.directory:type_name -> holdfast.directory.v1.Incarnation
-	11, // 10: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
-	17, // 11: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
-	0,  // 12: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
-	4,  // 13: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
-	4,  // 14: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	13, // 15: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
-	14, // 16: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
-	15, // 17: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
-	17, // 18: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
-	11, // 19: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
-	4,  // 20: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
-	21, // 21: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
-	22, // 22: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
-	4,  // 23: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
-	19, // 24: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
-	24, // 25: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
-	25, // 26: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
-	1,  // 27: holdfast.directory.v1.Entry.abort_cause:type_name -> holdfast.directory.v1.AbortCause
-	18, // 28: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
-	20, // 29: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
-	5,  // 30: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
-	7,  // 31: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
-	9,  // 32: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
-	12, // 33: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
-	2,  // 34: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
-	6,  // 35: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
-	8,  // 36: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
-	10, // 37: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
-	16, // 38: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
-	3,  // 39: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
-	35, // [35:40] is the sub-list for method output_type
-	30, // [30:35] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	10, // 8: holdfast.directory.v1.InspectRequest.departure:type_name -> holdfast.directory.v1.Departure
+	11, // 9: holdfast.directory.v1.InspectRequest.arrival:type_name -> holdfast.directory.v1.Arrival
+	4,  // 10: holdfast.directory.v1.InspectResponse.cluster:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 11: holdfast.directory.v1.InspectResponse.directory:type_name -> holdfast.directory.v1.Incarnation
+	13, // 12: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
+	11, // 13: holdfast.directory.v1.InspectResponse.arrival:type_name -> holdfast.directory.v1.Arrival
+	22, // 14: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
+	0,  // 15: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
+	14, // 16: holdfast.directory.v1.Placement.export:type_name -> holdfast.directory.v1.Export
+	29, // 17: holdfast.directory.v1.Export.time:type_name -> google.protobuf.Timestamp
+	14, // 18: holdfast.directory.v1.StoredExports.complete:type_name -> holdfast.directory.v1.Export
+	14, // 19: holdfast.directory.v1.StoredExports.partial:type_name -> holdfast.directory.v1.Export
+	4,  // 20: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 21: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	17, // 22: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
+	18, // 23: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
+	20, // 24: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
+	22, // 25: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
+	19, // 26: holdfast.directory.v1.ApplyRequest.store:type_name -> holdfast.directory.v1.ExportPage
+	13, // 27: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
+	14, // 28: holdfast.directory.v1.ExportPage.export:type_name -> holdfast.directory.v1.Export
+	4,  // 29: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
+	26, // 30: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
+	27, // 31: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
+	4,  // 32: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
+	24, // 33: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
+	30, // 34: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
+	31, // 35: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
+	1,  // 36: holdfast.directory.v1.Entry.abort_cause:type_name -> holdfast.directory.v1.AbortCause
+	29, // 37: holdfast.directory.v1.Entry.expiry:type_name -> google.protobuf.Timestamp
+	23, // 38: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
+	25, // 39: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
+	5,  // 40: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
+	7,  // 41: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
+	9,  // 42: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
+	16, // 43: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
+	2,  // 44: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
+	6,  // 45: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
+	8,  // 46: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
+	12, // 47: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
+	21, // 48: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
+	3,  // 49: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
+	45, // [45:50] is the sub-list for method output_type
+	40, // [40:45] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_directory_v1_directory_proto_init() }
@@ -1693,12 +2259,19 @@ func file_holdfast_directory_v1_directory_proto_init() {
 	if File_holdfast_directory_v1_directory_proto != nil {
 		return
 	}
-	file_holdfast_directory_v1_directory_proto_msgTypes[10].OneofWrappers = []any{
+	file_holdfast_directory_v1_directory_proto_msgTypes[7].OneofWrappers = []any{
+		(*InspectRequest_Departure)(nil),
+		(*InspectRequest_Arrival)(nil),
+		(*InspectRequest_TombstonesAfter)(nil),
+		(*InspectRequest_StoredPage)(nil),
+	}
+	file_holdfast_directory_v1_directory_proto_msgTypes[14].OneofWrappers = []any{
 		(*ApplyRequest_Attach)(nil),
 		(*ApplyRequest_Place)(nil),
 		(*ApplyRequest_Reconcile)(nil),
 		(*ApplyRequest_Copy)(nil),
 		(*ApplyRequest_Tokens)(nil),
+		(*ApplyRequest_Store)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1706,7 +2279,7 @@ func file_holdfast_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_directory_v1_directory_proto_rawDesc), len(file_holdfast_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -140,6 +140,7 @@ type Command struct {
 	//	*Command_Reconcile
 	//	*Command_UpdateDirectory
 	//	*Command_SyncTokens
+	//	*Command_ImportTombstones
 	Command       isCommand_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -466,6 +467,15 @@ func (x *Command) GetSyncTokens() *SyncTokens {
 	return nil
 }
 
+func (x *Command) GetImportTombstones() *ImportTombstones {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ImportTombstones); ok {
+			return x.ImportTombstones
+		}
+	}
+	return nil
+}
+
 type isCommand_Command interface {
 	isCommand_Command()
 }
@@ -620,6 +630,11 @@ type Command_SyncTokens struct {
 	SyncTokens *SyncTokens `protobuf:"bytes,55,opt,name=sync_tokens,json=syncTokens,proto3,oneof"`
 }
 
+type Command_ImportTombstones struct {
+	// Add tombstones to a namespace that is about to arrive.
+	ImportTombstones *ImportTombstones `protobuf:"bytes,56,opt,name=import_tombstones,json=importTombstones,proto3,oneof"`
+}
+
 func (*Command_OpenSession) isCommand_Command() {}
 
 func (*Command_RenewSession) isCommand_Command() {}
@@ -679,6 +694,8 @@ func (*Command_Reconcile) isCommand_Command() {}
 func (*Command_UpdateDirectory) isCommand_Command() {}
 
 func (*Command_SyncTokens) isCommand_Command() {}
+
+func (*Command_ImportTombstones) isCommand_Command() {}
 
 // Bootstrap is the first command in a cluster's log. Duplicates have no effect.
 type Bootstrap struct {
@@ -2898,14 +2915,16 @@ type SetPlacement struct {
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// New generation.
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	// New state: 0 is serving, 1 is draining, 2 is lapsed, 3 is revoking, 4 is sealed and 5 is away.
+	// New state: 0 is serving, 1 is draining, 2 is revoking, 3 is lapsed, 4 is sealed and 5 is away.
 	State uint32 `protobuf:"varint,4,opt,name=state,proto3" json:"state,omitempty"`
 	// Name of the cluster that has the namespace or is about to receive it.
 	Home string `protobuf:"bytes,5,opt,name=home,proto3" json:"home,omitempty"`
 	// Later fencing tokens exceed this value.
 	TokenFloor uint64 `protobuf:"varint,6,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
 	// Settings to import, in the lock table's encoding; empty keeps the current ones.
-	Settings      []byte `protobuf:"bytes,7,opt,name=settings,proto3" json:"settings,omitempty"`
+	Settings []byte `protobuf:"bytes,7,opt,name=settings,proto3" json:"settings,omitempty"`
+	// If the settings are refused, make the namespace away in the new generation.
+	MayDecline    bool `protobuf:"varint,8,opt,name=may_decline,json=mayDecline,proto3" json:"may_decline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2989,6 +3008,104 @@ func (x *SetPlacement) GetSettings() []byte {
 	return nil
 }
 
+func (x *SetPlacement) GetMayDecline() bool {
+	if x != nil {
+		return x.MayDecline
+	}
+	return false
+}
+
+// ImportTombstones adds one page of tombstones to a namespace that is about to arrive (HF-30.14).
+type ImportTombstones struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The current fence.
+	Fence *Fence `protobuf:"bytes,1,opt,name=fence,proto3" json:"fence,omitempty"`
+	// Namespace that is about to arrive.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Generation in which it is to be served.
+	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Number of earlier pages.
+	Index uint32 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"`
+	// Milliseconds by which the tombstones are shortened.
+	AgeMs int64 `protobuf:"varint,5,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// The tombstones, in the lock table's encoding.
+	Page          []byte `protobuf:"bytes,6,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportTombstones) Reset() {
+	*x = ImportTombstones{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportTombstones) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportTombstones) ProtoMessage() {}
+
+func (x *ImportTombstones) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportTombstones.ProtoReflect.Descriptor instead.
+func (*ImportTombstones) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ImportTombstones) GetFence() *Fence {
+	if x != nil {
+		return x.Fence
+	}
+	return nil
+}
+
+func (x *ImportTombstones) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ImportTombstones) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ImportTombstones) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *ImportTombstones) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *ImportTombstones) GetPage() []byte {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
 // Reconcile confirms that the cluster's placements are current (HF-30.9).
 type Reconcile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3002,7 +3119,7 @@ type Reconcile struct {
 
 func (x *Reconcile) Reset() {
 	*x = Reconcile{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3131,7 @@ func (x *Reconcile) String() string {
 func (*Reconcile) ProtoMessage() {}
 
 func (x *Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3144,7 @@ func (x *Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile.ProtoReflect.Descriptor instead.
 func (*Reconcile) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{33}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Reconcile) GetFence() *Fence {
@@ -3057,7 +3174,7 @@ type UpdateDirectory struct {
 
 func (x *UpdateDirectory) Reset() {
 	*x = UpdateDirectory{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3186,7 @@ func (x *UpdateDirectory) String() string {
 func (*UpdateDirectory) ProtoMessage() {}
 
 func (x *UpdateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3199,7 @@ func (x *UpdateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDirectory.ProtoReflect.Descriptor instead.
 func (*UpdateDirectory) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{34}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UpdateDirectory) GetExpectedRevision() uint64 {
@@ -3112,7 +3229,7 @@ type DirectoryRecord struct {
 
 func (x *DirectoryRecord) Reset() {
 	*x = DirectoryRecord{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3124,7 +3241,7 @@ func (x *DirectoryRecord) String() string {
 func (*DirectoryRecord) ProtoMessage() {}
 
 func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3137,7 +3254,7 @@ func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRecord.ProtoReflect.Descriptor instead.
 func (*DirectoryRecord) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{35}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DirectoryRecord) GetKey() string {
@@ -3167,7 +3284,7 @@ type SyncTokens struct {
 
 func (x *SyncTokens) Reset() {
 	*x = SyncTokens{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3296,7 @@ func (x *SyncTokens) String() string {
 func (*SyncTokens) ProtoMessage() {}
 
 func (x *SyncTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3309,7 @@ func (x *SyncTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTokens.ProtoReflect.Descriptor instead.
 func (*SyncTokens) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{36}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SyncTokens) GetFence() *Fence {
@@ -3218,7 +3335,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x11semantics_version\x18\x01 \x01(\rR\x10semanticsVersion\x12\x19\n" +
 	"\bstamp_ms\x18\x02 \x01(\x03R\astampMs\x124\n" +
 	"\bcommands\x18\x03 \x03(\v2\x18.holdfast.log.v1.CommandR\bcommands\x12\x1a\n" +
-	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xec\x0f\n" +
+	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xbe\x10\n" +
 	"\aCommand\x12!\n" +
 	"\tprincipal\x18\x01 \x01(\tH\x01R\tprincipal\x88\x01\x01\x12\x16\n" +
 	"\x06groups\x18\x14 \x03(\tR\x06groups\x12A\n" +
@@ -3255,7 +3372,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\treconcile\x185 \x01(\v2\x1a.holdfast.log.v1.ReconcileH\x00R\treconcile\x12M\n" +
 	"\x10update_directory\x186 \x01(\v2 .holdfast.log.v1.UpdateDirectoryH\x00R\x0fupdateDirectory\x12>\n" +
 	"\vsync_tokens\x187 \x01(\v2\x1b.holdfast.log.v1.SyncTokensH\x00R\n" +
-	"syncTokensB\t\n" +
+	"syncTokens\x12P\n" +
+	"\x11import_tombstones\x188 \x01(\v2!.holdfast.log.v1.ImportTombstonesH\x00R\x10importTombstonesB\t\n" +
 	"\acommandB\f\n" +
 	"\n" +
 	"_principal\"l\n" +
@@ -3431,7 +3549,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x0fAttachDirectory\x12,\n" +
 	"\x05fence\x18\x01 \x01(\v2\x16.holdfast.log.v1.FenceR\x05fence\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\x12'\n" +
-	"\x0fdirectory_epoch\x18\x03 \x01(\rR\x0edirectoryEpoch\"\xe1\x01\n" +
+	"\x0fdirectory_epoch\x18\x03 \x01(\rR\x0edirectoryEpoch\"\x82\x02\n" +
 	"\fSetPlacement\x12,\n" +
 	"\x05fence\x18\x01 \x01(\v2\x16.holdfast.log.v1.FenceR\x05fence\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1e\n" +
@@ -3442,7 +3560,18 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x04home\x18\x05 \x01(\tR\x04home\x12\x1f\n" +
 	"\vtoken_floor\x18\x06 \x01(\x04R\n" +
 	"tokenFloor\x12\x1a\n" +
-	"\bsettings\x18\a \x01(\fR\bsettings\"Z\n" +
+	"\bsettings\x18\a \x01(\fR\bsettings\x12\x1f\n" +
+	"\vmay_decline\x18\b \x01(\bR\n" +
+	"mayDecline\"\xbf\x01\n" +
+	"\x10ImportTombstones\x12,\n" +
+	"\x05fence\x18\x01 \x01(\v2\x16.holdfast.log.v1.FenceR\x05fence\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\x04R\n" +
+	"generation\x12\x14\n" +
+	"\x05index\x18\x04 \x01(\rR\x05index\x12\x15\n" +
+	"\x06age_ms\x18\x05 \x01(\x03R\x05ageMs\x12\x12\n" +
+	"\x04page\x18\x06 \x01(\fR\x04page\"Z\n" +
 	"\tReconcile\x12,\n" +
 	"\x05fence\x18\x01 \x01(\v2\x16.holdfast.log.v1.FenceR\x05fence\x12\x1f\n" +
 	"\vtoken_floor\x18\x02 \x01(\x04R\n" +
@@ -3470,45 +3599,46 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
-	(*Entry)(nil),           // 0: holdfast.log.v1.Entry
-	(*Command)(nil),         // 1: holdfast.log.v1.Command
-	(*Bootstrap)(nil),       // 2: holdfast.log.v1.Bootstrap
-	(*Claim)(nil),           // 3: holdfast.log.v1.Claim
-	(*OpenSession)(nil),     // 4: holdfast.log.v1.OpenSession
-	(*RenewSession)(nil),    // 5: holdfast.log.v1.RenewSession
-	(*CloseSession)(nil),    // 6: holdfast.log.v1.CloseSession
-	(*Acquire)(nil),         // 7: holdfast.log.v1.Acquire
-	(*GrantRef)(nil),        // 8: holdfast.log.v1.GrantRef
-	(*Release)(nil),         // 9: holdfast.log.v1.Release
-	(*Convert)(nil),         // 10: holdfast.log.v1.Convert
-	(*Renew)(nil),           // 11: holdfast.log.v1.Renew
-	(*Cancel)(nil),          // 12: holdfast.log.v1.Cancel
-	(*RevokeGrant)(nil),     // 13: holdfast.log.v1.RevokeGrant
-	(*RevokeSession)(nil),   // 14: holdfast.log.v1.RevokeSession
-	(*SetLimits)(nil),       // 15: holdfast.log.v1.SetLimits
-	(*SetSemantics)(nil),    // 16: holdfast.log.v1.SetSemantics
-	(*Recover)(nil),         // 17: holdfast.log.v1.Recover
-	(*SetMemoryFull)(nil),   // 18: holdfast.log.v1.SetMemoryFull
-	(*SetCapacity)(nil),     // 19: holdfast.log.v1.SetCapacity
-	(*SetPolicy)(nil),       // 20: holdfast.log.v1.SetPolicy
-	(*CreateToken)(nil),     // 21: holdfast.log.v1.CreateToken
-	(*RevokeToken)(nil),     // 22: holdfast.log.v1.RevokeToken
-	(*RecordAction)(nil),    // 23: holdfast.log.v1.RecordAction
-	(*RequestRelease)(nil),  // 24: holdfast.log.v1.RequestRelease
-	(*ClearTombstone)(nil),  // 25: holdfast.log.v1.ClearTombstone
-	(*Freeze)(nil),          // 26: holdfast.log.v1.Freeze
-	(*Thaw)(nil),            // 27: holdfast.log.v1.Thaw
-	(*Declaration)(nil),     // 28: holdfast.log.v1.Declaration
-	(*EnableSharding)(nil),  // 29: holdfast.log.v1.EnableSharding
-	(*Fence)(nil),           // 30: holdfast.log.v1.Fence
-	(*AttachDirectory)(nil), // 31: holdfast.log.v1.AttachDirectory
-	(*SetPlacement)(nil),    // 32: holdfast.log.v1.SetPlacement
-	(*Reconcile)(nil),       // 33: holdfast.log.v1.Reconcile
-	(*UpdateDirectory)(nil), // 34: holdfast.log.v1.UpdateDirectory
-	(*DirectoryRecord)(nil), // 35: holdfast.log.v1.DirectoryRecord
-	(*SyncTokens)(nil),      // 36: holdfast.log.v1.SyncTokens
+	(*Entry)(nil),            // 0: holdfast.log.v1.Entry
+	(*Command)(nil),          // 1: holdfast.log.v1.Command
+	(*Bootstrap)(nil),        // 2: holdfast.log.v1.Bootstrap
+	(*Claim)(nil),            // 3: holdfast.log.v1.Claim
+	(*OpenSession)(nil),      // 4: holdfast.log.v1.OpenSession
+	(*RenewSession)(nil),     // 5: holdfast.log.v1.RenewSession
+	(*CloseSession)(nil),     // 6: holdfast.log.v1.CloseSession
+	(*Acquire)(nil),          // 7: holdfast.log.v1.Acquire
+	(*GrantRef)(nil),         // 8: holdfast.log.v1.GrantRef
+	(*Release)(nil),          // 9: holdfast.log.v1.Release
+	(*Convert)(nil),          // 10: holdfast.log.v1.Convert
+	(*Renew)(nil),            // 11: holdfast.log.v1.Renew
+	(*Cancel)(nil),           // 12: holdfast.log.v1.Cancel
+	(*RevokeGrant)(nil),      // 13: holdfast.log.v1.RevokeGrant
+	(*RevokeSession)(nil),    // 14: holdfast.log.v1.RevokeSession
+	(*SetLimits)(nil),        // 15: holdfast.log.v1.SetLimits
+	(*SetSemantics)(nil),     // 16: holdfast.log.v1.SetSemantics
+	(*Recover)(nil),          // 17: holdfast.log.v1.Recover
+	(*SetMemoryFull)(nil),    // 18: holdfast.log.v1.SetMemoryFull
+	(*SetCapacity)(nil),      // 19: holdfast.log.v1.SetCapacity
+	(*SetPolicy)(nil),        // 20: holdfast.log.v1.SetPolicy
+	(*CreateToken)(nil),      // 21: holdfast.log.v1.CreateToken
+	(*RevokeToken)(nil),      // 22: holdfast.log.v1.RevokeToken
+	(*RecordAction)(nil),     // 23: holdfast.log.v1.RecordAction
+	(*RequestRelease)(nil),   // 24: holdfast.log.v1.RequestRelease
+	(*ClearTombstone)(nil),   // 25: holdfast.log.v1.ClearTombstone
+	(*Freeze)(nil),           // 26: holdfast.log.v1.Freeze
+	(*Thaw)(nil),             // 27: holdfast.log.v1.Thaw
+	(*Declaration)(nil),      // 28: holdfast.log.v1.Declaration
+	(*EnableSharding)(nil),   // 29: holdfast.log.v1.EnableSharding
+	(*Fence)(nil),            // 30: holdfast.log.v1.Fence
+	(*AttachDirectory)(nil),  // 31: holdfast.log.v1.AttachDirectory
+	(*SetPlacement)(nil),     // 32: holdfast.log.v1.SetPlacement
+	(*ImportTombstones)(nil), // 33: holdfast.log.v1.ImportTombstones
+	(*Reconcile)(nil),        // 34: holdfast.log.v1.Reconcile
+	(*UpdateDirectory)(nil),  // 35: holdfast.log.v1.UpdateDirectory
+	(*DirectoryRecord)(nil),  // 36: holdfast.log.v1.DirectoryRecord
+	(*SyncTokens)(nil),       // 37: holdfast.log.v1.SyncTokens
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -3539,25 +3669,27 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	29, // 25: holdfast.log.v1.Command.enable_sharding:type_name -> holdfast.log.v1.EnableSharding
 	31, // 26: holdfast.log.v1.Command.attach_directory:type_name -> holdfast.log.v1.AttachDirectory
 	32, // 27: holdfast.log.v1.Command.set_placement:type_name -> holdfast.log.v1.SetPlacement
-	33, // 28: holdfast.log.v1.Command.reconcile:type_name -> holdfast.log.v1.Reconcile
-	34, // 29: holdfast.log.v1.Command.update_directory:type_name -> holdfast.log.v1.UpdateDirectory
-	36, // 30: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
-	3,  // 31: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	8,  // 32: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	8,  // 33: holdfast.log.v1.Acquire.enclosing:type_name -> holdfast.log.v1.GrantRef
-	28, // 34: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
-	8,  // 35: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	3,  // 36: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
-	30, // 37: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
-	30, // 38: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
-	30, // 39: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
-	35, // 40: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
-	30, // 41: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	34, // 28: holdfast.log.v1.Command.reconcile:type_name -> holdfast.log.v1.Reconcile
+	35, // 29: holdfast.log.v1.Command.update_directory:type_name -> holdfast.log.v1.UpdateDirectory
+	37, // 30: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
+	33, // 31: holdfast.log.v1.Command.import_tombstones:type_name -> holdfast.log.v1.ImportTombstones
+	3,  // 32: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
+	8,  // 33: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	8,  // 34: holdfast.log.v1.Acquire.enclosing:type_name -> holdfast.log.v1.GrantRef
+	28, // 35: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
+	8,  // 36: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	3,  // 37: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
+	30, // 38: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
+	30, // 39: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
+	30, // 40: holdfast.log.v1.ImportTombstones.fence:type_name -> holdfast.log.v1.Fence
+	30, // 41: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
+	36, // 42: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
+	30, // 43: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -3596,6 +3728,7 @@ func file_holdfast_log_v1_log_proto_init() {
 		(*Command_Reconcile)(nil),
 		(*Command_UpdateDirectory)(nil),
 		(*Command_SyncTokens)(nil),
+		(*Command_ImportTombstones)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3603,7 +3736,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

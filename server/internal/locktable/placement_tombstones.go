@@ -1,0 +1,261 @@
+package locktable
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+)
+
+// Export and import of the tombstones of a namespace (HF-30.14).
+//
+// They can far exceed a log entry, so they travel in pages. A sealed namespace gains no tombstones, so its
+// pages can be read at different times. The target adds them before the placement that makes it serve.
+
+const (
+	// MaxExportBytes limits the sum of exportSize over the tombstones of a move.
+	MaxExportBytes = 32 << 20
+	// ExportPageBytes is the sum of exportSize after which a page ends.
+	ExportPageBytes = 256 << 10
+	// MaxExportPages counts the pages of the largest export, including that of the settings.
+	MaxExportPages = 1 + MaxExportBytes/ExportPageBytes
+	// maxDecodedPageBytes leaves room for a last tombstone of 64 names, each with the most ancestors.
+	maxDecodedPageBytes = 2 << 20
+
+	// exportOverhead exceeds the encoded size of a tombstone or claim without its strings.
+	exportOverhead = 16
+
+	// maxExportedDuration exceeds every lock delay and minimum hold, and rules out an overflow.
+	maxExportedDuration Millis = 366 * 24 * 3600 * 1000
+)
+
+// exportSize bounds both the encoded size of a tombstone and the work of importing it.
+func (ts *tombstone) exportSize() int {
+	size := exportOverhead + len(ts.principal)
+	for _, c := range ts.claims {
+		size += exportOverhead + len(c.Name)
+	}
+	return size
+}
+
+// tombstonesToExport yields the tombstones of a namespace that still block something, in ID order.
+func (t *Table) tombstonesToExport(namespace string, after GrantID) iter.Seq[*tombstone] {
+	return func(yield func(*tombstone) bool) {
+		if ns := t.namespaces[namespace]; ns != nil {
+			mapOf(&ns.tombstones).Ascend(after+1, func(_ GrantID, ts *tombstone) bool {
+				return ts.deadline <= t.globals.time || len(ts.claims) == 0 || yield(ts)
+			})
+		}
+	}
+}
+
+// tombstonesAfterRevocation yields the tombstones that a revocation of all grants would leave. The caller must
+// not retain them.
+func (t *Table) tombstonesAfterRevocation(namespace string) iter.Seq[*tombstone] {
+	return func(yield func(*tombstone) bool) {
+		ns, ts := t.namespaces[namespace], &tombstone{}
+		if ns == nil {
+			return
+		}
+		for s := ns.holding.First; s != nil; s = s.holdingLinks.Next {
+			for g := range s.eachGrant() {
+				ts.principal, ts.claims = s.principal, ts.claims[:0]
+				for held := range g.eachHold() {
+					ts.claims = append(ts.claims, t.lockOf(held).claimOf(g, held.mode))
+				}
+				if !yield(ts) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// CheckExport fails if the tombstones of a namespace are too large for a move. With revoke, each grant counts
+// as a tombstone. It returns the memory that they need in the target, in counted bytes (HF-16.2).
+func (t *Table) CheckExport(namespace string, revoke bool) (memory int64, err error) {
+	count, size := 0, 0
+	add := func(ts *tombstone) bool {
+		count, size, memory = count+1, size+ts.exportSize(), memory+ts.bytes()
+		return true
+	}
+	t.tombstonesToExport(namespace, 0)(add)
+	if revoke {
+		t.tombstonesAfterRevocation(namespace)(add)
+	}
+	if size > MaxExportBytes {
+		return 0, fmt.Errorf("the move would carry %d minimum holds, lock delays and revoked locks in %d KiB; at most %d KiB", count, size>>10, MaxExportBytes>>10)
+	}
+	return memory, nil
+}
+
+// CheckRoom fails unless the cluster has memory for so many more counted bytes (HF-16.11).
+func (t *Table) CheckRoom(memory int64) error {
+	switch capacity := int64(t.globals.capacity.Bytes); {
+	case t.globals.memoryFull:
+		return errors.New("its memory is full")
+	case capacity > 0 && memory > max(0, capacity-t.memory.Bytes):
+		return fmt.Errorf("the minimum holds, lock delays and revoked locks need %d KiB of memory, and %d KiB are free", memory>>10, max(0, capacity-t.memory.Bytes)>>10)
+	}
+	return nil
+}
+
+// TombstonePage is a part of the tombstones of a namespace.
+type TombstonePage struct {
+	Data    []byte  // empty if no tombstone remains
+	Last    GrantID // ID of the last tombstone
+	Longest Millis  // longest remaining time
+}
+
+// ExportTombstones encodes the tombstones with IDs above after, until they reach pageBytes, which must not
+// exceed ExportPageBytes. Successive pages are certain to have all tombstones only if the namespace is Sealed.
+func (t *Table) ExportTombstones(namespace string, after GrantID, pageBytes int) (page TombstonePage) {
+	var tombstones []*tombstone
+	for ts := range t.tombstonesToExport(namespace, after) {
+		tombstones, page.Last, page.Longest = append(tombstones, ts), ts.grant, max(page.Longest, ts.deadline-t.globals.time)
+		if pageBytes -= ts.exportSize(); pageBytes <= 0 {
+			break
+		}
+	}
+	if len(tombstones) == 0 {
+		return page
+	}
+	e := &encoder{}
+	e.Uint(exportFormat)
+	e.Text(namespace)
+	encodeList(e, tombstones, func(e *encoder, ts *tombstone) {
+		e.Text(ts.principal)
+		e.Int(ts.deadline - t.globals.time)
+		e.Bool(ts.minHold)
+		e.Bool(ts.imposed)
+		// Ancestors repeat most of a name. Omitting the shared prefix keeps the largest tombstone below 64 KiB.
+		previous := ""
+		encodeList(e, ts.claims, func(e *encoder, c Claim) {
+			shared := 0
+			for shared < min(len(previous), len(c.Name)) && previous[shared] == c.Name[shared] {
+				shared++
+			}
+			previous, c.Name = c.Name, c.Name[shared:]
+			e.Uint(uint64(shared))
+			e.claim(c)
+		})
+	})
+	page.Data = e.Encoder
+	return page
+}
+
+// decodeTombstones returns tombstones without IDs, whose deadlines are relative to now. It checks what the
+// table's data structures rely on, because an export comes from another cluster.
+func decodeTombstones(namespace string, page []byte) ([]*tombstone, error) {
+	d, size := newDecoder(string(page)), 0
+	d.FailIf(d.Uint() != exportFormat || d.BorrowText() != namespace)
+	tombstones := decodeList(d, func(d *decoder) *tombstone {
+		ts, previous := &tombstone{namespace: namespace, principal: d.Text(), deadline: d.Int(), minHold: d.Bool(), imposed: d.Bool()}, ""
+		// The claims need not include their ancestors: the tombstone of a waiting conversion has only the
+		// claims that would change (HF-23.2).
+		ts.claims = decodeList(d, func(d *decoder) Claim {
+			shared := d.Uint()
+			d.FailIf(shared > uint64(len(previous)) || size > maxDecodedPageBytes)
+			if d.Failed() {
+				return Claim{}
+			}
+			c := d.claim(previous[:shared] + d.Text())
+			d.FailIf(c.Mode == None || c.Take > c.Permits || c.Name <= previous || lockname.Validate(c.Name) != nil)
+			previous, size = c.Name, size+exportOverhead+len(c.Name)
+			return c
+		})
+		d.FailIf(len(ts.claims) == 0 || ts.deadline <= 0 || ts.deadline > maxExportedDuration)
+		return ts
+	})
+	if !d.Done() {
+		return nil, errMalformedExport
+	}
+	return tombstones, nil
+}
+
+// importGeneration returns the generation for which a namespace is importing tombstones, or 0. Commands for earlier
+// generations have no effect, because they would serve it with only some of the pages, or discard those.
+func (t *Table) importGeneration(namespace string) uint64 {
+	if p := t.admission.placements[namespace]; p != nil {
+		return p.importGeneration
+	}
+	return 0
+}
+
+// ImportedPages returns the Index that the next ImportTombstones for a generation must have.
+func (t *Table) ImportedPages(namespace string, generation uint64) uint32 {
+	if p := t.admission.placements[namespace]; p != nil && p.importGeneration == generation {
+		return p.importedPages
+	}
+	return 0
+}
+
+func (t *Table) importTombstones(c *ImportTombstones) {
+	if !t.requireGuard(c.Guard) {
+		return
+	}
+	namespace := strings.Clone(c.Namespace)
+	p, next := t.Placement(namespace), t.ImportedPages(namespace, c.Generation)
+	// A namespace that is served got its tombstones when it arrived.
+	if c.Generation <= p.Generation || c.Generation < t.importGeneration(namespace) || c.Index < next || t.admission.Serves(namespace) {
+		t.succeed()
+		return
+	}
+	tombstones, err := decodeTombstones(namespace, c.Page)
+	switch {
+	case err != nil:
+	case c.Age < 0 || lockname.ValidateNamespace(namespace) != nil:
+		err = errors.New("invalid namespace or age")
+	case c.Index > next:
+		err = fmt.Errorf("page %d of the tombstones is missing", next)
+	}
+	if err != nil {
+		t.refuse(err)
+		return
+	}
+	t.succeed()
+	t.replacePlacement(&storedPlacement{Placement: p, arrivedAt: t.admission.ArrivedAt(namespace), importGeneration: c.Generation, importedPages: next + 1})
+	if c.Index == 0 { // Any tombstones are from an earlier stay or attempt, so the export has those that matter.
+		t.dropTombstonesLater(namespace)
+	}
+	for _, ts := range tombstones {
+		if ts.deadline > c.Age {
+			ts.deadline += t.globals.time - c.Age
+			t.addImportedTombstone(ts)
+		}
+	}
+}
+
+func (t *Table) addImportedTombstone(ts *tombstone) {
+	ns := t.ensureNamespace(ts.namespace)
+	for i, c := range ts.claims {
+		// A semaphore has one size. If a local tombstone has fixed another, block the whole name.
+		if l := ns.find(c.Name); c.takesPermits() && l != nil && l.semaphore != nil && l.semaphore.permits != c.Permits {
+			ts.claims[i] = Claim{Name: c.Name, Mode: X}
+		}
+	}
+	ts.grant = GrantID(t.nextToken())
+	t.attachTombstone(ts)
+	t.store.add(ts)
+}
+
+// dropTombstonesLater removes the present tombstones of a namespace through the backlog.
+func (t *Table) dropTombstonesLater(namespace string) {
+	if ns := t.namespaces[namespace]; ns != nil {
+		if last, _, ok := mapOf(&ns.tombstones).Max(); ok {
+			t.enqueueBacklog(ns, &backlogItem{kind: itemDropTombstones, grant: last})
+		}
+	}
+}
+
+// nextTombstoneToDrop returns the next target of an itemDropTombstones, or nil.
+func (t *Table) nextTombstoneToDrop(item *backlogItem) *tombstone {
+	if ns := t.namespaces[item.namespace]; ns != nil {
+		if first, ts, ok := mapOf(&ns.tombstones).Min(); ok && first <= item.grant {
+			return ts
+		}
+	}
+	return nil
+}
