@@ -21,8 +21,15 @@ type diner struct {
 // victims. It fails if all remaining jobs wait. With nested set, each acquire has its own owner.
 func dine(t *testing.T, rng *rand.Rand, diners []*diner, nested bool) (victims int) {
 	t.Helper()
-	f := newFixture(len(diners))
-	for idle := 0; slices.ContainsFunc(diners, func(d *diner) bool { return d.meals < 5 }); {
+	return dineUntil(t, rng, newFixture(len(diners)), diners, nested, func(*fixture) bool {
+		return !slices.ContainsFunc(diners, func(d *diner) bool { return d.meals < 5 })
+	})
+}
+
+// dineUntil is dine for a given table. It calls done before each batch, which must imply that nothing is held.
+func dineUntil(t *testing.T, rng *rand.Rand, f *fixture, diners []*diner, nested bool, done func(*fixture) bool) (victims int) {
+	t.Helper()
+	for idle := 0; !done(f); {
 		var commands []Command
 		for _, i := range rng.Perm(len(diners)) {
 			if d := diners[i]; !d.waiting && d.meals < 5 && (commands == nil || rng.IntN(2) == 0) {
@@ -39,23 +46,29 @@ func dine(t *testing.T, rng *rand.Rand, diners []*diner, nested bool) (victims i
 		if i := slices.IndexFunc(effects.Results, func(r Result) bool { return r.Outcome == Rejected }); i >= 0 {
 			t.Fatalf("%+v returned %+v", commands[i], effects.Results[i])
 		}
-		for _, e := range effects.Events {
-			if e.Kind != EventGranted && e.Kind != EventOutcome {
-				continue
-			}
-			d := diners[e.Session-1]
-			d.waiting, d.aborted = false, e.Outcome == DeadlockVictim
-			if d.aborted {
-				victims++
-			} else {
-				d.held = append(d.held, GrantRef{Grant: e.Grant.ID})
-			}
-		}
+		victims += observe(diners, effects.Events)
 		if f.index%16 == 0 {
 			f.Table = f.restored(t)
 		}
 	}
 	f.mustHold(t, 0)
+	return victims
+}
+
+// observe passes the outcomes of requests to their jobs, and returns the number of victims.
+func observe(diners []*diner, events []Event) (victims int) {
+	for _, e := range events {
+		if e.Kind != EventGranted && e.Kind != EventOutcome {
+			continue
+		}
+		d := diners[e.Session-1]
+		d.waiting, d.aborted = false, e.Outcome == DeadlockVictim
+		if d.aborted {
+			victims++
+		} else {
+			d.held = append(d.held, GrantRef{Grant: e.Grant.ID})
+		}
+	}
 	return victims
 }
 
@@ -130,6 +143,26 @@ func TestDeclaredJobsHaveNoVictims(t *testing.T) {
 	for seed := range 200 {
 		rng := rand.New(rand.NewPCG(uint64(seed), 2))
 		if victims := dine(t, rng, randomDiners(rng, 2+seed%5), seed%2 == 0); victims > 0 {
+			t.Fatalf("seed %d: %d victims", seed, victims)
+		}
+	}
+}
+
+// HF-29.9, HF-30.4: the jobs that a drain holds back, including those that were deferred or admitted before it
+// started, never keep a holder from finishing.
+func TestDeclaredJobsFinishDuringDrain(t *testing.T) {
+	for seed := range 200 {
+		rng := rand.New(rand.NewPCG(uint64(seed), 5))
+		diners := randomDiners(rng, 2+seed%5)
+		f, batches := newFixture(len(diners)), 1+rng.IntN(8)
+		f.mustApply(t, &EnableSharding{Name: "east", IsDirectory: true}, Done)
+		victims := dineUntil(t, rng, f, diners, seed%2 == 0, func(f *fixture) bool {
+			if batches--; batches == 0 {
+				observe(diners, f.apply([]Command{placeAt(0, Draining)}).Events)
+			}
+			return batches <= 0 && f.grantCount == 0
+		})
+		if victims > 0 {
 			t.Fatalf("seed %d: %d victims", seed, victims)
 		}
 	}

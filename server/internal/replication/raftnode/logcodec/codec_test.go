@@ -32,8 +32,8 @@ var allCommands = []locktable.Command{
 	&locktable.RevokeGrant{}, &locktable.RevokeSession{}, &locktable.SetLimits{}, &locktable.SetSemantics{},
 	&locktable.Recover{}, &locktable.SetMemoryFull{}, &locktable.SetCapacity{},
 	&locktable.SetPolicy{}, &locktable.CreateToken{}, &locktable.RevokeToken{}, &locktable.RecordAction{},
-	&locktable.EnableSharding{}, &locktable.AttachDirectory{}, &locktable.SetPlacement{}, &locktable.Reconcile{},
-	&locktable.UpdateDirectory{}, &locktable.SyncTokens{}, &locktable.ImportTombstones{},
+	&locktable.EnableSharding{}, &locktable.AttachDirectory{}, &locktable.SetPlacement{}, &locktable.ImportTombstones{}, &locktable.Reconcile{},
+	&locktable.UpdateDirectory{}, &locktable.SyncTokens{},
 }
 
 func TestEveryCommandIsCovered(t *testing.T) {
