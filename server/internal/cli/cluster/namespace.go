@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -104,8 +103,10 @@ func printDirectory(env *cmdutil.Env, d *holdfastv1.GetDirectoryResponse) error 
 			state = "forgotten"
 		case c.GetReady():
 			state = "ready"
+		case c.GetError() != "":
+			state = "not ready: " + c.GetError()
 		case !isCopy:
-			state = "not ready: " + cmp.Or(c.GetError(), "reconciling")
+			state = "reconciling"
 		}
 		t.Row(c.GetName(), role, strings.Join(c.GetEndpoints(), ","), state)
 	}
