@@ -10,7 +10,7 @@ import (
 )
 
 // AwaitSpareVoter blocks until the node can stop without costing the cluster its quorum, it has stopped
-// for another reason, or ctx is done (HF-26.10). The caller must then call Stop.
+// for another reason, or ctx is done (HF-26.13). The caller must then call Stop.
 func (s *Server) AwaitSpareVoter(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

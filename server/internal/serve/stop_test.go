@@ -8,7 +8,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 )
 
-// HF-26.10
+// HF-26.13
 func TestVotersStopOneAtATime(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, patient)

@@ -11,7 +11,7 @@ import (
 )
 
 // AwaitSpareVoter blocks until this node can stop without costing the cluster its quorum, or ctx is done
-// (HF-26.10). The node serves meanwhile, and must stop afterwards.
+// (HF-26.13). The node serves meanwhile, and must stop afterwards.
 //
 // A node announces that it is stopping before it asks the others, so of two that ask at the same time, at
 // least one sees the other. If both do, both withdraw, and retry after a random delay.

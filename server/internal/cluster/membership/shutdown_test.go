@@ -7,7 +7,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 )
 
-// HF-26.10
+// HF-26.13
 func TestWhenAVoterMayStop(t *testing.T) {
 	states := map[string]*peerv1.DescribeResponse{
 		"down":     nil,

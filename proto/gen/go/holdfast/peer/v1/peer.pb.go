@@ -243,7 +243,7 @@ type DescribeResponse struct {
 	Backup *v1.BackupStatus `protobuf:"bytes,40,opt,name=backup,proto3" json:"backup,omitempty"`
 	// True if the node has a working leader and has caught up with it.
 	Ready bool `protobuf:"varint,50,opt,name=ready,proto3" json:"ready,omitempty"`
-	// Progress of the node's wait for a spare voter (HF-26.10).
+	// Progress of the node's wait for a spare voter (HF-26.13).
 	Shutdown      Shutdown `protobuf:"varint,51,opt,name=shutdown,proto3,enum=holdfast.peer.v1.Shutdown" json:"shutdown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
