@@ -226,7 +226,7 @@ export function lockFromProto(l: lock.Lock | undefined): LockInfo {
     permits: l?.permits ?? 0,
     permitsTaken: l?.permitsTaken ?? 0,
     freeze: l?.freeze && freezeFromProto(l.freeze),
-    coveredBy: (l?.coveredBy ?? []).map(stepFromProto),
+    coveredBy: (l?.coveredBy ?? []).map(waitStepFromProto),
   };
 }
 
@@ -272,12 +272,12 @@ export function explanationFromProto(r: lock.ExplainWaitResponse): Explanation {
   return {
     waiting: r.waiting,
     waiter: r.waiter && waiterFromProto(r.waiter),
-    steps: r.steps.map(stepFromProto),
+    steps: r.steps.map(waitStepFromProto),
     stamp: stampFromProto(r.stamp),
   };
 }
 
-function stepFromProto(s: lock.WaitStep): WaitStep {
+function waitStepFromProto(s: lock.WaitStep): WaitStep {
   return {
     distance: s.distance,
     blocker: blockersFromProto([s.blocker ?? create(types.BlockerSchema)])[0]!,
@@ -312,7 +312,7 @@ export function statusFromProto(s: cluster.GetStatusResponse): Status {
 export function deadlockFromProto(d: admin.Deadlock): Deadlock {
   return {
     cycle: cycleFromProto(d.cycle),
-    victim: d.victim && stepFromProto(d.victim),
+    victim: d.victim && waitStepFromProto(d.victim),
     stamp: stampFromProto(d.stamp),
     ageMs: durationFromProto(d.age),
   };
