@@ -312,7 +312,7 @@ export function statusFromProto(s: cluster.GetStatusResponse): Status {
 export function deadlockFromProto(d: admin.Deadlock): Deadlock {
   return {
     cycle: cycleFromProto(d.cycle),
-    victim: d.victim && waitStepFromProto(d.victim),
+    victim: d.victim && stepFromProto(d.victim),
     stamp: stampFromProto(d.stamp),
     ageMs: durationFromProto(d.age),
   };
