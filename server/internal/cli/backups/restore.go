@@ -184,7 +184,7 @@ blocked until their leases would have ended. See docs/guides/backup.md.`,
 				return err
 			}
 			target.Key = load.Key
-			warnings, err := checkOldCluster(ctx, state, node, target)
+			warnings, err := checkOldCluster(ctx, repo, state, node, target)
 			if err != nil {
 				return err
 			}
@@ -210,19 +210,23 @@ const maxProbedVoters = 16
 
 // checkOldCluster refuses a restore whose node would take the place of a member of a running cluster (HF-23.9).
 // It only warns if the restore may be a rehearsal, because the node checks again when it starts.
-func checkOldCluster(ctx context.Context, state *backup.State, node nodeConfig, target recovery.Options) (warnings []string, err error) {
+func checkOldCluster(ctx context.Context, repo *backup.Repository, state *backup.State, node nodeConfig, target recovery.Options,
+) (warnings []string, err error) {
 	surveyor, err := recoverycmd.NewSurveyor(node.Config)
 	if err != nil {
 		return nil, err
 	}
 	voters := state.Base.Voters[:min(len(state.Base.Voters), maxProbedVoters)]
-	if node.hasFile && !slices.Contains(voters, cmp.Or(node.Peer.Advertise, node.Peer.Listen)) {
-		voters = nil
-	}
 	found := surveyor.Survey(ctx, slices.Concat(voters, node.Join))
 	objection := recovery.CheckNoQuorum(state.Base.ClusterID, found)
 	// Without the node's addresses, a missing voter is the sign that the operator means to replace it.
-	isMember := node.hasFile || slices.ContainsFunc(found, func(s recovery.Sighting) bool { return s.Empty || !s.In(state.Base.ClusterID) })
+	isMember := slices.ContainsFunc(found, func(s recovery.Sighting) bool { return s.Empty || !s.In(state.Base.ClusterID) })
+	if node.hasFile { // a rehearsal shares no address, peer or store with the cluster
+		isMember = slices.Contains(voters, cmp.Or(node.Peer.Advertise, node.Peer.Listen)) || repo.IsAt(node.Backup.URL) ||
+			slices.ContainsFunc(found, func(s recovery.Sighting) bool {
+				return s.In(state.Base.ClusterID) && slices.Contains(node.Join, s.Address)
+			})
+	}
 	unasked := slices.IndexFunc(found, func(s recovery.Sighting) bool { return s.Err != nil && s.Listening() })
 	switch {
 	case objection == nil && unasked < 0:

@@ -80,6 +80,12 @@ func Open(ctx context.Context, location store.Location, openS3 store.OpenS3) (*R
 // IsFile reports whether r is a single file.
 func (r *Repository) IsFile() bool { return r.file != "" }
 
+// IsAt reports whether r is the store that a backup.url setting names. It does not follow links.
+func (r *Repository) IsAt(url string) bool {
+	location, err := store.Parse(url)
+	return err == nil && location.Join("") == r.root.Join("")
+}
+
 // scan yields the objects whose last index is at least from, in order. It ignores unrelated files.
 func (r *Repository) scan(ctx context.Context, in Incarnation, kind Kind, from uint64) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {

@@ -188,7 +188,10 @@ func TestRestoreBesideQuorum(t *testing.T) {
 	if written := append(glob(lost.Dir), glob(backups, "restored-*")...); len(written) > 0 {
 		t.Fatalf("the refused restores wrote %v", written)
 	}
-	c.succeeds("now belongs to node n3-", "backup", "restore", config("client_port: 1"), "--dir", t.TempDir()) // a rehearsal
+	c.fails("the cluster still has a quorum", "backup", "restore", config("client_port: 1")) // on a new machine
+	rehearsal := writeFile(t, fmt.Appendf(nil, "{dir: %q, client_port: 1, tls: {dir: %q}, auth: {admin_token_file: %q}}",
+		t.TempDir(), lost.TLSDir, c.Credentials.AdminTokenFile))
+	c.succeeds("can only be a rehearsal", "backup", "restore", backups, "--config", rehearsal)
 
 	// Without the TLS files, only the restored node can find out.
 	c.succeeds("could not be asked", "backup", "restore", backups, "--dir", lost.Dir, "--grace=0s")
