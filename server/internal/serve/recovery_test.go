@@ -238,6 +238,35 @@ func TestRecoveredNodeYieldsBeforeServing(t *testing.T) {
 	}
 }
 
+// HF-23.9: the old region is restored after a promotion. Its --join does not lead to the promoted node, and its
+// empty nodes would confirm the restore at once.
+func TestRecoveredNodeYieldsToPromotedNode(t *testing.T) {
+	for _, delay := range []time.Duration{0, 300 * time.Millisecond, 600 * time.Millisecond} { // between two dials
+		t.Run(delay.String(), func(t *testing.T) {
+			testSite(t, func(s *site, n1, n2, n3 *supervised) {
+				n1.stop()
+				n2.wipe()
+				n3.wipe()
+				promoted := s.add()
+				promoted.Join = n1.Join
+				promoted.recoverFrom(n1.Dir, recovery.Options{Promotion: true})
+				promoted.start()
+				n2.start()
+				n3.start()
+				n1.recover()
+				time.Sleep(2*time.Second + delay)
+				n1.start()
+				time.Sleep(5 * time.Second)
+				if n1.served.Load() {
+					s.t.Error("the recovered node has served")
+				}
+				s.awaitVoters(promoted)
+				n1.awaitFailure(yielded)
+			})
+		})
+	}
+}
+
 // HF-23.9
 func TestRecoveredNodeWaitsForFrozenNode(t *testing.T) {
 	testSite(t, func(s *site, n1, n2, n3 *supervised) {

@@ -26,6 +26,9 @@ import (
 //   - If they are down until n3 serves, they stop as obsolete when they start, before they serve.
 
 const (
+	// listenWait is how long a recovered node listens for a cluster that its --join does not lead to. It covers
+	// the slowest regular dial, which is that of a promoted standby to the old region; see watchIncarnations.
+	listenWait = 2 * pollInterval
 	// unreachableWait is how long a recovered node waits for unreachable addresses in --join. It covers a
 	// supervisor that starts the old nodes a little later.
 	unreachableWait = 10 * time.Second
@@ -144,7 +147,7 @@ func (r *Referee) AwaitOldCluster(ctx context.Context, config DiscoveryConfig, f
 	surveyor := recovery.Surveyor{Prober: config.Port, LookupHost: config.LookupHost}
 	started, logged := time.Now(), ""
 	for {
-		reason := r.objection(surveyor.Survey(ctx, config.Join), time.Since(started), max(config.BootstrapWait, pollTimeout))
+		reason := r.objection(surveyor.Survey(ctx, config.Join), time.Since(started))
 		select {
 		case err := <-fatal:
 			return err
@@ -168,13 +171,13 @@ func (r *Referee) AwaitOldCluster(ctx context.Context, config DiscoveryConfig, f
 }
 
 // objection returns the reason to keep waiting after a survey of --join, or nil.
-func (r *Referee) objection(found []recovery.Sighting, waited, listenFor time.Duration) error {
+func (r *Referee) objection(found []recovery.Sighting, waited time.Duration) error {
 	const advice = "if the old cluster can regain its quorum, start its other nodes; otherwise stop that one, and start it with an empty data directory"
 	if caller := r.oldCaller.Load(); caller != nil && time.Since(caller.at) < 2*pollInterval {
 		return fmt.Errorf("node %s still has the old cluster's data; %s", caller.node, advice)
 	}
 	var reason error
-	if waited < listenFor {
+	if waited < listenWait {
 		reason = errListening
 	}
 	for _, s := range found {
