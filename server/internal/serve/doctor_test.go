@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
@@ -140,6 +141,23 @@ var mishaps = []mishap{
 		"critical restart: n2 could not restart: ...node.json", "critical restart: n1 could not restart: ...token",
 		"critical restart: n2 could not restart: key ... is missing from the key file", "warning encryption: only n2 is known to have key",
 	}},
+	{name: "files in the data directories are deleted to free space", cause: func(w *ward) {
+		for _, n := range w.nodes {
+			w.must(n.server.node.Snapshot(w.t.Context()))
+		}
+		w.want("ok restart")
+		newest, _ := snapshot.Newest(w.nodes[0].Dir)
+		w.must(os.Truncate(filepath.Join(newest, snapshot.StateFile), 0))
+		w.must(os.RemoveAll(filepath.Join(w.nodes[1].Dir, datadir.SnapshotDir)))
+		w.must(os.Remove(filepath.Join(w.nodes[2].Dir, datadir.KeysetFile)))
+	}, want: []string{
+		"critical restart: n0 could not restart: snapshot ...0 bytes long", "critical restart: n1 could not restart: snapshot ...no such file",
+		"critical restart: n2 could not restart: ...keyset.json is missing",
+	}},
+	{name: "a data directory is moved", cause: func(w *ward) {
+		w.must(os.Rename(w.nodes[1].Dir, filepath.Join(w.t.TempDir(), "moved")))
+		w.want("!warning encryption: the key file of n1 is inside")
+	}, want: []string{"critical restart: n1 could not restart: ...node.json"}},
 
 	{name: "resources are scarce", setup: func(w *ward) {
 		w.nodes[2].Audit = &config.Audit{Dir: w.t.TempDir(), MaxSizeMiB: 16, MaxAge: time.Hour}

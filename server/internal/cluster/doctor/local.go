@@ -39,7 +39,9 @@ func (d *Doctor) Examine(ctx context.Context, req *peerv1.ExamineRequest) (*peer
 		resp.UncoveredHost = u.Hostname()
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { resp.Files = unlessStuck(ctx, d.readingFiles, d.readFiles) })
+	wg.Go(func() {
+		resp.Files = unlessStuck(ctx, d.readingFiles, func() *peerv1.FileReport { return d.readFiles(ctx) })
+	})
 	wg.Go(func() { resp.Store = d.probeStore(ctx, req.GetBackupIndex()) })
 	resp.Dials = d.dialMembers(ctx)
 	wg.Wait()
@@ -101,9 +103,9 @@ func (d *Doctor) dialMembers(ctx context.Context) (results []*peerv1.DialResult)
 	return results
 }
 
-func (d *Doctor) readFiles() *peerv1.FileReport {
+func (d *Doctor) readFiles(ctx context.Context) *peerv1.FileReport {
 	c := d.config
-	report, problems := &peerv1.FileReport{}, c.CheckFiles()
+	report, problems := &peerv1.FileReport{}, append(c.CheckFiles(), c.Node.CheckSnapshot())
 	if id, _, err := datadir.Identify(c.Dir); err != nil {
 		problems = append(problems, err)
 	} else if id != c.Node.ID() {
@@ -119,6 +121,8 @@ func (d *Doctor) readFiles() *peerv1.FileReport {
 		keys, err := c.Key.IDs()
 		if needed := keyring.Status().WrappingKey; err == nil && !slices.Contains(keys, needed) {
 			err = fmt.Errorf("key %s is missing from the key file %s", needed, c.Key.Path())
+		} else if err == nil {
+			_, err = datadir.ReadCipher(ctx, c.Dir, c.Key)
 		}
 		report.Encrypted, report.WrappingKeys, report.KeyPlacement, problems = true, keys, placement(c.Key.Path(), c.Dir), append(problems, err)
 	}
@@ -146,7 +150,7 @@ func (d *Doctor) probeStore(ctx context.Context, index uint64) *peerv1.StoreRepo
 	return report
 }
 
-// placement follows symbolic links. A path that does not exist is placed like its nearest ancestor that does.
+// placement follows symbolic links. A path that does not exist is on the file system of its nearest ancestor that does.
 func placement(path, dataDir string) peerv1.Placement {
 	if path == "" {
 		return peerv1.Placement_PLACEMENT_UNSPECIFIED
@@ -163,14 +167,15 @@ func placement(path, dataDir string) peerv1.Placement {
 	return peerv1.Placement_PLACEMENT_OTHER_FILE_SYSTEM
 }
 
-// resolve returns the real path and the device of the nearest of path and its ancestors that exists.
+// resolve returns the real path, and the device of the nearest of path and its ancestors that exists.
 func resolve(path string) (resolved string, device any) {
-	for path, _ = filepath.Abs(path); ; path = filepath.Dir(path) {
-		resolved, linkErr := filepath.EvalSymlinks(path)
-		if info, err := os.Stat(path); errors.Join(linkErr, err) == nil {
-			return resolved, info.Sys().(*syscall.Stat_t).Dev
+	path, _ = filepath.Abs(path)
+	for ancestor := path; ; ancestor = filepath.Dir(ancestor) {
+		resolved, linkErr := filepath.EvalSymlinks(ancestor)
+		if info, err := os.Stat(ancestor); errors.Join(linkErr, err) == nil {
+			return filepath.Join(resolved, strings.TrimPrefix(path, ancestor)), info.Sys().(*syscall.Stat_t).Dev
 		}
-		if path == filepath.Dir(path) {
+		if ancestor == filepath.Dir(ancestor) {
 			return path, nil
 		}
 	}

@@ -104,7 +104,7 @@ func (e *exam) withFiles() []member {
 func (e *exam) restart() bool {
 	for _, m := range e.withFiles() {
 		for _, problem := range m.exam.GetFiles().GetErrors() {
-			e.report(criticalIf(votes(m.Member)), "repair the file before the node stops", "%s could not restart: %s", m.GetNodeId(), problem)
+			e.report(criticalIf(votes(m.Member)), "repair the file before the node stops, or replace the node", "%s could not restart: %s", m.GetNodeId(), problem)
 		}
 	}
 	return true

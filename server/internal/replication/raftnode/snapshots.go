@@ -83,6 +83,9 @@ func (n *Node) Snapshot(ctx context.Context) error {
 	return n.runWithSnapshotLock(ctx, func() error { return n.takeSnapshot(0) })
 }
 
+// CheckSnapshot returns an error if the snapshot that a restart would load has been deleted or truncated.
+func (n *Node) CheckSnapshot() error { return n.snapshots.CheckFiles() }
+
 // runWithSnapshotLock returns the result of do. It stops waiting if ctx is done or the node stops.
 func (n *Node) runWithSnapshotLock(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)

@@ -56,7 +56,9 @@ type Store struct {
 	lastCreated time.Time     // guarded by createLock
 	readers     atomic.Int32  // open readers across all snapshots
 
-	mu sync.Mutex // serializes publish, prune and List
+	mu     sync.Mutex        // serializes publish, prune and List
+	newest raft.SnapshotMeta // the newest that List has found, with the size of its file; guarded by mu
+
 	// OnCreate is called with the configuration of each new snapshot. Set it before calling Create.
 	OnCreate func(index uint64, c raft.Configuration)
 }
@@ -158,10 +160,27 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	if len(metas) != len(entries) { // Raft skips unreadable snapshots, possibly the newest
 		return nil, s.failStop.Check(fmt.Errorf("list snapshots: only %d of %d can be read", len(metas), len(entries)))
 	}
+	if len(metas) > 0 && metas[0].Index >= s.newest.Index {
+		s.newest = *metas[0]
+	}
 	for _, m := range metas {
 		m.Size = s.cipher.PlaintextSize(m.Size)
 	}
 	return metas[:min(1, len(metas))], nil
+}
+
+// CheckFiles returns an error if the newest snapshot has been deleted or truncated. It does not read the
+// state, and does not stop the node, whose next snapshot repairs the damage.
+func (s *Store) CheckFiles() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest.ID == "" {
+		return nil
+	}
+	if err := s.verifyMeta(s.newest.ID); err != nil {
+		return err
+	}
+	return s.verifySize(s.newest.ID, s.newest.Size)
 }
 
 // Open implements raft.SnapshotStore.
@@ -207,13 +226,9 @@ func (s *Store) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, datadir.Corruptionf("snapshot %s: %w", id, err)
 	}
-	info, err := os.Stat(filepath.Join(s.dir, id, StateFile))
-	if err == nil && info.Size() != meta.Size {
-		err = fmt.Errorf("state file is %d bytes long, expected %d", info.Size(), meta.Size)
-	}
-	if err != nil {
+	if err := s.verifySize(id, meta.Size); err != nil {
 		_ = r.Close()
-		return nil, nil, datadir.Corruptionf("snapshot %s: %w", id, err)
+		return nil, nil, err
 	}
 	if r, err = decrypt(s.cipher, meta, r); err != nil {
 		return nil, nil, datadir.Corruptionf("snapshot %s: %w", id, err)
@@ -247,6 +262,17 @@ func (s *Store) writeMetaChecksum(id string) error {
 		return err
 	}
 	return fsutil.WriteFileAtomic(dir, ChecksumFile, binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, castagnoli)))
+}
+
+func (s *Store) verifySize(id string, size int64) error {
+	info, err := os.Stat(filepath.Join(s.dir, id, StateFile))
+	if err == nil && info.Size() != size {
+		err = fmt.Errorf("state file is %d bytes long, expected %d", info.Size(), size)
+	}
+	if err != nil {
+		return datadir.Corruptionf("snapshot %s: %w", id, err)
+	}
+	return nil
 }
 
 func (s *Store) verifyMeta(id string) error {
