@@ -26,7 +26,7 @@ mount_volume() {
 	mount -t xfs -o noatime,nodev,nosuid,noexec "$device" /var/lib/holdfast
 }
 
-# A new cluster would reuse the fencing tokens of the one that wrote the backups. The server checks
+# A new cluster would grant the held locks of the one that wrote the backups. The server checks
 # this too, but proceeds if S3 is unreachable (HF-24.5).
 forbid_second_bootstrap() {
 	local count

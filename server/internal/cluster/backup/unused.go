@@ -20,7 +20,7 @@ func CheckUnused(ctx context.Context, url string, openS3 store.OpenS3, log *slog
 	}
 	cluster, err := findClusterWithTimeout(ctx, url, openS3)
 	if cluster != "" {
-		return fmt.Errorf("--backup-url has backups of cluster %s, whose fencing tokens a new cluster would reuse", cluster)
+		return fmt.Errorf("--backup-url has backups of cluster %s, whose held locks a new cluster would grant again", cluster)
 	}
 	if err != nil && ctx.Err() == nil {
 		log.Warn("bootstrapping although the backup store could not be checked for an earlier cluster", "error", err)

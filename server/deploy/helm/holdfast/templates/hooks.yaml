@@ -91,7 +91,7 @@ spec:
               {{- end }}
 ---
 # Created once the cluster works. Servers that start later never create another, even if all volumes are
-# empty, because it would reuse fencing tokens. Like the volumes, it remains after an uninstall.
+# empty, because it would grant held locks again. Like the volumes, it remains after an uninstall.
 apiVersion: v1
 kind: ConfigMap
 metadata:
