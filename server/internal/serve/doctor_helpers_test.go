@@ -137,6 +137,13 @@ func (w *ward) write(dir, name, content string) (path string) {
 	return path
 }
 
+// stored returns the paths of the objects in the bucket's base or log directory.
+func (w *ward) stored(kind string) []string {
+	paths, err := filepath.Glob(filepath.Join(w.bucket, "*", "*", "*", kind, "*.hf?"))
+	w.must(err)
+	return paths
+}
+
 func (w *ward) trust(n *wardNode, cas ...*pkitest.CA) {
 	var bundle []byte
 	for _, ca := range cas {

@@ -198,6 +198,15 @@ var mishaps = []mishap{
 	}, want: []string{"warning backups: n1 cannot use the backup store ...permission denied", "warning backups: n2 cannot use the backup store ...no response"}},
 	{name: "the store is emptied", cause: func(w *ward) { w.must(os.RemoveAll(w.bucket)) },
 		want: []string{"warning backups: n0 does not find the newest backup"}},
+	{name: "the newest backup is truncated", cause: func(w *ward) { w.must(os.Truncate(w.stored("base")[0], 0)) },
+		want: []string{"warning backups: n0 cannot use the backup store ...base backup is truncated"}},
+	{name: "the archived log is deleted", cause: func(w *ward) {
+		w.openSessions(1)
+		time.Sleep(10 * time.Second)
+		for _, path := range w.stored("log") {
+			w.must(os.Remove(path))
+		}
+	}, want: []string{"warning backups: n0 cannot use the backup store ...log entries from index"}},
 	{name: "a node has no store, and another sees its own", cause: func(w *ward) {
 		w.restart(1, func(c *Config) { c.Backup.URL = "" })
 		w.settle()
@@ -280,6 +289,30 @@ func TestDoctorPassesHealthyCluster(t *testing.T) {
 		for range 2 { // the second probe of the store finds the object of the first
 			w.want("ok quorum", "ok members", "ok peers", "ok zones", "ok lag", "ok versions", "ok disks", "ok memory",
 				"ok security", "ok tokens", "ok encryption", "ok restart", "ok backups", "!ok forecasts")
+		}
+	})
+}
+
+// HF-24.4, HF-26.9
+func TestBackupIsRepeatedWhenItsKeyIsLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := startWard(t, 3, func(w *ward) {
+			own, _ := encryption.GenerateKey()
+			w.must(os.WriteFile(w.nodes[0].EncryptionKey.Location, []byte(own), 0o600))
+		})
+		w.want("warning encryption: only n0 is known to have key")
+		w.nodes[0].server.Kill()
+		w.settle()
+		w.restart(0, func(c *Config) {
+			c.Dir, c.Bootstrap, c.Join, c.EncryptionKey = t.TempDir(), false, []string{w.nodes[1].PeerAddr}, w.nodes[1].EncryptionKey
+		})
+		w.settle()
+		w.want("warning backups: ...not encrypted with a key of this node")
+		time.Sleep(time.Minute)
+		w.want("!warning backups", "!unknown backups: no leader")
+		if got := w.stored("base"); len(got) != 2 {
+			t.Errorf("the base backups are %v, want two", got)
 		}
 	})
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
@@ -14,7 +16,7 @@ import (
 func (s *Scheduler) Location() store.Location { return s.config.Location }
 
 // Probe tests whether this node could write backups if it were the leader, and reports whether it finds a base
-// backup that reaches index (HF-26.9).
+// backup that reaches index (HF-26.9). On the leader, it also fails if findDamage finds any.
 //
 // In a directory, it creates a file and deletes it. In S3, where a bucket may keep deleted objects or forbid
 // their deletion, it leaves one small object. S3 checks the permission before it refuses to replace that.
@@ -38,5 +40,48 @@ func (s *Scheduler) Probe(ctx context.Context, index uint64) (found bool, err er
 		return false, err
 	}
 	bases, err := s.repo.objects(ctx, in, Base, index)
+	if st := s.current(); err == nil && len(bases) > 0 && st.base.Key != "" {
+		var damage error
+		if damage, err = s.findDamage(ctx, st); damage != nil {
+			err = fmt.Errorf("%w; it takes a new base backup within a minute", damage)
+		}
+	}
 	return len(bases) > 0, err
+}
+
+var (
+	errBaseLost = errors.New("the newest base backup is truncated or missing from the store")
+	errOtherKey = errors.New("the newest base backup is not encrypted with a key of this node")
+)
+
+// findDamage returns the reason why the state that the leader has stored cannot be restored with its key, or nil.
+// It reads only listings and one header. st must precede the call, because the archiver keeps writing.
+func (s *Scheduler) findDamage(ctx context.Context, st schedulerState) (damage, err error) {
+	in, location := s.config.Source.incarnation(), s.repo.root.Join(st.base.Key)
+	bases, err := s.repo.objects(ctx, in, Base, st.base.Index)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(bases, func(o Object) bool { return o.Key == st.base.Key && o.Bytes == st.base.Bytes }) {
+		return fmt.Errorf("%w: %s", errBaseLost, location), nil
+	}
+	segments, err := s.repo.segmentsAfter(ctx, in, st.base.Index)
+	if err != nil {
+		return nil, err
+	}
+	if end := follow(st.base.Point, segments).end.Index; end < st.restorable {
+		return fmt.Errorf("archived log entries from index %d are missing from the store", end+1), nil
+	}
+	header, err := s.repo.read(ctx, st.base.Key, func(float64) {}, func(*objectReader) error { return nil })
+	if isDamaged(err) {
+		return fmt.Errorf("%w: %s", errBaseLost, location), nil
+	}
+	if err != nil || !s.config.Source.Key.Enabled() {
+		return nil, err
+	}
+	keys, err := s.config.Source.Key.IDs()
+	if err == nil && !slices.Contains(keys, header.WrappingKey) {
+		return fmt.Errorf("%w: %s", errOtherKey, location), nil
+	}
+	return nil, err
 }

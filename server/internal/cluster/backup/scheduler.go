@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -196,29 +195,21 @@ func (s *Scheduler) runBases(ctx context.Context) {
 	}
 }
 
-// checkStore requests a base backup if an object that the newest state needs has disappeared (HF-24.4).
+// checkStore requests a base backup if the newest state can no longer be restored (HF-24.4).
 func (s *Scheduler) checkStore(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, checkInterval)
 	defer cancel()
-	st, in := s.current(), s.config.Source.incarnation() // before the listing, because the archiver keeps writing
-	bases, err := s.repo.objects(ctx, in, Base, st.base.Index)
-	if err != nil {
+	damage, err := s.findDamage(ctx, s.current())
+	if damage == nil {
 		return err
 	}
-	segments, err := s.repo.segmentsAfter(ctx, in, st.base.Index)
-	if err != nil {
-		return err
-	}
-	switch end := follow(st.base.Point, segments).end.Index; {
-	case !slices.ContainsFunc(bases, func(o Object) bool { return o.Key == st.base.Key }):
-		s.config.Logger.Warn("the newest base backup is missing from the store; taking another", "location", s.repo.root.Join(st.base.Key))
+	s.config.Logger.Warn("the newest state cannot be restored; taking a base backup", "reason", damage)
+	if errors.Is(damage, errBaseLost) {
 		s.update(func(st *schedulerState) { st.base = Object{} })
-	case end < st.restorable:
-		s.config.Logger.Warn("archived log entries are missing from the store; taking a base backup", "first_missing_index", end+1)
-	default:
-		return nil
 	}
-	s.gaps.Inc()
+	if !errors.Is(damage, errOtherKey) {
+		s.gaps.Inc()
+	}
 	s.requestBase()
 	return nil
 }
