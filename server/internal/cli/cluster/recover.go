@@ -166,7 +166,7 @@ func printSurvivor(env *cmdutil.Env, state *raftnode.StoredState, members []reco
 	fmt.Fprintf(w, "last entry:   term %d, index %d%s\n", state.Term, state.Index, written)
 	for _, m := range members {
 		if m.Address == "" {
-			fmt.Fprintf(w, "old member:   %s (%s), which was replaced, or has not started since an earlier recovery\n", m.NodeID, m.Role)
+			fmt.Fprintf(w, "old member:   %s (%s), not started since an earlier recovery, or replaced by another node\n", m.NodeID, m.Role)
 			continue
 		}
 		status := "not reachable"
