@@ -138,7 +138,8 @@ func (r *records) observe(m *model.Table, commands []model.Command, fx model.Eff
 			r.hasMoves = true
 		}
 		queued := slices.ContainsFunc(fx.Events, func(e model.Event) bool { return e.Kind == "queued" && e.Arrival.Offset == uint32(i) })
-		if result.Outcome != "HELD" || result.First != 0 || queued || c.Kind == "Cancel" {
+		refused := result.Outcome == "HELD" || result.Outcome == "SUSPENDED" && c.Wait == 0
+		if !refused || result.First != 0 || queued || c.Kind == "Cancel" {
 			continue
 		}
 		s := sample{at: r.now, namespace: c.Namespace, names: namesOf(c.Claims), counters: []stats.Counter{stats.Requests, stats.Contended, stats.Refused}}
@@ -178,7 +179,7 @@ func (r *records) observeEvent(e model.Event, t model.Millis) {
 		r.open(e, &interval{arrival: e.Arrival, claims: e.Claims, since: t}, t)
 	case "outcome":
 		count(outcome == "GRANTED" && e.Converts == 0, stats.Acquisitions)
-		count(outcome == "WAIT_LIMIT_REACHED", stats.Timeouts)
+		count(outcome == "WAIT_LIMIT_REACHED" || outcome == "SUSPENDED", stats.Timeouts)
 		count(outcome == "CANCELLED" || outcome == "REVOKED" || outcome == "SESSION_ENDED", stats.Cancellations)
 		s.ended = r.end(r.find(e.Arrival, 0), outcome, t)
 		if outcome == "GRANTED" {
