@@ -157,7 +157,8 @@ func TestDeclaredJobsFinishDuringDrain(t *testing.T) {
 		f, batches := newFixture(len(diners)), 1+rng.IntN(8)
 		f.mustApply(t, &EnableSharding{Name: "east", IsDirectory: true}, Done)
 		victims := dineUntil(t, rng, f, diners, seed%2 == 0, func(f *fixture) bool {
-			if batches--; batches == 0 {
+			batches--
+			if batches == 0 {
 				observe(diners, f.apply([]Command{placeAt(0, Draining)}).Events)
 			}
 			return batches <= 0 && f.grantCount == 0

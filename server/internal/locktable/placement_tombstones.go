@@ -115,7 +115,8 @@ func (t *Table) ExportTombstones(namespace string, after GrantID, pageBytes int)
 	var tombstones []*tombstone
 	for ts := range t.tombstonesToExport(namespace, after) {
 		tombstones, page.Last, page.Longest = append(tombstones, ts), ts.grant, max(page.Longest, ts.deadline-t.globals.time)
-		if pageBytes -= ts.exportSize(); pageBytes <= 0 {
+		pageBytes -= ts.exportSize()
+		if pageBytes <= 0 {
 			break
 		}
 	}

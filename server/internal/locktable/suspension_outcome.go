@@ -80,7 +80,8 @@ func (qe *queueEntry) blockedUntil() (until Millis) {
 		if b := ts.blocker(l); ts.imposed && (!compatible[qe.wanted][b.Mode] || qe.wantedTake > 0 && b.Take > 0) {
 			until = max(until, ts.deadline)
 		}
-		if seen++; seen == maxBlockers {
+		seen++
+		if seen == maxBlockers {
 			break
 		}
 	}
