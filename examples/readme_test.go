@@ -16,7 +16,6 @@ import (
 const program = `package readme
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"

@@ -105,7 +105,8 @@ func TestRoleEditKeepsConcurrentChange(t *testing.T) {
 	url, asked := holdfasttest.Start(t).URL(), 0
 	mustRunAt(t, url, "role set a --subject token:a --rule monitor")
 	out, code := runOnTerminal(t, url, "role delete a", func() string {
-		if asked++; asked == 1 {
+		asked++
+		if asked == 1 {
 			mustRunAt(t, url, "quota set namespace other --rate 5")
 		}
 		return "y\n"

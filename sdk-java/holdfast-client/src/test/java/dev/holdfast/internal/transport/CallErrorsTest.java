@@ -69,7 +69,7 @@ class CallErrorsTest {
         .filter(r -> r.exception("") instanceof UnavailableException).collect(Collectors.toSet());
     assertEquals(EnumSet.of(Reason.UNAVAILABLE, Reason.NOT_LEADER, Reason.NO_QUORUM,
         Reason.OUTCOME_UNKNOWN, Reason.SHUTTING_DOWN, Reason.CIRCUIT_OPEN, Reason.WRONG_CLUSTER,
-        Reason.NAMESPACE_UNAVAILABLE), unavailable);
+        Reason.NAMESPACE_UNAVAILABLE, Reason.SUSPENDED), unavailable);
   }
 
   @Test
