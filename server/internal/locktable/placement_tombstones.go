@@ -223,6 +223,7 @@ func (t *Table) importTombstones(c *ImportTombstones) {
 	for _, ts := range tombstones {
 		if ts.deadline > c.Age {
 			ts.deadline += t.globals.time - c.Age
+			ts.imposed = ts.imposed || c.Imposed
 			t.addImportedTombstone(ts)
 		}
 	}

@@ -48,6 +48,7 @@ type (
 		Index      uint32 // number of earlier pages
 		Age        Millis // shortens the tombstones
 		Page       []byte // from ExportTombstones
+		Imposed    bool   // marks the tombstones as imposed (HF-4.14)
 	}
 
 	// Reconcile lets a new or recovered cluster serve its namespaces (HF-30.9).

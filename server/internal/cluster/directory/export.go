@@ -184,6 +184,8 @@ func (n *Node) importExport(ctx context.Context, command *locktable.SetPlacement
 	if !place.GetActivates() {
 		next.Age = n.ageOf(settings.GetExport())
 	}
+	// After a recovery or a loss, a minimum hold may have ended or been cleared, so it does not prove that a job has run.
+	next.Imposed = !place.GetActivates() || !n.load().Reconciled
 	n.Local.View(func(t *locktable.Table) { next.Index = t.ImportedPages(namespace, generation) })
 	for ; next.Index+1 < settings.GetExport().GetPages(); next.Index++ {
 		page, err := n.readPage(namespace, place.GetExportGeneration(), next.Index+1)

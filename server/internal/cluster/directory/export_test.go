@@ -75,6 +75,41 @@ func TestRestoreDoesNotLengthenMinimumHolds(t *testing.T) {
 	}
 }
 
+// HF-4.14, HF-31.14: a scheduler skips its job after Held, and fails after Suspended.
+func TestOnlyTombstonesOfAnUninterruptedMoveAreContention(t *testing.T) {
+	for name, test := range map[string]struct {
+		cause func(w *world, backups map[string][]byte)
+		want  locktable.Outcome
+	}{
+		"moved": {func(*world, map[string][]byte) {}, locktable.Held},
+		"home restored": {func(w *world, backups map[string][]byte) {
+			w.restore("east", backups["east"])
+		}, locktable.Suspended},
+		"home forgotten": {func(w *world, _ map[string][]byte) {
+			w.sites["east"].down = true
+			w.accept(hub, forgetRequest("east"))
+		}, locktable.Suspended},
+		"target restored before it serves": {func(w *world, backups map[string][]byte) {
+			w.release("a")
+			w.accept(hub, moveRequest("a", "west"))
+			w.runUntilCommitted()
+			w.restore("west", backups["west"])
+		}, locktable.Suspended},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, backups := movedWorld(t)
+			test.cause(w, backups)
+			w.run(holderTTL + 2*time.Second)
+			result := w.home("a").apply(&locktable.Acquire{
+				Namespace: "a", TTL: holderTTL.Milliseconds(), Claims: []locktable.Claim{{Name: jobs[0], Mode: locktable.X}},
+			})
+			if result.Outcome != test.want {
+				w.fatalf("got %v, want %v", result.Outcome, test.want)
+			}
+		})
+	}
+}
+
 // HF-31.14
 func TestUnneededPagesAreDeleted(t *testing.T) {
 	w, backups := movedWorld(t)

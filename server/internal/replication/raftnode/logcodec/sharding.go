@@ -32,11 +32,15 @@ func (d *Decoder) setPlacement(m *logv1.SetPlacement) *locktable.SetPlacement {
 }
 
 func (e *encoder) importTombstones(c *locktable.ImportTombstones) *logv1.ImportTombstones {
-	return &logv1.ImportTombstones{Fence: e.guard(c.Guard), Namespace: e.str(c.Namespace), Generation: c.Generation, Index: c.Index, AgeMs: c.Age, Page: c.Page}
+	return &logv1.ImportTombstones{
+		Fence: e.guard(c.Guard), Namespace: e.str(c.Namespace), Generation: c.Generation, Index: c.Index, AgeMs: c.Age, Page: c.Page, Imposed: c.Imposed,
+	}
 }
 
 func (d *Decoder) importTombstones(m *logv1.ImportTombstones) *locktable.ImportTombstones {
-	return &locktable.ImportTombstones{Guard: d.guard(m.Fence), Namespace: d.str(m.Namespace), Generation: m.Generation, Index: m.Index, Age: m.AgeMs, Page: m.Page}
+	return &locktable.ImportTombstones{
+		Guard: d.guard(m.Fence), Namespace: d.str(m.Namespace), Generation: m.Generation, Index: m.Index, Age: m.AgeMs, Page: m.Page, Imposed: m.Imposed,
+	}
 }
 
 func (e *encoder) updateDirectory(c *locktable.UpdateDirectory) *logv1.UpdateDirectory {

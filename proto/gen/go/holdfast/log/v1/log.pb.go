@@ -3029,7 +3029,9 @@ type ImportTombstones struct {
 	// Milliseconds by which the tombstones are shortened.
 	AgeMs int64 `protobuf:"varint,5,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	// The tombstones, in the lock table's encoding.
-	Page          []byte `protobuf:"bytes,6,opt,name=page,proto3" json:"page,omitempty"`
+	Page []byte `protobuf:"bytes,6,opt,name=page,proto3" json:"page,omitempty"`
+	// Whether all tombstones become imposed (HF-4.14), because they may have ended or been cleared since the export.
+	Imposed       bool `protobuf:"varint,7,opt,name=imposed,proto3" json:"imposed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3104,6 +3106,13 @@ func (x *ImportTombstones) GetPage() []byte {
 		return x.Page
 	}
 	return nil
+}
+
+func (x *ImportTombstones) GetImposed() bool {
+	if x != nil {
+		return x.Imposed
+	}
+	return false
 }
 
 // Reconcile confirms that the cluster's placements are current (HF-30.9).
@@ -3562,7 +3571,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"tokenFloor\x12\x1a\n" +
 	"\bsettings\x18\a \x01(\fR\bsettings\x12\x1f\n" +
 	"\vmay_decline\x18\b \x01(\bR\n" +
-	"mayDecline\"\xbf\x01\n" +
+	"mayDecline\"\xd9\x01\n" +
 	"\x10ImportTombstones\x12,\n" +
 	"\x05fence\x18\x01 \x01(\v2\x16.holdfast.log.v1.FenceR\x05fence\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1e\n" +
@@ -3571,7 +3580,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"generation\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\rR\x05index\x12\x15\n" +
 	"\x06age_ms\x18\x05 \x01(\x03R\x05ageMs\x12\x12\n" +
-	"\x04page\x18\x06 \x01(\fR\x04page\"Z\n" +
+	"\x04page\x18\x06 \x01(\fR\x04page\x12\x18\n" +
+	"\aimposed\x18\a \x01(\bR\aimposed\"Z\n" +
 	"\tReconcile\x12,\n" +
 	"\x05fence\x18\x01 \x01(\v2\x16.holdfast.log.v1.FenceR\x05fence\x12\x1f\n" +
 	"\vtoken_floor\x18\x02 \x01(\x04R\n" +

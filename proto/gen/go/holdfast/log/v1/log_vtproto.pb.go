@@ -2672,6 +2672,16 @@ func (m *ImportTombstones) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Imposed {
+		i--
+		if m.Imposed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if len(m.Page) > 0 {
 		i -= len(m.Page)
 		copy(dAtA[i:], m.Page)
@@ -4128,6 +4138,9 @@ func (m *ImportTombstones) SizeVT() (n int) {
 	l = len(m.Page)
 	if l > 0 {
 		n += 1 + l + sov(uint64(l))
+	}
+	if m.Imposed {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10680,6 +10693,26 @@ func (m *ImportTombstones) UnmarshalVT(dAtA []byte) error {
 				m.Page = []byte{}
 			}
 			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Imposed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Imposed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := skip(dAtA[iNdEx:])
