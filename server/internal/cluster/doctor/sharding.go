@@ -7,7 +7,8 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-const maxDirectorySilence = 30 * time.Second
+// maxDirectorySilence is five polls (HF-31.12). After the same time, the directory gives up on a member during a move.
+const maxDirectorySilence = 5 * time.Second
 
 func (e *exam) sharding() bool {
 	const reconnect = "check that the other clusters are running, and the sharding.* settings and credentials on both sides"
@@ -22,7 +23,7 @@ func (e *exam) sharding() bool {
 			"cluster %s serves no namespace until it is reconciled: %s", d.GetCluster(), cmp.Or(d.GetError(), "it is new or was recovered"))
 	case d.GetError() != "":
 		e.report(Warning, reconnect, "%s", d.GetError())
-	case !isDirectory && (d.GetLastContact() == nil || d.GetLastContact().AsDuration() > maxDirectorySilence):
+	case isOutOfContact(d):
 		e.report(Warning, reconnect+"; if this cluster was declared lost, stop it",
 			"the directory is out of contact, so token revocations do not arrive and redirects may be stale")
 	}
@@ -38,12 +39,19 @@ func (e *exam) sharding() bool {
 	return true
 }
 
+func isOutOfContact(d *v1.GetDirectoryResponse) bool {
+	return d.GetCluster() != d.GetDirectory() && (d.GetLastContact() == nil || d.GetLastContact().AsDuration() > maxDirectorySilence)
+}
+
 func (e *exam) move(namespace string, m *v1.NamespaceMove) {
 	switch phase := m.GetPhase(); {
 	case m == nil, phase == v1.MovePhase_MOVE_PHASE_COMPLETED, phase == v1.MovePhase_MOVE_PHASE_ABORTED:
 	case m.GetError() != "":
 		e.report(Warning, MoveRemedy(e.directory, namespace, m),
 			"the move of namespace %s from %s to %s is delayed: %s", namespace, m.GetSource(), m.GetTarget(), m.GetError())
+	case isOutOfContact(e.directory): // The move may have lapsed or ended, and only the directory can abort it.
+		e.report(Note, MoveRemedy(e.directory, namespace, m),
+			"namespace %s was moving from %s to %s at the last contact with the directory", namespace, m.GetSource(), m.GetTarget())
 	default:
 		e.report(Note, "wait, or run `holdfast namespace move "+namespace+" --abort`",
 			"namespace %s is moving from %s to %s, so its acquires wait", namespace, m.GetSource(), m.GetTarget())

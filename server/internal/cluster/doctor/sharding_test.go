@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,16 @@ func TestMoveRemedy(t *testing.T) {
 	}
 }
 
+func TestAbortIsNotSuggestedWithoutDirectory(t *testing.T) {
+	got := Examine(factsOf(healthyStatus(), &v1.GetDirectoryResponse{
+		Cluster: "west", Directory: "east", Reconciled: true, LastContact: durationpb.New(time.Minute),
+		Namespaces: []*v1.DirectoryEntry{{Namespace: "billing", Move: &v1.NamespaceMove{Phase: v1.MovePhase_MOVE_PHASE_DRAINING}}},
+	}))
+	if text := fmt.Sprint(got.Findings); strings.Contains(text, "--abort") || !strings.Contains(text, "restore the directory cluster east") {
+		t.Errorf("got %s, want the advice to restore the directory", text)
+	}
+}
+
 // HF-26.9
 func TestShardingFindings(t *testing.T) {
 	type directory = v1.GetDirectoryResponse
@@ -50,7 +61,7 @@ func TestShardingFindings(t *testing.T) {
 		{"warning superseded", func(d *directory) { d.Error = "superseded" }},
 		{"warning cluster west is not ready: refused", func(d *directory) { d.Clusters[1].Ready, d.Clusters[1].Error = false, "refused" }},
 		{"warning the directory is out of contact", member(nil)},
-		{"warning the directory is out of contact", member(durationpb.New(time.Minute))},
+		{"warning the directory is out of contact", member(durationpb.New(6 * time.Second))},
 		{"warning the move of namespace billing", move(v1.MovePhase_MOVE_PHASE_ACTIVATING, "refused")},
 		{"note namespace billing is moving", move(v1.MovePhase_MOVE_PHASE_DRAINING, "")},
 	} {
