@@ -68,6 +68,9 @@ func applyPolicy(ctx context.Context, env *cmdutil.Env, current *holdfastv1.GetP
 	if err != nil {
 		return err
 	}
+	if err := warnOfOtherHomes(ctx, env, current.GetPolicy(), request.GetPolicy()); err != nil {
+		return err
+	}
 	change, status := policyChange{Revision: current.GetRevision(), Diff: difference}, "not applied (dry run)"
 	if !dryRun && len(losses) > 0 {
 		if !env.Yes && env.Format == output.Text { // the user needs it to decide

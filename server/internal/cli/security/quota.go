@@ -57,6 +57,9 @@ func newQuotaGetCommand(env *cmdutil.Env) *cobra.Command {
 			if err != nil && len(args) > 0 {
 				return err
 			}
+			if err := requireHome(cmd.Context(), env, scope.Namespace); err != nil {
+				return err
+			}
 			res, err := getPolicy(cmd.Context(), env)
 			if err != nil {
 				return err
@@ -113,6 +116,9 @@ limit. A new quota starts with the limits of '*', because it takes their place.`
 		RunE: func(cmd *cobra.Command, args []string) error {
 			scope, err := parseQuotaScope(args)
 			if err != nil {
+				return err
+			}
+			if err := requireHome(cmd.Context(), env, scope.Namespace); err != nil {
 				return err
 			}
 			return editPolicy(cmd.Context(), env, dryRun, func(d *policy.Document) error {
