@@ -293,7 +293,7 @@ func TestImportOfTombstonesIsOrdered(t *testing.T) {
 	late[1].Age = day - 5000
 	west.mustApply(t, late[1], Done)
 	west.mustApply(t, placeAt(2, Serving), Done)
-	west.mustApply(t, tryName("b"), Held)
+	west.mustApply(t, tryName("b"), Suspended)
 	west.index += 5000
 	west.mustApply(t, tryName("b"), Granted)
 }
