@@ -139,8 +139,10 @@ func (t *Table) createToken(token APIToken) Result {
 		}
 		return Result{Outcome: "DONE"}
 	}
+	const week = 7 * 24 * 60 * 60 * 1000
+	full := len(t.Tokens) >= t.tuning.Tokens
 	for i, k := range sorted(t.Tokens, func(a, b APIToken) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) }) {
-		if i < 2 && k.ExpiresAt <= token.CreatedAt {
+		if i < 2 && (k.ExpiresAt+week <= token.CreatedAt || full && k.ExpiresAt <= token.CreatedAt) {
 			t.Tokens = drop(t.Tokens, k)
 		}
 	}

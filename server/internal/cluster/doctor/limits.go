@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 )
 
 const (
 	minTokenValidity = 14 * day // as for the alert
 	// expiredTokenAge is how long an expired token is reported. A client that still needed it has been missed by then.
-	expiredTokenAge = 7 * day
+	expiredTokenAge = catalog.ExpiredTokenRetentionMillis * time.Millisecond
 	maxQuotaUsage   = 0.9
 	// maxListed bounds the findings of the checks whose input is a long list.
 	maxListed = 10

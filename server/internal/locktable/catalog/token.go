@@ -29,6 +29,10 @@ var (
 // a command from a node whose clock is far ahead cannot delete every token.
 const prunedPerCreate = 2
 
+// ExpiredTokenRetentionMillis is how long an expired token is kept unless its room is needed. The doctor
+// reports it for as long (HF-26.11), so the creation of another token must not remove it earlier.
+const ExpiredTokenRetentionMillis = 7 * 24 * 60 * 60 * 1000
+
 // Tokens returns the unrevoked tokens. It returns the same pointer until the next change.
 func (c *Catalog) Tokens() *TokenSet { return c.valid }
 
@@ -41,8 +45,8 @@ func (c *Catalog) RevokedTokens() (ids []string) {
 }
 
 // CreateToken stores a token. If it has the ID, name and hash of a known one, the call is a retry and changes
-// nothing, so a revoked token stays revoked. Otherwise it first deletes a few tokens that had expired by
-// token.CreatedAt, even if it then returns ErrTooManyTokens.
+// nothing, so a revoked token stays revoked. Otherwise it first deletes a few expired tokens (HF-15.4),
+// even if it then returns ErrTooManyTokens.
 func (c *Catalog) CreateToken(token APIToken) (created bool, err error) {
 	if existing := c.tokens[token.ID]; existing != nil {
 		if existing.Hash != token.Hash || existing.Name != token.Name {
@@ -50,7 +54,11 @@ func (c *Catalog) CreateToken(token APIToken) (created bool, err error) {
 		}
 		return false, nil
 	}
-	c.prune(token.CreatedAt)
+	cutoff := token.CreatedAt
+	if c.ownTokens() < c.maxTokens {
+		cutoff -= ExpiredTokenRetentionMillis
+	}
+	c.prune(cutoff)
 	if c.ownTokens() >= c.maxTokens {
 		return false, ErrTooManyTokens
 	}
@@ -60,11 +68,11 @@ func (c *Catalog) CreateToken(token APIToken) (created bool, err error) {
 	return true, nil
 }
 
-// prune deletes the tokens that expired first, if they had expired by now, in Unix milliseconds.
-func (c *Catalog) prune(now int64) {
+// prune deletes the tokens that expired first, if they had expired by cutoff, in Unix milliseconds.
+func (c *Catalog) prune(cutoff int64) {
 	for range min(prunedPerCreate, len(c.valid.sorted)) {
 		oldest := slices.MinFunc(c.valid.sorted, func(a, b *APIToken) int { return cmp.Compare(a.ExpiresAt, b.ExpiresAt) })
-		if oldest.ExpiresAt > now {
+		if oldest.ExpiresAt > cutoff {
 			return
 		}
 		c.valid = c.valid.without(oldest.ID)
