@@ -113,6 +113,9 @@ func fetchPreview(ctx context.Context, env *cmdutil.Env, session uint64, grant i
 	})
 }
 
+// notAllowedNote ends the preview of a revocation that would be denied.
+const notAllowedNote = "You are not allowed to perform it."
+
 // previewRevoke prints the effect of revoking a grant, or the whole session if grant is 0 (HF-9.9).
 func previewRevoke(ctx context.Context, env *cmdutil.Env, session uint64, grant int64) error {
 	res, err := fetchPreview(ctx, env, session, grant)
@@ -131,7 +134,7 @@ func previewRevoke(ctx context.Context, env *cmdutil.Env, session uint64, grant 
 	}
 	fmt.Fprintf(env.Stdout, "\nNothing was changed. The revocation would end %s %s.\n", output.Pluralize(int(res.GetLostTotal()), "grant"), next)
 	if !res.GetAllowed() {
-		fmt.Fprintln(env.Stdout, "You are not allowed to perform it.")
+		fmt.Fprintln(env.Stdout, notAllowedNote)
 	}
 	return nil
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
 func newRevokeLockCommand(env *cmdutil.Env, reason *string) *cobra.Command {
@@ -52,13 +54,25 @@ func revokeLock(ctx context.Context, env *cmdutil.Env, name, reason string, dryR
 	if dryRun && len(holders) == 1 {
 		return previewRevoke(ctx, env, first.GetSessionId(), first.GetGrant().GetId())
 	}
+	denied, err := firstDenied(ctx, env, holders)
+	if err != nil {
+		return err
+	}
+	if denied != nil && !dryRun {
+		return exit.Errorf(exit.Denied, exit.DeniedHint, "nothing was revoked, because you may not revoke grant=%s, which holds %s",
+			output.GrantRef(denied.GetGrant().GetId(), denied.GetSessionId()), output.ClaimsShort(denied.GetGrant().GetClaims()))
+	}
 	effects, err := describeEffects(ctx, env, res.GetLock(), holders)
 	if err != nil {
 		return err
 	}
 	if dryRun {
 		res.Lock.Holders = holders
-		return env.PrintResult(res, "%s\n\nNothing was changed. The revocation would end %s.", strings.Join(effects, "\n"), output.Pluralize(len(holders), "grant"))
+		summary := "Nothing was changed. The revocation would end " + output.Pluralize(len(holders), "grant") + "."
+		if denied != nil {
+			summary += "\n" + notAllowedNote
+		}
+		return env.PrintResult(res, "%s\n\n%s", strings.Join(effects, "\n"), summary)
 	}
 	action := fmt.Sprintf("revoke %s of %s %s", output.Pluralize(len(holders), "grant"), name, env.InNamespace())
 	if err := env.Confirm(ctx, action, effects...); err != nil {
@@ -69,6 +83,30 @@ func revokeLock(ctx context.Context, env *cmdutil.Env, name, reason string, dryR
 		return err
 	}
 	return checkLockRevoked(ctx, env, res, revoked, len(holders))
+}
+
+// firstDenied returns a holder that the caller may not revoke, or nil. Revoking only the others would
+// interrupt their work without freeing the lock.
+func firstDenied(ctx context.Context, env *cmdutil.Env, holders []*holdfastv1.Holder) (*holdfastv1.Holder, error) {
+	if everywhere, err := isAllowed(ctx, env, policy.Revoke, env.Namespace, ""); everywhere || err != nil {
+		return nil, err
+	}
+	checked := map[string]bool{}
+	for _, h := range holders {
+		for _, c := range h.GetGrant().GetClaims() {
+			if c.GetName() == redact.Name {
+				return h, nil
+			}
+			if checked[c.GetName()] {
+				continue
+			}
+			checked[c.GetName()] = true
+			if allowed, err := isAllowed(ctx, env, policy.Revoke, env.Namespace, c.GetName()); !allowed {
+				return h, err
+			}
+		}
+	}
+	return nil, nil
 }
 
 // describeEffects returns the lines of a table. The cluster predicts who is next only for a single grant (HF-9.9).
@@ -141,6 +179,11 @@ func addRelatives(ctx context.Context, env *cmdutil.Env, left *remaining, l *hol
 			if outlasts(h, 0) {
 				left.addHolder(h, "to revoke a lock that covers it, name that lock")
 			}
+		}
+	}
+	for _, step := range l.GetCoveredBy() {
+		if b := step.GetBlocker(); b.GetName() == redact.Name && b.GetKind() == holdfastv1.BlockerKind_BLOCKER_KIND_HOLDER {
+			left.add("ask someone who may read the names above it", "%s", output.Blocker(b))
 		}
 	}
 	for _, h := range l.GetHolders() {
