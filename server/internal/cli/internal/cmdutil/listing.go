@@ -120,19 +120,24 @@ func (l *Listing) AddFlags(cmd *cobra.Command) {
 // Run calls list for each selected namespace. list passes its result to Row, Text and Note, and returns it
 // for --output json. With --all-namespaces, each namespace is a line of JSON with a "namespace" field.
 func (l *Listing) Run(ctx context.Context, list func(namespace string) (proto.Message, error)) (err error) {
+	listed := false
 	listOne := func(namespace string, _ bool) error {
 		l.namespace = namespace
 		res, err := list(namespace)
+		listed = listed || err == nil
 		if err != nil || l.Env.Format != output.JSON {
 			return err
 		}
 		return l.printJSON(res)
 	}
-	scope := "in any namespace"
+	scope := "in any namespace that you may read"
 	if l.all {
 		err = l.Env.EachNamespace(ctx, l.Stale, listOne)
 	} else {
 		scope, err = l.Env.InNamespace(), listOne(l.Env.Namespace, false)
+	}
+	if err == nil && !listed { // an empty result would pass for an idle cluster
+		return exit.Errorf(exit.Denied, exit.DeniedHint, "you are not allowed to read this in any namespace")
 	}
 	if l.table != nil {
 		return cmp.Or(err, l.table.Flush())
