@@ -42,7 +42,7 @@ test("an administrator creates a token, sees its secret once, and revokes it", a
 
   await expect(row(page, "token:deployer")).toContainText(/Expires in (1d|23h)/);
   await expect(row(page, "token:worker")).toContainText("Valid");
-  // A creation deletes expired tokens (HF-15.4), so this is the last one.
+  await cluster.call("AuthService/CreateToken", { name: "ending", ttl: `${13 * 86_400}s` });
   await cluster.call("AuthService/CreateToken", { name: "lapsed", ttl: "1s" });
   const lapsed = async () => {
     await navigate(page, "Roles");
@@ -50,9 +50,16 @@ test("an administrator creates a token, sees its secret once, and revokes it", a
     return row(page, "token:lapsed").innerText();
   };
   await expect.poll(lapsed).toContain("Expired");
+  await expect(row(page, "token:ending")).toContainText("Expires in");
+
+  // HF-26.11: the doctor agrees, also after another token has been created.
+  await cluster.call("AuthService/CreateToken", { name: "unrelated" });
+  await navigate(page, "Doctor");
+  await expect(panel(page, "Findings")).toContainText(/token:lapsed expired.*token:ending expires/);
+  await navigate(page, "API tokens");
 
   await row(page, "token:deployer").getByRole("button", { name: "Revoke" }).click();
-  await expect(page.getByRole("dialog")).toContainText(/named deployer\.Cancel/);
+  await expect(page.getByRole("dialog")).toContainText(/of token:deployer .*named deployer\.Cancel/);
   await button(page, "Revoke").click();
   await expect(row(page, "token:deployer")).toHaveCount(0);
   expect((await whoAmI()).status()).toBe(401);
@@ -114,6 +121,21 @@ test("an administrator creates, edits and deletes a role without overwriting ano
   await apply(page);
   await expect(row(page, "builders")).toHaveCount(0);
   await expect(row(page, "concurrent")).toBeVisible();
+});
+
+test("a role with long names hides neither its button nor a part of its preview", async ({ page, cluster, signIn }) => {
+  const name = "billing-reconciliation-in-europe-and-the-middle-east";
+  const subjects = ["spiffe://example.org/ns/billing/sa/reconciliation-of-the-monthly-invoices"];
+  const rules = [{ actions: ["lock", "revoke"], namespace: "billing", prefix: "invoices/2027/europe/west/monthly" }];
+  await changePolicy(cluster, ({ roles }) => roles.push({ name, subjects, rules }));
+  await signIn("admin", "roles");
+  await page.setViewportSize({ width: 1280, height: 900 });
+  const edit = row(page, name).getByRole("button", { name: "Edit" });
+  await expect(edit).toBeInViewport({ ratio: 1 });
+  await edit.click();
+  await button(page, "Delete…").click();
+  await expect(panel(page, "What is lost").getByText("monthly in billing")).toBeInViewport({ ratio: 1 });
+  await apply(page);
 });
 
 // HF-21.6

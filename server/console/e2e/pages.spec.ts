@@ -89,9 +89,19 @@ test("the search finds clients in every namespace that the user may read", async
   };
   await signIn("viewer", "?ns=default");
   await expect((await search("web-7")).locator("tbody tr")).toHaveText([/indexer.*search/]);
-  await expect(await search("token:worker")).toContainText(/indexer.*another client/);
+  await openClient(cluster, "search", "latecomer, web-7.example");
+  await button(page, "Refresh").click();
+  await expect(page.getByRole("link", { name: "latecomer" })).toBeVisible();
+  // Sessions are listed in the order of their IDs, which are random.
+  const ofWorker = await search("token:worker");
+  await expect(ofWorker).toContainText("indexer");
+  await expect(ofWorker).toContainText("another client");
   await (await search(sessionId)).getByRole("link", { name: "indexer" }).click();
   await expect(panel(page, "Grants")).toContainText("shard/1");
+
+  await button(page, "Sign out").click();
+  await submitToken(page, cluster.tokens.admin);
+  await expect(await search("another client")).toContainText(/every namespace.*another client.*search/);
 
   await button(page, "Sign out").click();
   await submitToken(page, cluster.tokens.team);

@@ -1,6 +1,6 @@
 import { Group, Stack } from "@mantine/core";
 import type { RuleFields } from "@/lib/access";
-import { Clipped } from "./cells";
+import { printable } from "@/lib/format";
 import { Tag, type Tone } from "./layout";
 
 function ruleScope({ namespace, prefix }: RuleFields) {
@@ -14,13 +14,13 @@ export function Rules({ rules, tone = "info" }: { rules: RuleFields[]; tone?: To
   return (
     <Stack gap={4}>
       {[...new Map(rules.map((rule) => [ruleKey(rule), rule]))].map(([key, rule]) => (
-        <Group key={key} gap={4} wrap="nowrap">
+        <Group key={key} gap={4}>
           {rule.actions.map((action) => (
             <Tag key={action} tone={tone}>
               {action}
             </Tag>
           ))}
-          <Clipped text={ruleScope(rule)} />
+          <span className="wrap">{printable(ruleScope(rule))}</span>
         </Group>
       ))}
     </Stack>

@@ -21,6 +21,15 @@ export function Clipped({ text, secondary, to }: { text: string; secondary?: boo
   );
 }
 
+/** Shows untrusted text in full, for a value whose end may be all that tells it from another. */
+export function Wrapped({ text }: { text: string }) {
+  return (
+    <div className="wrap" style={{ minWidth: "8rem", maxWidth: "18rem" }}>
+      {printable(text)}
+    </div>
+  );
+}
+
 export function LockLink({ name, label = name }: { name: string; label?: string }) {
   const links = useLinks();
   if (name === REDACTED) return <Tag title="You may not read this lock">Hidden lock</Tag>;

@@ -1,5 +1,5 @@
 import type { NamespaceHome } from "@gen/errors_pb";
-import { Button, Center, Loader, Stack, Text } from "@mantine/core";
+import { Button, Center, Code, Loader, Stack, Text } from "@mantine/core";
 import { createContext, type ReactNode } from "react";
 import { useLocation } from "react-router";
 import { describeError, homeOf, isFeatureOff } from "@/api/errors";
@@ -17,6 +17,13 @@ export function Loading() {
       <Loader size="sm" role="status" aria-label="Loading" />
     </Center>
   );
+}
+
+/** Wraps a message from the server, and shows its parts in backquotes as code. */
+export function Prose({ text }: { text: string }) {
+  const parts = printable(text).split("`");
+  // biome-ignore lint/suspicious/noArrayIndexKey: the parts have no identity but their position
+  return <span className="wrap">{parts.map((part, i) => (i % 2 ? <Code key={i}>{part}</Code> : part))}</span>;
 }
 
 export function Empty({ title, action, children }: { title: string; action?: ReactNode; children?: ReactNode }) {
@@ -46,7 +53,7 @@ export function ErrorNotice({ error }: { error: Error | null }) {
   const { title, message } = describeError(error);
   return (
     <Notice tone="danger" title={title}>
-      {printable(message)}
+      <Prose text={message} />
     </Notice>
   );
 }
@@ -85,7 +92,7 @@ export function ReadState<T>({ read }: { read: Read<T> }) {
         </Button>
       }
     >
-      {printable(message)}
+      <Prose text={message} />
     </Empty>
   );
 }

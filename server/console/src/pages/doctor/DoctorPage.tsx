@@ -1,10 +1,10 @@
 import { ClusterService, type Finding, FindingSeverity } from "@gen/cluster_pb";
-import { Button, Code, Group } from "@mantine/core";
+import { Button, Group } from "@mantine/core";
 import { Refresh, useRead } from "@/api/queries";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Page, Panel, Tag, type Tone } from "@/components/layout";
-import { Empty, Loaded } from "@/components/states";
-import { formatTime, printable } from "@/lib/format";
+import { Empty, Loaded, Prose } from "@/components/states";
+import { formatTime } from "@/lib/format";
 
 const SEVERITIES: Partial<Record<FindingSeverity, [Tone, string]>> = {
   [FindingSeverity.FAILURE]: ["danger", "Critical"],
@@ -73,11 +73,4 @@ export function DoctorPage() {
       </Loaded>
     </Page>
   );
-}
-
-/** Wraps a sentence, and shows its parts in backquotes as code. */
-function Prose({ text }: { text: string }) {
-  const parts = printable(text).split("`");
-  // biome-ignore lint/suspicious/noArrayIndexKey: the parts have no identity but their position
-  return <div className="wrap">{parts.map((part, i) => (i % 2 ? <Code key={i}>{part}</Code> : part))}</div>;
 }

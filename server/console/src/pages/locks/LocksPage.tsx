@@ -2,7 +2,7 @@ import { BrowseService } from "@gen/browse_pb";
 import { Button } from "@mantine/core";
 import { Link } from "react-router";
 import { useAllowed, useIdentity } from "@/api/access";
-import { Refresh, usePage } from "@/api/queries";
+import { queryClient, Refresh, usePage } from "@/api/queries";
 import { DataTable, Pager } from "@/components/DataTable";
 import { LockPath } from "@/components/LockPath";
 import { Page, Panel } from "@/components/layout";
@@ -47,7 +47,7 @@ function Clients({ query }: { query: string }) {
   return (
     <Panel
       title={`Clients that match “${printable(query)}”`}
-      description={`By metadata, principal or session ID, in ${everywhere ? "every namespace of this cluster" : selected}`}
+      description={`By session metadata, principal or session ID, in ${everywhere ? "every namespace of this cluster" : selected}`}
     >
       {identity.data || identity.error ? (
         <SessionList namespace={everywhere ? "*" : selected} search={query} />
@@ -75,7 +75,8 @@ function SearchResults({ query, prefix }: { query: string; prefix: string }) {
           <Button variant="default" component={Link} to={links.lock(query)}>
             Open this exact name
           </Button>
-          <Button variant="default" onClick={() => read.refetch()}>
+          {/* The list of clients is not polled either. */}
+          <Button variant="default" onClick={() => queryClient.invalidateQueries()}>
             Refresh
           </Button>
           <Button variant="default" component={Link} to={links.page("/locks", { prefix })}>

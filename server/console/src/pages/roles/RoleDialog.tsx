@@ -3,7 +3,7 @@ import { type Role, RoleSchema, RuleSchema } from "@gen/auth_pb";
 import { Button, Checkbox, Fieldset, Group, Textarea, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { useIdentity } from "@/api/access";
-import { Clipped } from "@/components/cells";
+import { Wrapped } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Properties } from "@/components/layout";
 import { type Base, PolicyDialog, PolicyForm, put } from "@/components/PolicyDialog";
@@ -168,7 +168,7 @@ function Preview({ name, before, after }: { name: string; before: Role[]; after:
           maxHeight="14rem"
           empty={<Empty title="Nobody loses access" />}
           columns={[
-            { title: "Subject", cell: ({ subject }) => <Clipped text={subject} /> },
+            { title: "Subject", cell: ({ subject }) => <Wrapped text={subject} /> },
             { title: "Loses all or part of", cell: ({ rules }) => <Rules rules={rules} tone="danger" /> },
           ]}
         />

@@ -3,7 +3,7 @@ import { Button } from "@mantine/core";
 import { useState } from "react";
 import { useAllowed, useIdentity } from "@/api/access";
 import { Refresh, useRead } from "@/api/queries";
-import { Clipped } from "@/components/cells";
+import { Wrapped } from "@/components/cells";
 import { actionColumn, DataTable } from "@/components/DataTable";
 import { Page, Panel, Properties } from "@/components/layout";
 import { Rules } from "@/components/Rules";
@@ -67,10 +67,10 @@ function Policy() {
             rowKey={({ name }) => name}
             empty={<Empty title="The policy has no roles" />}
             columns={[
-              { title: "Role", cell: ({ name }) => <Clipped text={name} /> },
+              { title: "Role", cell: ({ name }) => <Wrapped text={name} /> },
               {
                 title: "Subjects",
-                cell: ({ subjects }) => subjects.map((subject) => <Clipped key={subject} text={subject} />),
+                cell: ({ subjects }) => subjects.map((subject) => <Wrapped key={subject} text={subject} />),
               },
               { title: "Allows", cell: ({ rules }) => <Rules rules={rules} /> },
               ...actionColumn<Role>(mayEdit, ({ name }) => (

@@ -14,8 +14,8 @@ import { AuthenticationOff, Empty, Loaded, Notice, ReadTimeContext } from "@/com
 import { formatDuration, formatTime } from "@/lib/format";
 import { CreateToken } from "./CreateToken";
 
-// The threshold of the alert for API tokens that are about to expire.
-const EXPIRES_SOON_MS = 7 * 86_400_000;
+// The doctor and the alert warn from the same time on (HF-26.11).
+const EXPIRES_SOON_MS = 14 * 86_400_000;
 
 const columns: Column<ApiToken>[] = [
   { title: "Principal", cell: ({ name }) => <Clipped text={`token:${name}`} /> },
@@ -45,7 +45,7 @@ export function TokensPage() {
         <Loaded read={read}>
           {({ rows }) => (
             <DataTable
-              rows={rows}
+              rows={rows.toSorted((a, b) => a.name.localeCompare(b.name))}
               rowKey={({ id }) => id}
               empty={<Empty title="No API tokens" />}
               columns={[...columns, ...actionColumn<ApiToken>(mayEdit, (token) => <RevokeToken token={token} />)]}
@@ -76,8 +76,9 @@ function RevokeToken({ token: { id, name } }: { token: ApiToken }) {
       run={() => call(AuthService.method.revokeToken, { id })}
     >
       <Text className="wrap">
-        Token <span className="mono">{id}</span> stops working at once, and cannot be restored. Clients that use it lose
-        their sessions and locks, unless they renew them with another token named {name}.
+        Token <span className="mono">{id}</span> of <strong>token:{name}</strong> stops working at once, and cannot be
+        restored. Clients that use it lose their sessions and locks, unless they renew them with another token named{" "}
+        {name}.
       </Text>
       {isOwn && (
         <Notice tone="danger" title="You are signed in with this token">
