@@ -102,7 +102,8 @@ func list(root fs.FS) ([]string, error) {
 
 func isTest(path string) bool {
 	path = filepath.ToSlash(path)
-	return strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/testdata/") || strings.Contains(path, "conformance/cases/")
+	return strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".spec.ts") ||
+		strings.Contains(path, "/testdata/") || strings.Contains(path, "conformance/cases/")
 }
 
 // mentions returns the clauses cited by the files under dirs that choose accepts. For a mutant,
