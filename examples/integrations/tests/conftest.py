@@ -42,7 +42,7 @@ def client(url):
 
 @pytest.fixture(scope="module")
 def redis_url(tmp_path_factory):
-    """A real server, also as a broker: Celery's filesystem transport can read a message before it is written."""
+    """A real server. Celery uses it too: its filesystem transport can read a half-written message."""
     assert shutil.which("redis-server"), "install Redis (Debian: redis-server)"
     port, password = free_port(), secrets.token_hex()
     flags = ["--bind", "127.0.0.1", "--port", str(port), "--requirepass", password, "--save", ""]

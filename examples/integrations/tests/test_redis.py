@@ -1,5 +1,7 @@
 """Runs the fencing script of docs/guides/redis.md in Redis (HF-6.2, HF-6.3, HF-6.4)."""
 
+import itertools
+
 import pytest
 import redis
 
@@ -44,7 +46,7 @@ def test_each_holder_fences_off_the_previous_one(db, fenced, tokens):
     assert [len(str(token)) for token in tokens] == [16] * 6
     assert fenced(tokens[0]) is None
     assert fenced(tokens[0], tokens[0]) == str(tokens[0])
-    for old, new in zip(tokens, tokens[1:]):
+    for old, new in itertools.pairwise(tokens):
         assert fenced(new) == str(old)
         with pytest.raises(redis.ResponseError, match=f"STALE token {old} is below {new}$"):
             fenced(old, "late")

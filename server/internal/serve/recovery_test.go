@@ -94,8 +94,9 @@ func (n *supervised) start() {
 	n.failure.Store(nil)
 	go func() {
 		defer close(done)
-		for config, restart := n.Config, false; ctx.Err() == nil; {
+		for config := n.Config; ctx.Err() == nil; {
 			err := n.run(ctx, config)
+			var restart bool
 			config, restart = serve.Restart(config, err)
 			if !restart && ctx.Err() == nil {
 				n.failure.Store(&err)
@@ -113,7 +114,8 @@ func (n *supervised) run(ctx context.Context, config serve.Config) error {
 	n.served.Store(true)
 	n.server.Store(server)
 	defer n.server.Store(nil)
-	defer context.AfterFunc(ctx, server.Kill)()
+	stop := context.AfterFunc(ctx, server.Kill)
+	defer stop()
 	return server.Wait()
 }
 

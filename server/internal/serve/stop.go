@@ -14,7 +14,8 @@ import (
 func (s *Server) AwaitSpareVoter(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.background, cancel)()
+	stop := context.AfterFunc(s.background, cancel)
+	defer stop()
 	s.members.AwaitSpareVoter(ctx)
 }
 

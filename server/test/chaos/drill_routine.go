@@ -104,7 +104,8 @@ func (d *drill) rehearseRoutine(ctx context.Context, r *round) (err error) {
 	if err := r.cluster.Start(start); err != nil {
 		return err
 	}
-	defer restartAlways(ctx, r.cluster.Nodes)()
+	stopRestarting := restartAlways(ctx, r.cluster.Nodes)
+	defer stopRestarting()
 	binary, err := filepath.Abs(r.config.Binary)
 	if err != nil {
 		return err

@@ -286,7 +286,7 @@ func (l *lifecycle) loseAllVolumes() {
 
 const (
 	restore = `source /opt/holdfast/env
-		systemctl stop holdfast
+		systemctl stop holdfast.service
 		holdfast backup restore --config /etc/holdfast/holdfast.yaml --latest --move-aside --grace 1s`
 	startServer = "systemctl restart holdfast-boot@setup"
 )
