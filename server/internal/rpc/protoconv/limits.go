@@ -50,6 +50,8 @@ type DurationRange struct {
 // durationRanges has an entry for every duration field of a request, keyed by field name.
 var durationRanges = map[string]DurationRange{
 	"ttl":        {time.Second, day, apierror.InvalidTTL},
+	"min_ttl":    {0, day, apierror.InvalidArgument},
+	"max_ttl":    {time.Second, day, apierror.InvalidArgument},
 	"grace":      {0, day, apierror.InvalidArgument},
 	"wait":       {0, day, apierror.InvalidArgument},
 	"lease":      {100 * time.Millisecond, 30 * day, apierror.InvalidArgument},
