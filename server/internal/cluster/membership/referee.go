@@ -30,8 +30,8 @@ const (
 	// the slowest regular dial, which is that of a promoted standby to the old region; see watchIncarnations.
 	listenWait = 2 * pollInterval
 	// unreachableWait is how long a recovered node waits for unreachable addresses in --join. It covers a
-	// supervisor that starts the old nodes a little later.
-	unreachableWait = 10 * time.Second
+	// supervisor that starts the old nodes a little later, and ends within the default timeout of clients.
+	unreachableWait = 6 * time.Second
 	// electionWait is how long a node that has lost its leader is not displaced by a provisional one.
 	electionWait = 5 * time.Second
 )
