@@ -124,7 +124,7 @@ func (d *drain) verify(ctx context.Context, listed *holdfastv1.ListLocksResponse
 		}
 		addUnlistedHolders(&left, listed)
 		left.addUnlistedTombstones(listed.GetLocks(), "")
-		left.addTombstones(append(above, listed.GetLocks()...), "", func(ts *holdfastv1.Tombstone) bool {
+		left.addTombstones(append(above, listed.GetLocks()...), d.Namespace, "", func(ts *holdfastv1.Tombstone) bool {
 			end := listed.GetStamp().GetTimeMs() + ts.GetExpiresIn().AsDuration().Milliseconds()
 			return ts.GetMinHold() && end > deadline || end > deadline+(maxLockDelay+time.Second).Milliseconds()
 		})

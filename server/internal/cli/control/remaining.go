@@ -64,12 +64,17 @@ func (r *remaining) addHolder(h *holdfastv1.Holder, hint string) {
 }
 
 // addTombstones adds the matching tombstones of sorted locks, each under its last name and not an ancestor.
-func (r *remaining) addTombstones(locks []*holdfastv1.Lock, where string, matches func(*holdfastv1.Tombstone) bool) {
+// The hints name the namespace, because the same name may have tombstones in another.
+func (r *remaining) addTombstones(locks []*holdfastv1.Lock, namespace, where string, matches func(*holdfastv1.Tombstone) bool) {
+	command := "holdfast clear NAME"
+	if namespace != "" {
+		command += " -n " + output.ShellQuote(namespace)
+	}
 	for _, l := range slices.Backward(locks) {
 		for _, ts := range l.GetTombstones() {
-			kind, hint := "lock delay", "wait for the lock delays, or end them with: holdfast clear NAME --lock-delays"
+			kind, hint := "lock delay", "wait for the lock delays, or end them with: "+command+" --lock-delays"
 			if ts.GetMinHold() {
-				kind, hint = "minimum hold", "end the minimum holds with: holdfast clear NAME"
+				kind, hint = "minimum hold", "end the minimum holds with: "+command
 			}
 			if matches(ts) {
 				r.addGrant(ts.GetGrantId(), hint, "%s has a %s for another %s%s", l.GetName(), kind, output.Duration(ts.GetExpiresIn()), where)

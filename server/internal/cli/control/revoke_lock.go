@@ -203,7 +203,7 @@ func explainNoHolder(ctx context.Context, env *cmdutil.Env, l *holdfastv1.Lock) 
 	if err := addRelatives(ctx, env, &left, l); err != nil {
 		return err
 	}
-	left.addTombstones([]*holdfastv1.Lock{l}, "", func(*holdfastv1.Tombstone) bool { return true })
+	left.addTombstones([]*holdfastv1.Lock{l}, env.Namespace, "", func(*holdfastv1.Tombstone) bool { return true })
 	summary := "nothing was revoked, because nobody holds " + output.Printable(l.GetName())
 	if err := left.err(summary + " itself"); err != nil {
 		return err

@@ -137,7 +137,8 @@ func addRemainsOf(ctx context.Context, env *cmdutil.Env, left *remaining, princi
 			return slices.ContainsFunc(l.GetHolders(), func(h *holdfastv1.Holder) bool { return h.GetPrincipal() == principal })
 		})
 		if len(sessions) > 0 || !holds {
-			left.addTombstones(listed.GetLocks(), " in namespace "+namespace, func(ts *holdfastv1.Tombstone) bool { return ts.GetPrincipal() == principal })
+			left.addTombstones(listed.GetLocks(), namespace, " in namespace "+namespace,
+				func(ts *holdfastv1.Tombstone) bool { return ts.GetPrincipal() == principal })
 			left.addUnlistedTombstones(listed.GetLocks(), " in namespace "+namespace)
 			return nil
 		}
