@@ -82,8 +82,6 @@ class HoldfastError(Exception):
 
     reason: Reason = Reason.INTERNAL
     """The machine-readable cause."""
-    message: str
-    """A human-readable description."""
     hint: str
     """A suggested fix, or empty."""
     field: str
@@ -127,6 +125,15 @@ class HoldfastError(Exception):
         self._unreachable = False  # the error comes from the network, not from the server
         self._timed_out = False  # the network failure was a timeout
         self._unsent = False  # the request never left this process
+
+    @property
+    def message(self) -> str:
+        """A human-readable description."""
+        return self._message
+
+    @message.setter
+    def message(self, text: str) -> None:
+        self._message, self.args = text, (text, self.reason)  # Celery transmits only `args`.
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.message!r}, {self.reason.value})"
