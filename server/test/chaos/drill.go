@@ -171,18 +171,25 @@ func (d *drill) runRunbook(r *round, f fault) (elapsed time.Duration, err error)
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
-// control shows that the fencing check can fail. It answers the loss of the last cluster by starting an empty
-// one, whose tokens begin at 1 again.
+// control answers the loss of the last cluster by starting an empty one, whose tokens must be higher (HF-6.2).
+// It then shows that the fencing check can fail, with the token of a cluster whose clock was an hour ahead.
 func (d *drill) control(ctx context.Context, r *round) error {
 	if err := r.startCluster(ctx, 1); err != nil {
 		return err
 	}
 	r.registers.fenced = d.fenced
-	_, err := r.withStaleHolder(now(), r.startClients)
-	if !errors.Is(err, errNotFenced) {
-		return errors.Join(errors.New("the fencing check did not detect an empty cluster in place of a restored one"), err)
+	first, err := r.withStaleHolder(now(), r.startClients)
+	if err != nil {
+		return err
 	}
-	d.notef("control: with an empty cluster in place of a restore, the check fails as it should:\n  %v", err)
+	r.registers.mu.Lock()
+	r.registers.fenced.access(first.Token+time.Hour.Microseconds(), 0, false)
+	r.registers.mu.Unlock()
+	_, err = r.withStaleHolder(now(), func() error { return nil })
+	if !errors.Is(err, errNotFenced) {
+		return errors.Join(errors.New("the fencing check did not detect a token that is lower than an earlier one"), err)
+	}
+	d.notef("control: an empty cluster fences the old holders. If their clock was an hour ahead, the check fails as it should:\n  %v", err)
 	return nil
 }
 
