@@ -279,7 +279,7 @@ func (l *lifecycle) loseAllVolumes() {
 	l.waitUntilReady()
 
 	// The same commands are then repeated on another node.
-	l.wantFailure(l.instances["n2"].inside(restore), "--replace-cluster")
+	l.wantFailure(l.instances["n2"].inside(restore), "the cluster still has a quorum")
 	l.instances["n2"].shell(startServer)
 	l.waitUntilReady()
 }
