@@ -98,7 +98,7 @@ func TestRecoveryForgivesMistakes(t *testing.T) {
 	hasty := *r
 	hasty.flags = append(slices.Clone(r.flags), "--wait=hookOnly")
 	hasty.upgrade("recovery.step=none")
-	r.awaitOutput("--replace-cluster", "logs", "holdfast-0")
+	r.awaitOutput("this node was restored or recovered", "logs", "holdfast-0")
 	status, err := callCluster(r, r.client("holdfast", admin), api.ClusterServiceClient.GetStatus, &v1.GetStatusRequest{})
 	if err != nil || !status.GetHealthy() || status.GetCluster().GetEpoch() != first {
 		t.Fatalf("with the other volumes left in place, the status is %v, %v; want the old quorum", status, err)
