@@ -208,7 +208,7 @@ func TestRecoveredNodeYieldsBeforeServing(t *testing.T) {
 			n1.stop()
 			n2.stop()
 			recovered.start()
-			time.Sleep(8 * time.Second)
+			time.Sleep(5 * time.Second)
 			n1.start()
 			n2.start()
 		},
