@@ -151,7 +151,7 @@ func TestComposeCluster(t *testing.T) {
 		cli(name).Refuse(t, "read-only file system", "cert", "ca", "--ca-dir=/tmp/ca")
 		port := svc.Ports[0].Published
 		sandbox.ExpectHeld(t, cli("n1").With("--endpoints=http://"+name+":"+port), "job")
-		s.network.Curl().Expect(t, "/ui/assets/", "http://127.0.0.1:"+port+"/ui/")
+		s.network.Curl().Expect(t, "./assets/", "http://127.0.0.1:"+port+"/ui/")
 		s.network.Curl().Refuse(t, "returned error: 4", "--header", "Host: rebound.example", "http://127.0.0.1:"+port+"/ui/")
 	}
 

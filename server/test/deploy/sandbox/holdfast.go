@@ -47,10 +47,10 @@ func UseBinary(t *testing.T, path, arch string) Network {
 	holdfast.Run(t, "release", grant.Ref, "--timeout=2m")
 
 	page := network.Curl().Run(t, "http://127.0.0.1:7480/ui/")
-	script := regexp.MustCompile(`/ui/assets/[^"]+\.js`).FindString(page)
+	script := regexp.MustCompile(`\./assets/[^"]+\.js`).FindString(page)
 	if script == "" {
 		t.Fatalf("/ui/ does not load the console: %s", page)
 	}
-	network.Curl().Expect(t, "javascript", "--output", "/dev/null", "--write-out", "%{content_type}", "http://127.0.0.1:7480"+script)
+	network.Curl().Expect(t, "javascript", "--output", "/dev/null", "--write-out", "%{content_type}", "http://127.0.0.1:7480/ui/"+script)
 	return network
 }
