@@ -33,6 +33,22 @@
       <groupId>dev.holdfast</groupId>
       <artifactId>holdfast-spring-boot-starter</artifactId>
     </dependency>
+    <!-- The application chooses the versions of its frameworks. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-autoconfigure</artifactId>
+      <version>4.2.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.integration</groupId>
+      <artifactId>spring-integration-core</artifactId>
+      <version>7.2.0</version>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-core</artifactId>
+      <version>7.12.0</version>
+    </dependency>
   </dependencies>
 
   <build>
