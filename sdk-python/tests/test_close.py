@@ -31,6 +31,8 @@ def test_close_waits_for_work_and_refuses_new_work(url: str, other: Client, name
     for call in (*refused, client.lock(f"{name}/new").acquire):
         with fails_with(Reason.CLOSED):
             call()
+    # The server withdraws the detached wait only once it has seen the disconnect.
+    eventually(lambda: waiters(other, blocker.name) == 1)
     blocker.release()
     nested().release()
     client.lock(f"{name}/owned").acquire(owner=owner).release()
