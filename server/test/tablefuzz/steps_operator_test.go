@@ -231,6 +231,7 @@ func (w *world) move(s step) {
 		for i, page := range pages[1:] {
 			w.propose(&locktable.ImportTombstones{
 				Guard: command.Guard, Namespace: next.Namespace, Generation: next.Generation, Index: uint32(i), Age: int64(s.at(1)), Page: page,
+				Imposed: s.at(1)%2 == 0,
 			})
 		}
 		command.Settings, command.MayDecline = pages[0], true
