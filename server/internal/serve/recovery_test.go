@@ -240,6 +240,26 @@ func TestRecoveredNodeYieldsBeforeServing(t *testing.T) {
 	}
 }
 
+// HF-23.9: the directory of a needless recovery is forgotten, and starts first after a power failure.
+func TestUnusedRecoveryExpires(t *testing.T) {
+	testSite(t, func(s *site, n1, n2, n3 *supervised) {
+		n3.recover()
+		n1.stop()
+		n2.stop()
+		time.Sleep(time.Hour + time.Minute)
+		n3.start()
+		n3.awaitFailure("has never served")
+		if n3.served.Load() {
+			s.t.Fatal("the recovered node has served")
+		}
+
+		n3.stop()
+		n3.recover()
+		n3.start()
+		waitFor(s.t, "the node serves after another recovery", n3.served.Load)
+	})
+}
+
 // HF-23.9: the old region is restored after a promotion. Its --join does not lead to the promoted node, and its
 // empty nodes would confirm the restore at once.
 func TestRecoveredNodeYieldsToPromotedNode(t *testing.T) {

@@ -157,6 +157,9 @@ func (r *Referee) AwaitOldCluster(ctx context.Context, config DiscoveryConfig, f
 			return &JoinError{r.WaitingFor()}
 		}
 		if reason == nil {
+			if err := r.dir.CheckFresh(); err != nil {
+				return err
+			}
 			r.waitingFor.Store(nil)
 			r.waiting.Store(false)
 			return nil

@@ -32,6 +32,7 @@ const (
 	NotEncrypted                              // has plaintext data although a key is configured
 	Superseded                                // the cluster was recovered without this node
 	Yielded                                   // the node started its own cluster, and found a quorum
+	Unused                                    // was restored or recovered long before its first start
 	NotEmpty                                  // cannot be the target of a recovery
 	InstallAborted                            // a recovery into it failed before its commit
 	InstallPending                            // a recovery into it was interrupted after its commit
@@ -85,6 +86,8 @@ func (e *StartError) Hint() string {
 	case Yielded:
 		return "to return this node to that cluster, move the data directory aside, and start it with an empty one and --join; " +
 			"for other cases, see \"If the cluster is still running\" in docs/guides/disaster-recovery.md"
+	case Unused:
+		return "if the cluster has run since then, " + rejoinHint + "; otherwise repeat the restore or recovery, and start the node within an hour"
 	case NotEmpty:
 		return "use an empty or new directory; nothing was changed"
 	case InstallAborted:

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 )
@@ -123,7 +124,27 @@ func (d *Dir) Provisional() bool { return d.provisional.Load() }
 // MarkProvisional durably makes a new directory provisional.
 func (d *Dir) MarkProvisional() error {
 	d.provisional.Store(true)
-	return fsutil.WriteFileAtomic(d.path, ProvisionalFile, []byte("No other node has joined this one since its restore or recovery.\n"))
+	return fsutil.WriteFileAtomic(d.path, ProvisionalFile, []byte(provisionalText+time.Now().UTC().Format(time.RFC3339)+"\n"))
+}
+
+const (
+	provisionalText = "No other node has joined this one since its restore or recovery at "
+	// maxUnusedAge is the time within which a provisional node must start to serve.
+	maxUnusedAge = time.Hour
+)
+
+// CheckFresh returns a *StartError if a provisional directory is too old for its first start (HF-23.9). It is
+// then probably left over from a repeated recovery, and its cluster has continued without it.
+func (d *Dir) CheckFresh() error {
+	text, err := os.ReadFile(d.file(ProvisionalFile))
+	if err != nil {
+		return err
+	}
+	made, err := time.Parse(time.RFC3339, strings.TrimSpace(strings.TrimPrefix(string(text), provisionalText)))
+	if err == nil && time.Since(made) <= maxUnusedAge {
+		return nil
+	}
+	return &StartError{Failure: Unused, Dir: d.path, Problem: "was restored or recovered more than an hour ago, and has never served", Err: err}
 }
 
 // Confirm durably ends the provisional state. It is safe for concurrent use, and writes nothing after Close.
