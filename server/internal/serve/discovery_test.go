@@ -192,6 +192,17 @@ func TestForeignNodeDoesNotStopMembers(t *testing.T) {
 	} else if !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
 		t.Error(err)
 	}
+
+	// If Join reveals nothing, the leader's call stops the node. Its directory stays usable in its own cluster.
+	nodes[0].Join = []string{ports.For(t)}
+	s, err := Start(t.Context(), nodes[0].Config)
+	if err == nil {
+		err = s.Wait()
+	}
+	if err == nil || !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
+		t.Errorf("got %v, want the foreign node to stop", err)
+	}
+	startNode(t, foreign.config)
 }
 
 // HF-10.9: each case lists some nodes in Join and starts the first three.

@@ -94,15 +94,20 @@ type Rejoin struct {
 
 func (*Rejoin) Error() string { return "the node stopped to join its recovered cluster" }
 
-// Judge returns the error with which this node must stop after an encounter, or nil. Unless the error is
-// a *Rejoin, it has marked the data directory, so that the node cannot restart.
+// Judge returns the error with which this node must stop after an encounter, or nil. If the data directory
+// must not be used again, Judge has marked it, so that the node cannot restart.
 func (r *Referee) Judge(e peerport.Encounter) error {
 	ours, theirs := datadir.ParseIncarnation(e.Self.Cluster), datadir.ParseIncarnation(e.Other.Cluster)
 	m, other := r.manager.Load(), fmt.Sprintf("node %s at %s", e.Other.Node, e.Addr)
 	if ours.ClusterID != theirs.ClusterID {
 		// This node has taken a member's address, most likely because it restarted with --bootstrap (HF-10.9).
 		if e.Raft && !e.Dialed && e.Other.Quorum && m != nil && len(m.node.Members()) == 1 && !e.Self.Empty {
-			return r.dir.MarkYielded(fmt.Sprintf("%s expects a member of cluster %s at this address", other, theirs.ClusterID))
+			evidence := fmt.Sprintf("%s expects a member of cluster %s at this address", other, theirs.ClusterID)
+			if len(m.config.Join) > 0 && !m.config.Bootstrap { // a member's flags with the wrong directory, which must stay usable
+				return &datadir.StartError{Failure: datadir.WrongCluster, Dir: r.dir.Path(),
+					Problem: "belongs to cluster " + ours.ClusterID, Err: errors.New(evidence)}
+			}
+			return r.dir.MarkYielded(evidence)
 		}
 		return nil
 	}
