@@ -203,6 +203,9 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 	if ctx.Err() != nil {
 		return nil, contextError(ctx, r.label(), nil)
 	}
+	if cfg, err = r.c.awaitThrottle(ctx, cfg, r.label()); err != nil {
+		return nil, err
+	}
 	var sc scope
 	if !cfg.background {
 		sc = scopeOf(ctx, r.c)

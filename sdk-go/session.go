@@ -71,7 +71,7 @@ type session struct {
 func openSession(ctx context.Context, c *Client) (*session, error) {
 	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationToProto(c.cfg.ttl),
 		Metadata: c.cfg.metadata, Nonce: newNonce()}
-	opts := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout}
+	opts := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout, StartsWork: true}
 	var home *transport.Transport
 	resp, timing, err := callWithRetry(ctx, c.router, opts, "open session",
 		func(ctx context.Context, svc *transport.Services) (*v1.OpenSessionResponse, error) {

@@ -254,6 +254,7 @@ func (s *session) send(b *batch) {
 		s.checkSessionError(err)
 	} else {
 		s.checkEpoch(resp.GetCluster())
+		s.transport.Throttle.Extend(resp.GetThrottleTime().AsDuration())
 	}
 	s.lock()
 	defer s.unlock()

@@ -35,6 +35,8 @@ type CallOptions struct {
 	// Diagnostic marks an RPC that examines one endpoint. It does not affect the adaptive timeout
 	// and is not aborted after an election.
 	Diagnostic bool
+	// StartsWork marks an RPC whose rejection with RATE_LIMITED extends Transport.Throttle.
+	StartsWork bool
 	// Awaited reports whether a caller currently depends on a stream. Nil means always.
 	Awaited func() bool
 }
@@ -77,6 +79,9 @@ func route[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T
 		case !e.EndpointSpecific():
 		case e.Reason == apierror.RateLimited:
 			t.recordError(ep, e)
+			if opts.StartsWork {
+				t.Throttle.Extend(e.RetryAfter)
+			}
 		case e.Reason == apierror.NotLeader && t.followRedirect(e.Leader, ep) && redirects < maxRedirects:
 			continue
 		default:

@@ -31,7 +31,7 @@ func backoffCeiling(failures int) time.Duration {
 // RetryDelay returns Backoff(failures), or the delay that the server requested, plus up to 25% of
 // jitter, if that is longer.
 func RetryDelay(failures int, retryAfter time.Duration) time.Duration {
-	return max(Backoff(failures), retryAfter+time.Duration(rand.Float64()*float64(retryAfter/4)))
+	return max(Backoff(failures), withJitter(retryAfter))
 }
 
 // InterruptedError is returned by Retry when its context is done.

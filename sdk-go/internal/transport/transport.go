@@ -61,6 +61,8 @@ type Config struct {
 type Transport struct {
 	// Timeouts scales the timeouts of all attempts.
 	Timeouts AdaptiveTimeout
+	// Throttle delays new sessions and acquires.
+	Throttle Throttle
 
 	cfg        Config
 	endpoints  []*Endpoint // the configured endpoints; immutable

@@ -28,6 +28,11 @@ func (s *Services) admitRead(ctx context.Context, need guard.Requirement) *v1.Er
 	if need.Action == 0 && !mayReadPartOf(need.Namespace, "").MetBy(access) {
 		need.Namespace = "" // A probe can name any namespace, and must not drain another tenant's bucket.
 	}
+	if need.Action != 0 {
+		if refusal := s.router.Load().Begin(caller.Principal, 1, 0).RefuseRead(); refusal != nil {
+			return refusal
+		}
+	}
 	return s.limits.AdmitRead(caller.Principal, need.Namespace, allowed)
 }
 

@@ -5,6 +5,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
 // peerService implements holdfast.peer.v1.PeerService for the other nodes. Its methods never retry
@@ -16,11 +17,11 @@ func (s peerService) Describe(_ context.Context, req *peerv1.DescribeRequest) (*
 }
 
 func (s peerService) Forward(ctx context.Context, req *peerv1.ForwardRequest) (*peerv1.ForwardResponse, error) {
-	return &peerv1.ForwardResponse{Replies: s.router.ServeForward(ctx, req.GetCalls())}, nil
+	return &peerv1.ForwardResponse{Replies: s.router.ServeForward(router.WithUpstreamDelay(ctx, req.GetDelay()), req.GetCalls())}, nil
 }
 
 func (s peerService) Await(ctx context.Context, req *peerv1.AwaitRequest) (*peerv1.AwaitResponse, error) {
-	return s.router.ServeAwait(ctx, req), nil
+	return s.router.ServeAwait(router.WithUpstreamDelay(ctx, req.GetDelay()), req), nil
 }
 
 func (s peerService) Admin(ctx context.Context, req *peerv1.AdminRequest) (*peerv1.AdminResponse, error) {

@@ -117,6 +117,9 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 		writeError(f.errorWriter, w, r, denied)
 		return
 	}
+	if r.ProtoMajor > 1 && r.URL.Path != holdfastv1connect.SessionServiceRenewSessionProcedure {
+		f.budget.Throttle.Wait() // One socket read can start hundreds of HTTP/2 requests.
+	}
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
 	r = r.WithContext(ctx)

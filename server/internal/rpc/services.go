@@ -67,6 +67,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// Budget bounds the memory spent on clients. The default is unlimited.
 	Budget *admission.Budget
+	// Backlog is described at router.Config.
+	Backlog func() time.Duration
 	// Guard authenticates and authorizes callers. The default allows everything.
 	Guard *guard.Guard
 	// OIDCSignIn is nil unless users can sign in to the console with OIDC.
@@ -143,6 +145,7 @@ func New(config Config) *Services {
 			Budget:   config.Budget,
 			Guard:    config.Guard,
 			Limits:   limits,
+			Backlog:  config.Backlog,
 			Tracer:   config.Tracer,
 			Cluster:  config.Cluster,
 

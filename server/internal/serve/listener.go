@@ -102,7 +102,7 @@ func (s *Server) serve() {
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
 	clients = s.config.withHostCheck(s.config.ClientAddr, s.withConsole(withCORS(s.config.AllowOrigins, clients)))
-	s.startHTTPServer(clients, s.withTLS(admission.ThrottledListener(s.clientTraffic.Listener(s.clientListener))),
+	s.startHTTPServer(clients, s.withTLS(s.budget.Throttle.Listener(s.clientTraffic.Listener(s.clientListener))),
 		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
 	s.startHTTPServer(peers, s.peerListener(), nil)
 }

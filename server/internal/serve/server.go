@@ -263,6 +263,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Observer: s.metrics,
 		Logger:   s.log,
 		Budget:   s.budget,
+		Backlog:  s.proposer.Backlog,
 		Guard:    s.guard,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), node.Incarnation().Epoch },
 		Ready:    s.Ready,

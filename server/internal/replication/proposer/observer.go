@@ -35,6 +35,7 @@ func (p *Proposer) Applied(a *journal.Entry) {
 		p.removeInFlight(p.inFlight[0])
 	}
 	p.removeInFlight(e)
+	p.commitLatency = time.Since(e.proposedAt)
 	ready := e.parts[:0]
 	for _, part := range e.parts {
 		part.call.response.ProposedAt = e.proposedAt
@@ -62,7 +63,7 @@ func (p *Proposer) Applied(a *journal.Entry) {
 
 // wakeupsPerYield is the number of callers that Applied wakes before it yields the CPU. Waking
 // thousands in one burst would put all other goroutines, including Raft's, behind them in the run
-// queue. See also admission.ThrottledListener.
+// queue. See also admission.Throttle.
 const wakeupsPerYield = 64
 
 // respond wakes the caller of a fully applied call. It runs without p.mu, so that waking thousands

@@ -125,6 +125,7 @@ type Proposer struct {
 	forceEntry     bool             // propose an entry now, even an empty one
 	idle           bool             // ticks are suspended; see checkIdle
 	lastProposedAt time.Time
+	commitLatency  time.Duration // of the last entry
 	tokens         tokenPacer
 
 	stats Stats
@@ -249,6 +250,14 @@ func (p *Proposer) cancel(c *call, cause error) {
 	p.queue.remove(c)
 	c.complete(fmt.Errorf("%w: %w", err, cause))
 	p.signalIfDrained()
+}
+
+// Backlog estimates how long a new command would wait because the commands before it fill whole entries.
+func (p *Proposer) Backlog() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	entries := max(p.queue.commands/p.cfg.MaxEntryCommands, p.queue.bytes/p.cfg.MaxEntryBytes)
+	return time.Duration(entries) * p.commitLatency / maxInFlight
 }
 
 // IsLeader reports whether this node is the leader and the proposer is not closed.

@@ -1,6 +1,6 @@
 // Package admission limits the memory, CPU time and file descriptors that clients can consume on a
 // node (HF-10.6, ADR 27). Budget accounts for memory, Limiter bounds CPU-heavy work,
-// ConnectionLimit bounds open connections, and ThrottledListener keeps request bursts from starving
+// ConnectionLimit bounds open connections, and Throttle keeps request bursts from starving
 // Raft. All four are safe for concurrent use.
 package admission
 
@@ -51,6 +51,9 @@ const MaxStreams = 10_000
 // space for two transfers and stalled uploads A and B, a new request C evicts A and proceeds.
 // Rejecting C instead would let A and B lock out all other clients.
 type Budget struct {
+	// Throttle shares the CPU between clients and the node's own work.
+	Throttle Throttle
+
 	// closeIdle closes one idle connection and reports whether it found one. It is nil, or set by
 	// NewConnectionLimit before the first request.
 	closeIdle func() bool

@@ -77,7 +77,7 @@ func NewConnectionLimit(port string, maxConns func() int64, budget *Budget, logg
 }
 
 // Install applies the limit to a server that has not started yet, and returns the listener that it
-// must serve. server.HTTP2 must not be nil. For TLS, pass a TLS listener on top of ThrottledListener.
+// must serve. server.HTTP2 must not be nil. For TLS, pass a TLS listener on top of Throttle.Listener.
 func (l *ConnectionLimit) Install(server *http.Server, listener net.Listener) net.Listener {
 	server.ConnState = l.onConnState
 	server.Handler = withExchange(server.Handler)

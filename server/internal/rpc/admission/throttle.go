@@ -2,47 +2,66 @@ package admission
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
-// readsPerRound is the number of socket reads admitted per round of the Go scheduler.
-const readsPerRound = 32
+const (
+	// readsPerRound is the number of socket reads admitted per round of the Go scheduler.
+	readsPerRound = 32
+	// acceptsPerRound gives new connections about half of a busy node's CPU time. It falls to one at
+	// a delay of slowAcceptDelay, but never to zero: a holder may need a new connection to renew.
+	acceptsPerRound = 4
+	slowAcceptDelay = 100 * time.Millisecond
+	// staleDelay is the delay from which a connection is checked before its input is used.
+	staleDelay = 500 * time.Millisecond
+)
 
-// ThrottledListener wraps l so that a burst of requests is admitted 32 socket reads at a time.
+// Listener wraps l so that accepts and socket reads pass through the throttle. Connections that are not
+// accepted yet wait in the kernel, at no cost to the node.
 //
-// The Go scheduler has no priorities. If 10,000 requests arrive together, a Raft heartbeat queues
-// behind 10,000 runnable goroutines, and the followers replace a leader that is merely busy. The
-// throttle keeps the run queue short by blocking the excess goroutines.
-//
-// Put TLS on top of the throttle: tls.NewListener(ThrottledListener(l), config). If l itself yields
+// Put TLS on top of the throttle: tls.NewListener(t.Listener(l), config). If l itself yields
 // a *tls.Conn, that connection is returned unthrottled, because net/http needs the concrete type
 // to negotiate HTTP/2 and to set Request.TLS.
-func ThrottledListener(l net.Listener) net.Listener {
-	return throttledListener{l, &readThrottle{tokens: readsPerRound}}
+func (t *Throttle) Listener(l net.Listener) net.Listener {
+	return &throttledListener{Listener: l, throttle: t}
 }
 
 type throttledListener struct {
 	net.Listener
-	throttle *readThrottle
+	throttle *Throttle
+	accepted int // since the last yield
 }
 
-func (l throttledListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
+func (l *throttledListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if _, ok := conn.(*tls.Conn); ok {
+			return conn, nil
+		}
+		if hasHungUp(conn) { // while it was in the backlog
+			_ = conn.Close()
+			continue
+		}
+		l.accepted++
+		if l.accepted >= acceptsPerRound || l.throttle.Delay() >= slowAcceptDelay {
+			l.accepted = 0
+			l.throttle.awaitRound()
+		}
+		return &throttledConn{Conn: conn, throttle: l.throttle}, nil
 	}
-	if _, ok := conn.(*tls.Conn); ok {
-		return conn, nil
-	}
-	return &throttledConn{Conn: conn, throttle: l.throttle}, nil
 }
 
 type throttledConn struct {
 	net.Conn
-	throttle *readThrottle
+	throttle *Throttle
 	onRead   func(n int) error // may be nil; an error fails the read
 	closed   atomic.Bool
 }
@@ -68,7 +87,9 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	c.throttle.wait()
+	if c.throttle.Wait() >= staleDelay && hasHungUp(c.Conn) {
+		return 0, io.EOF
+	}
 	if c.closed.Load() {
 		return 0, net.ErrClosed
 	}
@@ -91,47 +112,95 @@ func closeWrite(c net.Conn) error {
 	return nil
 }
 
-// readThrottle is a FIFO token bucket that is refilled once per scheduler round instead of by a
-// clock. Tokens are not returned, so a slow request does not delay others.
-type readThrottle struct {
+// Throttle admits a burst of goroutines 32 at a time. The zero value is ready to use.
+//
+// The Go scheduler has no priorities. If 10,000 requests arrive together, a Raft heartbeat queues
+// behind 10,000 runnable goroutines, and the followers replace a leader that is merely busy. The
+// throttle keeps the run queue short by blocking the excess goroutines.
+//
+// It is a FIFO token bucket that is refilled once per scheduler round instead of by a clock. Tokens are not
+// returned, so a slow request does not delay others. The connection and stream limits bound its queue.
+type Throttle struct {
+	oldest atomic.Pointer[waiter] // the first of waiters, or nil
+
 	mu        sync.Mutex
-	tokens    int             // zero whenever waiters is not empty
-	waiters   []chan struct{} // each is closed to admit one goroutine
-	refilling bool            // whether refillLoop is running
+	taken     int // tokens of this round; readsPerRound whenever waiters is not empty
+	waiters   []*waiter
+	refilling bool          // whether refillLoop is running
+	nextRound chan struct{} // closed by the next refill; nil unless awaitRound needs it
 }
 
-// wait takes a token, blocking until one is available.
-func (t *readThrottle) wait() {
+type waiter struct {
+	since    time.Time
+	admitted chan struct{}
+}
+
+// Delay returns how long the first goroutine in the queue has been waiting, or 0 if there is none.
+func (t *Throttle) Delay() time.Duration {
+	if w := t.oldest.Load(); w != nil {
+		return time.Since(w.since)
+	}
+	return 0
+}
+
+// Wait takes a token, blocking until one is available. It returns how long that took.
+func (t *Throttle) Wait() time.Duration {
 	t.mu.Lock()
+	t.startRefillLocked()
+	if t.taken < readsPerRound {
+		t.taken++
+		t.mu.Unlock()
+		return 0
+	}
+	w := &waiter{time.Now(), make(chan struct{})}
+	t.waiters = append(t.waiters, w)
+	t.oldest.Store(t.waiters[0])
+	t.mu.Unlock()
+	<-w.admitted
+	return time.Since(w.since)
+}
+
+// awaitRound blocks until the next refill.
+func (t *Throttle) awaitRound() {
+	t.mu.Lock()
+	t.startRefillLocked()
+	if t.nextRound == nil {
+		t.nextRound = make(chan struct{})
+	}
+	round := t.nextRound
+	t.mu.Unlock()
+	<-round
+}
+
+func (t *Throttle) startRefillLocked() {
 	if !t.refilling {
 		t.refilling = true
 		go t.refillLoop()
 	}
-	if t.tokens > 0 {
-		t.tokens--
-		t.mu.Unlock()
-		return
-	}
-	admitted := make(chan struct{})
-	t.waiters = append(t.waiters, admitted)
-	t.mu.Unlock()
-	<-admitted
 }
 
 // refillLoop yields to the other runnable goroutines and then refills the bucket. It exits after a
 // round in which no token was taken.
-func (t *readThrottle) refillLoop() {
+func (t *Throttle) refillLoop() {
 	for active := true; active; {
 		runtime.Gosched()
 		t.mu.Lock()
 		n := min(len(t.waiters), readsPerRound)
-		for _, admitted := range t.waiters[:n] {
-			close(admitted)
+		for _, w := range t.waiters[:n] {
+			close(w.admitted)
 		}
 		t.waiters = t.waiters[n:]
-		active = t.tokens < readsPerRound
-		t.tokens = readsPerRound - n
-		t.refilling = active
+		if len(t.waiters) > 0 {
+			t.oldest.Store(t.waiters[0])
+		} else if n > 0 {
+			t.oldest.Store(nil)
+		}
+		if t.nextRound != nil {
+			close(t.nextRound)
+			t.nextRound = nil
+		}
+		active = t.taken > 0
+		t.taken, t.refilling = n, active
 		t.mu.Unlock()
 	}
 }

@@ -15,7 +15,7 @@ import (
 func TestReadThrottleYieldsToOtherGoroutines(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const readers = 10_000
-	throttle := &readThrottle{tokens: readsPerRound}
+	throttle := &Throttle{}
 	var admitted atomic.Int64
 	longestRun := int64(0)
 	start := make(chan struct{}) // releases the readers together
@@ -23,7 +23,7 @@ func TestReadThrottleYieldsToOtherGoroutines(t *testing.T) {
 	for range readers {
 		wg.Go(func() {
 			<-start
-			throttle.wait()
+			throttle.Wait()
 			admitted.Add(1)
 		})
 	}
@@ -45,8 +45,8 @@ func TestThrottledListenerPreservesTLS(t *testing.T) {
 	fixture := httptest.NewTLSServer(nil) // provides a certificate and a client that trusts it
 	defer fixture.Close()
 	for name, wrap := range map[string]func(net.Listener) net.Listener{
-		"TLS outermost":      func(l net.Listener) net.Listener { return tls.NewListener(ThrottledListener(l), fixture.TLS) },
-		"throttle outermost": func(l net.Listener) net.Listener { return ThrottledListener(tls.NewListener(l, fixture.TLS)) },
+		"TLS outermost":      func(l net.Listener) net.Listener { return tls.NewListener(new(Throttle).Listener(l), fixture.TLS) },
+		"throttle outermost": func(l net.Listener) net.Listener { return new(Throttle).Listener(tls.NewListener(l, fixture.TLS)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

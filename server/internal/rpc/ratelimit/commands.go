@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 )
 
 // Allowances within which commands are exempt from rate limits (HF-16.4).
@@ -44,13 +45,15 @@ type Ticket struct {
 
 // Admit decides which commands of a call may be proposed (HF-16.3). They must have the same sender
 // and session. The caller must pass the Ticket to Finish.
-func (l *Limiter) Admit(commands []locktable.Command) Ticket {
+//
+// An overloaded node refuses the same commands as a rate limit that has been reached (HF-10.9).
+func (l *Limiter) Admit(commands []locktable.Command, load *overload.Call) Ticket {
 	p := l.policy()
 	principal, groups := commands[0].Sender()
-	if principal == "" && !l.hasRates(p) {
+	if principal == "" && !l.hasRates(p) && !load.Refuses() {
 		return Ticket{Admitted: commands}
 	}
-	call := &call{Limiter: l, quotas: p, principal: principal, Ticket: Ticket{Admitted: commands}}
+	call := &call{Limiter: l, load: load, quotas: p, principal: principal, Ticket: Ticket{Admitted: commands}}
 	l.view(func(t *locktable.Table) {
 		defer call.unlock()
 		access := t.AdmissionState().Policy.For(principal, groups)
@@ -87,6 +90,7 @@ func (l *Limiter) Finish(ticket Ticket, results []locktable.Result) {
 type call struct {
 	*Limiter
 	Ticket
+	load                      *overload.Call
 	quotas                    *policy.Policy
 	principal, namespace      string
 	writes, redundant, denied gate
@@ -122,6 +126,9 @@ func (c *call) admit(command locktable.Command, class locktable.Classification) 
 	case class.Class == locktable.ClassAdmin: // A bad quota must not prevent its own correction.
 		return nil
 	case class.Class == locktable.ClassDenied:
+		if refusal := c.load.RefuseWork(); refusal != nil {
+			return refusal
+		}
 		if c.denied == nil {
 			c.denied = deniedGate(c.principal)
 		}
@@ -131,7 +138,7 @@ func (c *call) admit(command locktable.Command, class locktable.Classification) 
 		c.namespace = class.Namespace
 		c.writes = quotaGate(c.quotas, writes, c.principal, c.namespace)
 	}
-	if len(c.writes) == 0 {
+	if len(c.writes) == 0 && !c.load.Refuses() {
 		return nil
 	}
 	c.lock()
@@ -152,11 +159,18 @@ func (c *call) admit(command locktable.Command, class locktable.Classification) 
 // charge takes a token for a command unless it is exempt. Redundant commands have their own buckets,
 // so a tenant that is acquiring at its limit can still, for example, release a lock that has expired.
 func (c *call) charge(command locktable.Command, class locktable.Classification, request target) *v1.Error {
+	if class.Class != locktable.ClassWork && c.exempt(command, class, request) {
+		return nil
+	}
+	refuse := c.load.RefuseWork
+	if _, opens := command.(*locktable.OpenSession); opens {
+		refuse = c.load.RefuseSession
+	}
+	if refusal := refuse(); refusal != nil {
+		return refusal
+	}
 	if class.Class == locktable.ClassWork {
 		return c.pass(c.writes, c.now)
-	}
-	if c.exempt(command, class, request) {
-		return nil
 	}
 	if c.redundant == nil {
 		c.redundant = quotaGate(c.quotas, redundant, c.principal, c.namespace)

@@ -11,6 +11,7 @@ import (
 	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 )
 
 const (
@@ -64,7 +65,7 @@ func (f *fixture) apply(commands ...lt.Command) []lt.Result {
 // send applies the admitted commands and checks their number.
 func (f *fixture) send(want int, commands ...lt.Command) Ticket {
 	f.t.Helper()
-	ticket := f.Admit(commands)
+	ticket := f.Admit(commands, idle())
 	f.Finish(ticket, f.apply(ticket.Admitted...))
 	if len(ticket.Admitted) != want {
 		f.t.Errorf("admitted %d of %d commands, starting with %s; want %d", len(ticket.Admitted), len(commands), commands[0].Kind(), want)
@@ -164,7 +165,7 @@ func TestRetriesAreExempt(t *testing.T) {
 	run(t, func(f *fixture) {
 		applied, inFlight := f.acquire("a", ""), f.acquire("b", "")
 		f.apply(applied)
-		defer f.Finish(f.Admit([]lt.Command{inFlight}), nil)
+		defer f.Finish(f.Admit([]lt.Command{inFlight}, idle()), nil)
 		<-time.After(time.Second)
 		f.drain()
 		f.send(2, &lt.Cancel{Caller: inFlight.Caller}, inFlight)
@@ -191,7 +192,7 @@ func TestRedundantCommandsAreLimited(t *testing.T) {
 		reused := f.caller()
 		flood(1+retryLimit.burst, func() lt.Command { return &lt.Release{Caller: reused, Grant: f.grant()} })
 
-		ticket := f.Admit(times(100, func() lt.Command { return f.release(f.grant()) }))
+		ticket := f.Admit(times(100, func() lt.Command { return f.release(f.grant()) }), idle())
 		f.apply(&lt.RenewSession{Principal: worker, Session: f.session, Acked: f.request})
 		f.Finish(ticket, f.apply(ticket.Admitted...)) // all stale
 		f.send(0, f.release(f.grant()))
@@ -319,3 +320,6 @@ func TestStateIsBounded(t *testing.T) {
 		}
 	}, policy.Quota{Namespace: "*", Rate: 1})
 }
+
+// idle returns a call on a node without any queueing delay.
+func idle() *overload.Call { return overload.New(func() time.Duration { return 0 }).Begin("", 1, 0) }

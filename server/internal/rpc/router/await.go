@@ -98,7 +98,7 @@ func (r *Router) awaitRemote(ctx context.Context, id *peerv1.Identity, op *v1.Op
 	}
 	spans := r.Tracer.StartForward(ctx)
 	defer func() { spans.End(result.GetError()) }()
-	req := &peerv1.AwaitRequest{Identity: id, Traces: spans.Contexts()}
+	req := &peerv1.AwaitRequest{Identity: id, Traces: spans.Contexts(), Delay: r.reportedDelay()}
 	switch o := op.GetOperation().(type) {
 	case *v1.Operation_Acquire:
 		req.Call = &peerv1.AwaitRequest_Acquire{Acquire: o.Acquire}
@@ -174,7 +174,7 @@ func (r *Router) awaitLocal(ctx context.Context, id *peerv1.Identity, call waite
 	if err := r.checkSender(ctx, id); err != nil {
 		return protoconv.ErrorResult(err)
 	}
-	ticket := r.Limits.Admit([]locktable.Command{call.Command})
+	ticket, _ := r.admit(ctx, []locktable.Command{call.Command})
 	if len(ticket.Admitted) == 0 {
 		return protoconv.ErrorResult(ticket.Rejections[0])
 	}

@@ -27,7 +27,10 @@ type Config struct {
 	Budget   *admission.Budget
 	Guard    *guard.Guard
 	Limits   *ratelimit.Limiter
-	Tracer   *tracing.Tracer // nil if tracing is off
+	// Backlog returns the time that a new command would wait for the log because of the commands before it.
+	// It may be nil.
+	Backlog func() time.Duration
+	Tracer  *tracing.Tracer // nil if tracing is off
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 	// RecordActions makes Router.Recorded commit audit records.

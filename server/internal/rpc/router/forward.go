@@ -52,10 +52,11 @@ type forwardBatcher struct {
 }
 
 type pendingCall struct {
-	call  *peerv1.Call
-	spans tracing.Forward
-	sent  bool               // guarded by forwardBatcher.mu
-	reply chan *peerv1.Reply // buffered; receives exactly one reply if the call is sent
+	call     *peerv1.Call
+	spans    tracing.Forward
+	queuedAt time.Time
+	sent     bool               // guarded by forwardBatcher.mu
+	reply    chan *peerv1.Reply // buffered; receives exactly one reply if the call is sent
 }
 
 // forward sends a call to the leader and returns its reply. It makes one attempt.
@@ -66,7 +67,7 @@ func (b *forwardBatcher) forward(ctx context.Context, call *peerv1.Call) (reply 
 		call = proto.CloneOf(call) // Each attempt has its own spans.
 		call.Traces = spans.Contexts()
 	}
-	pending := &pendingCall{call: call, spans: spans, reply: make(chan *peerv1.Reply, 1)}
+	pending := &pendingCall{call: call, spans: spans, queuedAt: time.Now(), reply: make(chan *peerv1.Reply, 1)}
 	if len(call.GetExecute().GetOperations()) > maxBatchedOperations || proto.Size(call) >= largeCallBytes {
 		pending.sent = true
 		go b.send([]*pendingCall{pending})
@@ -92,6 +93,16 @@ func (b *forwardBatcher) enqueue(pending *pendingCall) {
 		b.senders++
 		go b.sendLoop()
 	}
+}
+
+// backlog returns the age of the oldest call that does not fit into the next batch, or 0 if all do.
+func (b *forwardBatcher) backlog() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.queue) <= maxCallsPerForward {
+		return 0
+	}
+	return time.Since(b.queue[maxCallsPerForward].queuedAt)
 }
 
 // removeIfUnsent removes a call from the queue. It returns false if the call was already sent.
@@ -180,7 +191,7 @@ func (b *forwardBatcher) send(batch []*pendingCall) {
 
 // callForward makes one Forward RPC and returns one reply per call.
 func (r *Router) callForward(batch []*pendingCall) ([]*peerv1.Reply, *v1.Error) {
-	req := &peerv1.ForwardRequest{Calls: make([]*peerv1.Call, len(batch))}
+	req := &peerv1.ForwardRequest{Calls: make([]*peerv1.Call, len(batch)), Delay: r.reportedDelay()}
 	for i, pending := range batch {
 		req.Calls[i] = pending.call
 	}

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
@@ -58,6 +59,6 @@ func insertThrottled(resp *v1.ExecuteResponse, ticket ratelimit.Ticket) {
 
 func hasThrottled(reply *peerv1.Reply) bool {
 	return slices.ContainsFunc(reply.GetExecute().GetResults(), func(result *v1.OperationResult) bool {
-		return ratelimit.IsThrottled(result.GetError())
+		return result.GetError().GetReason() == apierror.RateLimited
 	})
 }

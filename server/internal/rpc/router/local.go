@@ -18,10 +18,12 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 		return protoconv.ErrorReply(err)
 	}
 	ctx = r.Tracer.Bind(ctx, commands...)
-	ticket := r.Limits.Admit(commands)
+	ticket, load := r.admit(ctx, commands)
 	commands = ticket.Admitted
 	if len(commands) == 0 {
-		return r.throttledReply(call, ticket)
+		reply := r.throttledReply(call, ticket)
+		setThrottleTime(reply.GetExecute(), load)
+		return reply
 	}
 	start := time.Now()
 	committed, err := r.Proposer.Submit(ctx, proposer.Batch{Session: proposalQueue(commands[0]), Commands: commands})
@@ -38,6 +40,7 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	reply := protoconv.Reply(call, applied, r.localCluster())
 	r.redact(call.GetIdentity(), reply, applied...)
 	insertThrottled(reply.GetExecute(), ticket)
+	setThrottleTime(reply.GetExecute(), load)
 	return reply
 }
 

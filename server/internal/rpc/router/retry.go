@@ -63,23 +63,34 @@ func (r *retrier) next(ctx context.Context, err *v1.Error) bool {
 	}
 	r.backoff = min(max(2*r.backoff, initialBackoff), maxBackoff)
 	delay := r.backoff/2 + rand.N(r.backoff/2)
-	if delay > r.remaining() {
+	if delay > r.remaining() || !r.wait(ctx, delay) {
 		return false
 	}
+	r.router.Budget.Throttle.Wait() // An election wakes all requests at once.
+	r.leaderChanged = r.router.Node.LeaderChanged()
+	return true
+}
+
+// wait returns true after delay or a change of leader. It does not poll while there is no leader, because
+// thousands of requests doing so would delay the election.
+func (r *retrier) wait(ctx context.Context, delay time.Duration) bool {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for {
 		select {
 		case <-r.leaderChanged:
 			r.leaderChanged = r.router.Node.LeaderChanged()
-			if r.router.hasLeader() {
-				return true
-			}
 		case <-timer.C:
-			r.leaderChanged = r.router.Node.LeaderChanged()
-			return true
+			remaining := r.remaining()
+			if remaining <= 0 {
+				return r.router.hasLeader()
+			}
+			timer.Reset(remaining)
 		case <-ctx.Done():
 			return false
+		}
+		if r.router.hasLeader() {
+			return true
 		}
 	}
 }

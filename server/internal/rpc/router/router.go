@@ -19,6 +19,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 
@@ -36,6 +37,7 @@ type Router struct {
 	// fill a log entry, and other calls must not share that delay.
 	commands, renewals forwardBatcher
 	reads              readBatcher
+	load               *overload.Controller
 	syncedAt           atomic.Pointer[time.Time] // start of a recent read barrier that this node has applied
 	stopping           context.Context
 	stop               context.CancelCauseFunc
@@ -44,6 +46,7 @@ type Router struct {
 // New returns a Router. It runs goroutines only on behalf of requests.
 func New(config Config) *Router {
 	r := &Router{Config: config}
+	r.load = overload.New(r.queueingDelay)
 	r.commands.router, r.renewals.router, r.reads.router = r, r, r
 	r.stopping, r.stop = context.WithCancelCause(context.Background())
 	return r

@@ -68,3 +68,6 @@ func (c *countedConn) CloseWrite() error {
 	}
 	return nil
 }
+
+// NetConn returns the underlying connection.
+func (c *countedConn) NetConn() net.Conn { return c.Conn }

@@ -341,7 +341,10 @@ type ExecuteResponse struct {
 	// The session deadline after the batch was applied.
 	Deadlines *Deadlines `protobuf:"bytes,2,opt,name=deadlines,proto3" json:"deadlines,omitempty"`
 	// Identity and epoch of the cluster that produced this message.
-	Cluster       *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Set while the cluster is overloaded: how long the client should wait before it sends another acquire.
+	// At most 7s. Other operations need not wait (HF-10.9).
+	ThrottleTime  *durationpb.Duration `protobuf:"bytes,4,opt,name=throttle_time,json=throttleTime,proto3" json:"throttle_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -393,6 +396,13 @@ func (x *ExecuteResponse) GetDeadlines() *Deadlines {
 func (x *ExecuteResponse) GetCluster() *ClusterRef {
 	if x != nil {
 		return x.Cluster
+	}
+	return nil
+}
+
+func (x *ExecuteResponse) GetThrottleTime() *durationpb.Duration {
+	if x != nil {
+		return x.ThrottleTime
 	}
 	return nil
 }
@@ -3339,11 +3349,12 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"tracestate\x18\a \x01(\tR\n" +
 	"tracestateB\v\n" +
-	"\toperation\"\xb2\x01\n" +
+	"\toperation\"\xf2\x01\n" +
 	"\x0fExecuteResponse\x126\n" +
 	"\aresults\x18\x01 \x03(\v2\x1c.holdfast.v1.OperationResultR\aresults\x124\n" +
 	"\tdeadlines\x18\x02 \x01(\v2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n" +
-	"\acluster\x18\x03 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xe0\x02\n" +
+	"\acluster\x18\x03 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12>\n" +
+	"\rthrottle_time\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fthrottleTime\"\xe0\x02\n" +
 	"\x0fOperationResult\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1c.holdfast.v1.AcquireResponseH\x00R\aacquire\x128\n" +
@@ -3693,10 +3704,10 @@ var file_holdfast_v1_lock_proto_goTypes = []any{
 	(*WaitStep)(nil),            // 29: holdfast.v1.WaitStep
 	(*Deadlines)(nil),           // 30: holdfast.v1.Deadlines
 	(*ClusterRef)(nil),          // 31: holdfast.v1.ClusterRef
-	(*Error)(nil),               // 32: holdfast.v1.Error
-	(Mode)(0),                   // 33: holdfast.v1.Mode
-	(*Claim)(nil),               // 34: holdfast.v1.Claim
-	(*durationpb.Duration)(nil), // 35: google.protobuf.Duration
+	(*durationpb.Duration)(nil), // 32: google.protobuf.Duration
+	(*Error)(nil),               // 33: holdfast.v1.Error
+	(Mode)(0),                   // 34: holdfast.v1.Mode
+	(*Claim)(nil),               // 35: holdfast.v1.Claim
 	(DeadlockAction)(0),         // 36: holdfast.v1.DeadlockAction
 	(Outcome)(0),                // 37: holdfast.v1.Outcome
 	(*Grant)(nil),               // 38: holdfast.v1.Grant
@@ -3716,120 +3727,121 @@ var file_holdfast_v1_lock_proto_depIdxs = []int32{
 	4,   // 6: holdfast.v1.ExecuteResponse.results:type_name -> holdfast.v1.OperationResult
 	30,  // 7: holdfast.v1.ExecuteResponse.deadlines:type_name -> holdfast.v1.Deadlines
 	31,  // 8: holdfast.v1.ExecuteResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	32,  // 9: holdfast.v1.OperationResult.error:type_name -> holdfast.v1.Error
-	8,   // 10: holdfast.v1.OperationResult.acquire:type_name -> holdfast.v1.AcquireResponse
-	10,  // 11: holdfast.v1.OperationResult.release:type_name -> holdfast.v1.ReleaseResponse
-	12,  // 12: holdfast.v1.OperationResult.convert:type_name -> holdfast.v1.ConvertResponse
-	14,  // 13: holdfast.v1.OperationResult.renew:type_name -> holdfast.v1.RenewResponse
-	16,  // 14: holdfast.v1.OperationResult.cancel:type_name -> holdfast.v1.CancelResponse
-	33,  // 15: holdfast.v1.AcquireRequest.mode:type_name -> holdfast.v1.Mode
-	34,  // 16: holdfast.v1.AcquireRequest.claims:type_name -> holdfast.v1.Claim
-	35,  // 17: holdfast.v1.AcquireRequest.wait:type_name -> google.protobuf.Duration
-	35,  // 18: holdfast.v1.AcquireRequest.lease:type_name -> google.protobuf.Duration
-	35,  // 19: holdfast.v1.AcquireRequest.max_hold:type_name -> google.protobuf.Duration
-	35,  // 20: holdfast.v1.AcquireRequest.lock_delay:type_name -> google.protobuf.Duration
-	36,  // 21: holdfast.v1.AcquireRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	6,   // 22: holdfast.v1.AcquireRequest.declaration:type_name -> holdfast.v1.Declaration
-	35,  // 23: holdfast.v1.AcquireRequest.ttl:type_name -> google.protobuf.Duration
-	7,   // 24: holdfast.v1.AcquireRequest.parents:type_name -> holdfast.v1.GrantRef
-	35,  // 25: holdfast.v1.AcquireRequest.min_hold:type_name -> google.protobuf.Duration
-	7,   // 26: holdfast.v1.AcquireRequest.enclosing:type_name -> holdfast.v1.GrantRef
-	34,  // 27: holdfast.v1.Declaration.claims:type_name -> holdfast.v1.Claim
-	37,  // 28: holdfast.v1.AcquireResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 29: holdfast.v1.AcquireResponse.grant:type_name -> holdfast.v1.Grant
-	39,  // 30: holdfast.v1.AcquireResponse.blockers:type_name -> holdfast.v1.Blocker
-	40,  // 31: holdfast.v1.AcquireResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 32: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 33: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 34: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	35,  // 35: holdfast.v1.AcquireResponse.retry_after:type_name -> google.protobuf.Duration
-	42,  // 36: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 37: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	33,  // 38: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
-	35,  // 39: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
-	36,  // 40: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
-	7,   // 41: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
-	37,  // 42: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 43: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
-	39,  // 44: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
-	40,  // 45: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 46: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 47: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 48: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	35,  // 49: holdfast.v1.ConvertResponse.retry_after:type_name -> google.protobuf.Duration
-	35,  // 50: holdfast.v1.RenewRequest.lease:type_name -> google.protobuf.Duration
-	35,  // 51: holdfast.v1.RenewRequest.min_hold:type_name -> google.protobuf.Duration
-	38,  // 52: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
-	42,  // 53: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 54: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	37,  // 55: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
-	38,  // 56: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
-	40,  // 57: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
-	41,  // 58: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
-	42,  // 59: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 60: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21,  // 61: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
-	42,  // 62: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 63: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	21,  // 64: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
-	42,  // 65: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 66: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	22,  // 67: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
-	23,  // 68: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
-	24,  // 69: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
-	43,  // 70: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
-	29,  // 71: holdfast.v1.Lock.covered_by:type_name -> holdfast.v1.WaitStep
-	33,  // 72: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
-	38,  // 73: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
-	35,  // 74: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
-	35,  // 75: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
-	33,  // 76: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
-	34,  // 77: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
-	35,  // 78: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
-	35,  // 79: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
-	33,  // 80: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
-	35,  // 81: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
-	0,   // 82: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
-	34,  // 83: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
-	37,  // 84: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
-	41,  // 85: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
-	40,  // 86: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
-	42,  // 87: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 88: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	23,  // 89: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
-	29,  // 90: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
-	42,  // 91: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
-	31,  // 92: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	39,  // 93: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
-	35,  // 94: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
-	35,  // 95: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
-	34,  // 96: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
-	35,  // 97: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
-	1,   // 98: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
-	5,   // 99: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
-	9,   // 100: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
-	11,  // 101: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
-	13,  // 102: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
-	15,  // 103: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
-	17,  // 104: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
-	19,  // 105: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
-	25,  // 106: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
-	27,  // 107: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
-	3,   // 108: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
-	8,   // 109: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
-	10,  // 110: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
-	12,  // 111: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
-	14,  // 112: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
-	16,  // 113: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
-	18,  // 114: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
-	20,  // 115: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
-	26,  // 116: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
-	28,  // 117: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
-	108, // [108:118] is the sub-list for method output_type
-	98,  // [98:108] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	32,  // 9: holdfast.v1.ExecuteResponse.throttle_time:type_name -> google.protobuf.Duration
+	33,  // 10: holdfast.v1.OperationResult.error:type_name -> holdfast.v1.Error
+	8,   // 11: holdfast.v1.OperationResult.acquire:type_name -> holdfast.v1.AcquireResponse
+	10,  // 12: holdfast.v1.OperationResult.release:type_name -> holdfast.v1.ReleaseResponse
+	12,  // 13: holdfast.v1.OperationResult.convert:type_name -> holdfast.v1.ConvertResponse
+	14,  // 14: holdfast.v1.OperationResult.renew:type_name -> holdfast.v1.RenewResponse
+	16,  // 15: holdfast.v1.OperationResult.cancel:type_name -> holdfast.v1.CancelResponse
+	34,  // 16: holdfast.v1.AcquireRequest.mode:type_name -> holdfast.v1.Mode
+	35,  // 17: holdfast.v1.AcquireRequest.claims:type_name -> holdfast.v1.Claim
+	32,  // 18: holdfast.v1.AcquireRequest.wait:type_name -> google.protobuf.Duration
+	32,  // 19: holdfast.v1.AcquireRequest.lease:type_name -> google.protobuf.Duration
+	32,  // 20: holdfast.v1.AcquireRequest.max_hold:type_name -> google.protobuf.Duration
+	32,  // 21: holdfast.v1.AcquireRequest.lock_delay:type_name -> google.protobuf.Duration
+	36,  // 22: holdfast.v1.AcquireRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
+	6,   // 23: holdfast.v1.AcquireRequest.declaration:type_name -> holdfast.v1.Declaration
+	32,  // 24: holdfast.v1.AcquireRequest.ttl:type_name -> google.protobuf.Duration
+	7,   // 25: holdfast.v1.AcquireRequest.parents:type_name -> holdfast.v1.GrantRef
+	32,  // 26: holdfast.v1.AcquireRequest.min_hold:type_name -> google.protobuf.Duration
+	7,   // 27: holdfast.v1.AcquireRequest.enclosing:type_name -> holdfast.v1.GrantRef
+	35,  // 28: holdfast.v1.Declaration.claims:type_name -> holdfast.v1.Claim
+	37,  // 29: holdfast.v1.AcquireResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 30: holdfast.v1.AcquireResponse.grant:type_name -> holdfast.v1.Grant
+	39,  // 31: holdfast.v1.AcquireResponse.blockers:type_name -> holdfast.v1.Blocker
+	40,  // 32: holdfast.v1.AcquireResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 33: holdfast.v1.AcquireResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 34: holdfast.v1.AcquireResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 35: holdfast.v1.AcquireResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	32,  // 36: holdfast.v1.AcquireResponse.retry_after:type_name -> google.protobuf.Duration
+	42,  // 37: holdfast.v1.ReleaseResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 38: holdfast.v1.ReleaseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	34,  // 39: holdfast.v1.ConvertRequest.mode:type_name -> holdfast.v1.Mode
+	32,  // 40: holdfast.v1.ConvertRequest.wait:type_name -> google.protobuf.Duration
+	36,  // 41: holdfast.v1.ConvertRequest.on_deadlock:type_name -> holdfast.v1.DeadlockAction
+	7,   // 42: holdfast.v1.ConvertRequest.parents:type_name -> holdfast.v1.GrantRef
+	37,  // 43: holdfast.v1.ConvertResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 44: holdfast.v1.ConvertResponse.grant:type_name -> holdfast.v1.Grant
+	39,  // 45: holdfast.v1.ConvertResponse.blockers:type_name -> holdfast.v1.Blocker
+	40,  // 46: holdfast.v1.ConvertResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 47: holdfast.v1.ConvertResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 48: holdfast.v1.ConvertResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 49: holdfast.v1.ConvertResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	32,  // 50: holdfast.v1.ConvertResponse.retry_after:type_name -> google.protobuf.Duration
+	32,  // 51: holdfast.v1.RenewRequest.lease:type_name -> google.protobuf.Duration
+	32,  // 52: holdfast.v1.RenewRequest.min_hold:type_name -> google.protobuf.Duration
+	38,  // 53: holdfast.v1.RenewResponse.grant:type_name -> holdfast.v1.Grant
+	42,  // 54: holdfast.v1.RenewResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 55: holdfast.v1.RenewResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	37,  // 56: holdfast.v1.CancelResponse.outcome:type_name -> holdfast.v1.Outcome
+	38,  // 57: holdfast.v1.CancelResponse.grant:type_name -> holdfast.v1.Grant
+	40,  // 58: holdfast.v1.CancelResponse.cycle:type_name -> holdfast.v1.Cycle
+	41,  // 59: holdfast.v1.CancelResponse.ended:type_name -> holdfast.v1.EndReason
+	42,  // 60: holdfast.v1.CancelResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 61: holdfast.v1.CancelResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21,  // 62: holdfast.v1.GetLockResponse.lock:type_name -> holdfast.v1.Lock
+	42,  // 63: holdfast.v1.GetLockResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 64: holdfast.v1.GetLockResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	21,  // 65: holdfast.v1.ListLocksResponse.locks:type_name -> holdfast.v1.Lock
+	42,  // 66: holdfast.v1.ListLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 67: holdfast.v1.ListLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	22,  // 68: holdfast.v1.Lock.holders:type_name -> holdfast.v1.Holder
+	23,  // 69: holdfast.v1.Lock.waiters:type_name -> holdfast.v1.Waiter
+	24,  // 70: holdfast.v1.Lock.tombstones:type_name -> holdfast.v1.Tombstone
+	43,  // 71: holdfast.v1.Lock.freeze:type_name -> holdfast.v1.Freeze
+	29,  // 72: holdfast.v1.Lock.covered_by:type_name -> holdfast.v1.WaitStep
+	34,  // 73: holdfast.v1.Holder.mode:type_name -> holdfast.v1.Mode
+	38,  // 74: holdfast.v1.Holder.grant:type_name -> holdfast.v1.Grant
+	32,  // 75: holdfast.v1.Holder.age:type_name -> google.protobuf.Duration
+	32,  // 76: holdfast.v1.Holder.min_hold_left:type_name -> google.protobuf.Duration
+	34,  // 77: holdfast.v1.Waiter.mode:type_name -> holdfast.v1.Mode
+	35,  // 78: holdfast.v1.Waiter.claims:type_name -> holdfast.v1.Claim
+	32,  // 79: holdfast.v1.Waiter.age:type_name -> google.protobuf.Duration
+	32,  // 80: holdfast.v1.Waiter.wait_left:type_name -> google.protobuf.Duration
+	34,  // 81: holdfast.v1.Tombstone.mode:type_name -> holdfast.v1.Mode
+	32,  // 82: holdfast.v1.Tombstone.expires_in:type_name -> google.protobuf.Duration
+	0,   // 83: holdfast.v1.WatchLocksResponse.kind:type_name -> holdfast.v1.LockEventKind
+	35,  // 84: holdfast.v1.WatchLocksResponse.claims:type_name -> holdfast.v1.Claim
+	37,  // 85: holdfast.v1.WatchLocksResponse.outcome:type_name -> holdfast.v1.Outcome
+	41,  // 86: holdfast.v1.WatchLocksResponse.ended:type_name -> holdfast.v1.EndReason
+	40,  // 87: holdfast.v1.WatchLocksResponse.cycle:type_name -> holdfast.v1.Cycle
+	42,  // 88: holdfast.v1.WatchLocksResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 89: holdfast.v1.WatchLocksResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	23,  // 90: holdfast.v1.ExplainWaitResponse.waiter:type_name -> holdfast.v1.Waiter
+	29,  // 91: holdfast.v1.ExplainWaitResponse.steps:type_name -> holdfast.v1.WaitStep
+	42,  // 92: holdfast.v1.ExplainWaitResponse.stamp:type_name -> holdfast.v1.Stamp
+	31,  // 93: holdfast.v1.ExplainWaitResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	39,  // 94: holdfast.v1.WaitStep.blocker:type_name -> holdfast.v1.Blocker
+	32,  // 95: holdfast.v1.WaitStep.age:type_name -> google.protobuf.Duration
+	32,  // 96: holdfast.v1.WaitStep.session_expires_in:type_name -> google.protobuf.Duration
+	35,  // 97: holdfast.v1.WaitStep.claims:type_name -> holdfast.v1.Claim
+	32,  // 98: holdfast.v1.WaitStep.lock_delay:type_name -> google.protobuf.Duration
+	1,   // 99: holdfast.v1.LockService.Execute:input_type -> holdfast.v1.ExecuteRequest
+	5,   // 100: holdfast.v1.LockService.Acquire:input_type -> holdfast.v1.AcquireRequest
+	9,   // 101: holdfast.v1.LockService.Release:input_type -> holdfast.v1.ReleaseRequest
+	11,  // 102: holdfast.v1.LockService.Convert:input_type -> holdfast.v1.ConvertRequest
+	13,  // 103: holdfast.v1.LockService.Renew:input_type -> holdfast.v1.RenewRequest
+	15,  // 104: holdfast.v1.LockService.Cancel:input_type -> holdfast.v1.CancelRequest
+	17,  // 105: holdfast.v1.LockService.GetLock:input_type -> holdfast.v1.GetLockRequest
+	19,  // 106: holdfast.v1.LockService.ListLocks:input_type -> holdfast.v1.ListLocksRequest
+	25,  // 107: holdfast.v1.LockService.WatchLocks:input_type -> holdfast.v1.WatchLocksRequest
+	27,  // 108: holdfast.v1.LockService.ExplainWait:input_type -> holdfast.v1.ExplainWaitRequest
+	3,   // 109: holdfast.v1.LockService.Execute:output_type -> holdfast.v1.ExecuteResponse
+	8,   // 110: holdfast.v1.LockService.Acquire:output_type -> holdfast.v1.AcquireResponse
+	10,  // 111: holdfast.v1.LockService.Release:output_type -> holdfast.v1.ReleaseResponse
+	12,  // 112: holdfast.v1.LockService.Convert:output_type -> holdfast.v1.ConvertResponse
+	14,  // 113: holdfast.v1.LockService.Renew:output_type -> holdfast.v1.RenewResponse
+	16,  // 114: holdfast.v1.LockService.Cancel:output_type -> holdfast.v1.CancelResponse
+	18,  // 115: holdfast.v1.LockService.GetLock:output_type -> holdfast.v1.GetLockResponse
+	20,  // 116: holdfast.v1.LockService.ListLocks:output_type -> holdfast.v1.ListLocksResponse
+	26,  // 117: holdfast.v1.LockService.WatchLocks:output_type -> holdfast.v1.WatchLocksResponse
+	28,  // 118: holdfast.v1.LockService.ExplainWait:output_type -> holdfast.v1.ExplainWaitResponse
+	109, // [109:119] is the sub-list for method output_type
+	99,  // [99:109] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_lock_proto_init() }

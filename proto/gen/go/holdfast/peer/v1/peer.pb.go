@@ -1443,7 +1443,9 @@ func (*Reply_Thaw) isReply_Reply() {}
 type ForwardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Calls to execute on the leader. They may come from different clients.
-	Calls         []*Call `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	Calls []*Call `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	// Queueing delay at the forwarding node (HF-10.9).
+	Delay         *durationpb.Duration `protobuf:"bytes,2,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1481,6 +1483,13 @@ func (*ForwardRequest) Descriptor() ([]byte, []int) {
 func (x *ForwardRequest) GetCalls() []*Call {
 	if x != nil {
 		return x.Calls
+	}
+	return nil
+}
+
+func (x *ForwardRequest) GetDelay() *durationpb.Duration {
+	if x != nil {
+		return x.Delay
 	}
 	return nil
 }
@@ -1544,7 +1553,9 @@ type AwaitRequest struct {
 	//	*AwaitRequest_Convert
 	Call isAwaitRequest_Call `protobuf_oneof:"call"`
 	// Has one element if the forwarding node traces the call.
-	Traces        []*TraceContext `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`
+	Traces []*TraceContext `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`
+	// Queueing delay at the forwarding node (HF-10.9).
+	Delay         *durationpb.Duration `protobuf:"bytes,6,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1614,6 +1625,13 @@ func (x *AwaitRequest) GetConvert() *v1.ConvertRequest {
 func (x *AwaitRequest) GetTraces() []*TraceContext {
 	if x != nil {
 		return x.Traces
+	}
+	return nil
+}
+
+func (x *AwaitRequest) GetDelay() *durationpb.Duration {
+	if x != nil {
+		return x.Delay
 	}
 	return nil
 }
@@ -3202,16 +3220,18 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06freeze\x18* \x01(\v2\x1b.holdfast.v1.FreezeResponseH\x00R\x06freeze\x12/\n" +
 	"\x04thaw\x18+ \x01(\v2\x19.holdfast.v1.ThawResponseH\x00R\x04thaw\x120\n" +
 	"\x14abandoned_session_id\x18\t \x01(\x04R\x12abandonedSessionIdB\a\n" +
-	"\x05reply\">\n" +
+	"\x05reply\"o\n" +
 	"\x0eForwardRequest\x12,\n" +
-	"\x05calls\x18\x01 \x03(\v2\x16.holdfast.peer.v1.CallR\x05calls\"D\n" +
+	"\x05calls\x18\x01 \x03(\v2\x16.holdfast.peer.v1.CallR\x05calls\x12/\n" +
+	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"D\n" +
 	"\x0fForwardResponse\x121\n" +
-	"\areplies\x18\x01 \x03(\v2\x17.holdfast.peer.v1.ReplyR\areplies\"\xfe\x01\n" +
+	"\areplies\x18\x01 \x03(\v2\x17.holdfast.peer.v1.ReplyR\areplies\"\xaf\x02\n" +
 	"\fAwaitRequest\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1b.holdfast.v1.AcquireRequestH\x00R\aacquire\x127\n" +
 	"\aconvert\x18\x03 \x01(\v2\x1b.holdfast.v1.ConvertRequestH\x00R\aconvert\x126\n" +
-	"\x06traces\x18\x05 \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06tracesB\x06\n" +
+	"\x06traces\x18\x05 \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06traces\x12/\n" +
+	"\x05delay\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05delayB\x06\n" +
 	"\x04callJ\x04\b\x04\x10\x05\"\xb8\x01\n" +
 	"\rAwaitResponse\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
@@ -3407,20 +3427,20 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*v1.ClearTombstoneResponse)(nil),     // 63: holdfast.v1.ClearTombstoneResponse
 	(*v1.FreezeResponse)(nil),             // 64: holdfast.v1.FreezeResponse
 	(*v1.ThawResponse)(nil),               // 65: holdfast.v1.ThawResponse
-	(*v1.AcquireRequest)(nil),             // 66: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 67: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 68: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 69: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 70: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 71: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 72: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 73: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 74: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 75: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 76: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 77: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 78: holdfast.v1.MemberEncryption
-	(*durationpb.Duration)(nil),           // 79: google.protobuf.Duration
+	(*durationpb.Duration)(nil),           // 66: google.protobuf.Duration
+	(*v1.AcquireRequest)(nil),             // 67: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 68: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 69: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 70: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 71: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 72: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 73: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 74: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 75: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 76: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 77: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 78: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 79: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	35, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
@@ -3463,61 +3483,63 @@ var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	64, // 37: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
 	65, // 38: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
 	6,  // 39: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	10, // 40: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	5,  // 41: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	66, // 42: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	67, // 43: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	7,  // 44: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
-	51, // 45: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	68, // 46: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	69, // 47: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	5,  // 48: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	70, // 49: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	71, // 50: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	72, // 51: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	73, // 52: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	70, // 53: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	51, // 54: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	74, // 55: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	75, // 56: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	76, // 57: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	77, // 58: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	19, // 59: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	19, // 60: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	78, // 61: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	26, // 62: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
-	27, // 63: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
-	28, // 64: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
-	29, // 65: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
-	30, // 66: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
-	79, // 67: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
-	1,  // 68: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
-	1,  // 69: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
-	79, // 70: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
-	79, // 71: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
-	2,  // 72: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	11, // 73: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	13, // 74: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	15, // 75: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	17, // 76: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	20, // 77: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	31, // 78: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	22, // 79: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	24, // 80: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
-	3,  // 81: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	12, // 82: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	14, // 83: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	16, // 84: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	18, // 85: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	21, // 86: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	32, // 87: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	23, // 88: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	25, // 89: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
-	81, // [81:90] is the sub-list for method output_type
-	72, // [72:81] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	66, // 40: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
+	10, // 41: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	5,  // 42: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	67, // 43: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	68, // 44: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	7,  // 45: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
+	66, // 46: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
+	51, // 47: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	69, // 48: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	70, // 49: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	5,  // 50: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	71, // 51: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	72, // 52: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	73, // 53: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	74, // 54: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	71, // 55: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	51, // 56: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	75, // 57: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	76, // 58: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	77, // 59: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	78, // 60: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	19, // 61: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	19, // 62: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	79, // 63: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	26, // 64: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	27, // 65: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	28, // 66: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	29, // 67: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	30, // 68: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	66, // 69: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	1,  // 70: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
+	1,  // 71: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
+	66, // 72: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	66, // 73: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	2,  // 74: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	11, // 75: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	13, // 76: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	15, // 77: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	17, // 78: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	20, // 79: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	31, // 80: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	22, // 81: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	24, // 82: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
+	3,  // 83: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	12, // 84: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	14, // 85: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	16, // 86: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	18, // 87: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	21, // 88: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	32, // 89: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	23, // 90: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	25, // 91: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	83, // [83:92] is the sub-list for method output_type
+	74, // [74:83] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }

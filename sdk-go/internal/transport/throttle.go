@@ -1,0 +1,46 @@
+package transport
+
+import (
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// maxThrottleTime bounds the pause that a server can impose.
+const maxThrottleTime = time.Minute
+
+// Throttle records that an overloaded cluster has asked the client to start no new work for a while
+// (HF-11.18). It is safe for concurrent use.
+type Throttle struct {
+	mu    sync.Mutex
+	until time.Time
+}
+
+// Extend makes the pause last at least d, plus up to 25% of jitter.
+func (t *Throttle) Extend(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	until := time.Now().Add(withJitter(min(d, maxThrottleTime)))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if until.After(t.until) {
+		t.until = until
+	}
+}
+
+// Remaining returns the rest of the pause, or 0.
+func (t *Throttle) Remaining() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.until.IsZero() {
+		return 0
+	}
+	remaining := time.Until(t.until)
+	if remaining <= 0 {
+		t.until = time.Time{}
+	}
+	return max(remaining, 0)
+}
+
+func withJitter(d time.Duration) time.Duration { return d + time.Duration(rand.Float64()*float64(d/4)) }

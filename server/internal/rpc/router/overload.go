@@ -1,0 +1,76 @@
+package router
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+)
+
+// Load returns the node's overload controller.
+func (r *Router) Load() *overload.Controller { return r.load }
+
+// queueingDelay returns the longest current wait for the CPU, for forwarding and for the log. It excludes the
+// time that a commit takes, so a slow disk or network alone is not mistaken for overload.
+func (r *Router) queueingDelay() time.Duration {
+	delay := max(r.Budget.Throttle.Delay(), r.commands.backlog())
+	if r.Backlog != nil {
+		delay = max(delay, r.Backlog())
+	}
+	return delay
+}
+
+// reportedDelay returns the queueing delay to send with a forwarded call, or nil if it is negligible.
+func (r *Router) reportedDelay() *durationpb.Duration {
+	if delay := r.queueingDelay(); delay >= overload.PauseDelay {
+		return durationpb.New(delay)
+	}
+	return nil
+}
+
+type upstreamDelayKey struct{}
+
+// WithUpstreamDelay returns the context for a call from a node that has reported a queueing delay. The
+// leader decides on the calls of all nodes, because only it sees each principal's whole load.
+func WithUpstreamDelay(ctx context.Context, delay *durationpb.Duration) context.Context {
+	if delay == nil {
+		return ctx
+	}
+	return context.WithValue(ctx, upstreamDelayKey{}, delay.AsDuration())
+}
+
+// admit applies overload control and the rate limits to the commands of one call.
+func (r *Router) admit(ctx context.Context, commands []locktable.Command) (ratelimit.Ticket, *overload.Call) {
+	upstream, _ := ctx.Value(upstreamDelayKey{}).(time.Duration)
+	principal, _ := commands[0].Sender()
+	load := r.load.Begin(principal, len(commands), upstream)
+	ticket := r.Limits.Admit(commands, load)
+	if slices.ContainsFunc(ticket.Admitted, isAcquire) {
+		load.Started()
+	}
+	return ticket, load
+}
+
+func isAcquire(command locktable.Command) bool {
+	_, ok := command.(*locktable.Acquire)
+	return ok
+}
+
+// setThrottleTime asks the client to pause if the node is overloaded. A client that has only obtained
+// or queued for locks is told with its next batch instead: pausing now would make it hold them longer.
+func setThrottleTime(resp *v1.ExecuteResponse, load *overload.Call) {
+	if slices.ContainsFunc(resp.GetResults(), func(result *v1.OperationResult) bool {
+		outcome := result.GetAcquire().GetOutcome()
+		return result.GetRenew() == nil && outcome != v1.Outcome_OUTCOME_GRANTED && outcome != v1.Outcome_OUTCOME_QUEUED
+	}) {
+		if pause := load.Pause(); pause > 0 {
+			resp.ThrottleTime = durationpb.New(pause)
+		}
+	}
+}
