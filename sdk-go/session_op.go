@@ -33,7 +33,6 @@ type op struct {
 	label   string             // for error messages
 	claims  []Claim            // opAcquire
 	cfg     *acquireConfig     // opAcquire, opRenew
-	wait    time.Duration      // opAcquire: the wait limit
 	grant   int64              // opRelease, opRenew
 	unused  bool               // opRelease: the application never received the grant (HF-11.26)
 	convert *v1.ConvertRequest // opConvert
@@ -41,6 +40,8 @@ type op struct {
 	trace   *traceContext      // nil unless the operation is sampled
 
 	id        uint64
+	wait      time.Duration // opAcquire: the wait limit to send; changes only while the op is parked
+	waitEnd   time.Duration // when the caller's wait limit expires, in session.elapsed time; 0 means never
 	wake      chan struct{} // capacity 1; receives at most one wake-up per submission
 	awaited   bool          // the caller is waiting and has not been woken
 	deadline  time.Duration // the caller's timeout, in session.elapsed time; 0 means none
@@ -166,6 +167,9 @@ func (s *session) submitLocked(o *op, timeout time.Duration) error {
 	}
 	if o.kind == opAcquire && !o.cfg.background {
 		o.warnAt = s.elapsed() + blockedWarningDelay
+	}
+	if o.kind == opAcquire && o.cfg.waitLimit > 0 {
+		o.waitEnd = s.elapsed() + o.wait
 	}
 	if o.wake == nil {
 		o.wake = make(chan struct{}, 1)

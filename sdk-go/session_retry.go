@@ -130,15 +130,18 @@ func (s *session) retryLaterLocked(ops []*op, err error) {
 	if len(ops) == 0 {
 		return
 	}
+	delay := retryDelay(ops[0].rejections+1, err)
 	for _, o := range ops {
 		o.lastErr = err
 		o.rejections++
 		o.parked = o.acquires() && !o.mayBeApplied()
 		if o.parked && o.abandoned {
 			s.finishLocked(o, err)
+		} else if o.parked && o.waitEnd > 0 {
+			s.chargeWaitLocked(o, delay, err)
 		}
 	}
-	time.AfterFunc(retryDelay(ops[0].rejections, err), func() {
+	time.AfterFunc(delay, func() {
 		s.lock()
 		defer s.unlock()
 		for _, o := range ops {
@@ -148,6 +151,22 @@ func (s *session) retryLaterLocked(ops []*op, err error) {
 			}
 		}
 		s.flushLocked()
+	})
+}
+
+// chargeWaitLocked counts the delay of a parked acquire against its wait limit. If nothing remains, the
+// acquire fails with err when the limit expires.
+func (s *session) chargeWaitLocked(o *op, delay time.Duration, err error) {
+	remaining := o.waitEnd - s.elapsed()
+	if remaining > delay {
+		o.wait = max(remaining-delay, time.Millisecond)
+		return
+	}
+	o.enqueued = true // so that it is not resent
+	time.AfterFunc(remaining, func() {
+		s.lock()
+		defer s.unlock()
+		s.finishLocked(o, err)
 	})
 }
 

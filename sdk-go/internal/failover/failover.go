@@ -35,6 +35,8 @@ type Monitor struct {
 	AwaitLeader func(ctx context.Context, afterTerm uint64) (*v1.ClusterRef, error)
 	// Endpoints returns the monitors of the configured endpoints, which may include this one.
 	Endpoints func() []*Monitor
+	// Busy reports whether the cluster has recently said that it is overloaded. Polls would add to that.
+	Busy func() bool
 	// Redirect is called before calls are aborted, with the URLs of the witness and of the leader
 	// that it named. The latter is empty if the witness is the leader.
 	Redirect func(witness, leader string)
@@ -122,7 +124,7 @@ func (m *Monitor) run(ctx context.Context) {
 		switch {
 		case !running:
 			return
-		case !stalled:
+		case !stalled, m.knownTerm() == 0, m.Busy(): // the first call may just be waiting for its connection
 		case m.consult(ctx, witnesses[next]):
 			failures = 0
 		default:

@@ -133,9 +133,13 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 		t.Timeouts.observe(level, timing.RTT, timeout)
 	}
 	if err == nil {
+		t.budget.succeeded()
 		return resp, timing, t.observeResponse(ep, resp)
 	}
 	e := apierror.From(err)
+	if timedOut && !tracked.Aborted() || e.Reason == apierror.NoQuorum || e.Reason == apierror.OutcomeUnknown {
+		e.RetryAfter = max(e.RetryAfter, t.budget.failed())
+	}
 	if ctx.Err() == nil && e.Unreachable() {
 		ep.recordFailure(t.cfg.Clock.Now(), opts.Pool)
 	}

@@ -22,6 +22,7 @@ func (t *Transport) newMonitor(ep *Endpoint) *failover.Monitor {
 			return t.awaitLeader(ctx, ep, afterTerm)
 		},
 		Endpoints: t.monitors,
+		Busy:      t.Throttle.Busy,
 		Redirect:  t.failOver,
 		Go:        t.spawn,
 	}

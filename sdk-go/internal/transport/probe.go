@@ -68,11 +68,11 @@ func (t *Transport) probe(ctx context.Context, ep *Endpoint) {
 }
 
 // suspect probes ep and returns a channel that is closed if a probe times out. If there is no other
-// endpoint to switch to, it does nothing and returns nil.
+// endpoint to switch to, or the cluster is known to be busy, it does nothing and returns nil.
 func (t *Transport) suspect(ep *Endpoint) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.endpoints) == 1 && t.endpoints[0] == ep {
+	if len(t.endpoints) == 1 && t.endpoints[0] == ep || t.Throttle.Busy() {
 		return nil
 	}
 	t.startProbeLocked(ep)

@@ -6,8 +6,12 @@ import (
 	"time"
 )
 
-// maxThrottleTime bounds the pause that a server can impose.
-const maxThrottleTime = time.Minute
+const (
+	// maxThrottleTime bounds the pause that a server can impose.
+	maxThrottleTime = time.Minute
+	// busyPeriod is how long after a pause a slow node is taken to be busy rather than frozen.
+	busyPeriod = 30 * time.Second
+)
 
 // Throttle records that an overloaded cluster has asked the client to start no new work for a while
 // (HF-11.18). It is safe for concurrent use.
@@ -30,17 +34,18 @@ func (t *Throttle) Extend(d time.Duration) {
 }
 
 // Remaining returns the rest of the pause, or 0.
-func (t *Throttle) Remaining() time.Duration {
+func (t *Throttle) Remaining() time.Duration { return max(t.untilEnd(), 0) }
+
+// Busy reports whether a pause is in effect or has ended recently.
+func (t *Throttle) Busy() bool { return t.untilEnd() > -busyPeriod }
+
+func (t *Throttle) untilEnd() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.until.IsZero() {
-		return 0
+		return -busyPeriod
 	}
-	remaining := time.Until(t.until)
-	if remaining <= 0 {
-		t.until = time.Time{}
-	}
-	return max(remaining, 0)
+	return time.Until(t.until)
 }
 
 func withJitter(d time.Duration) time.Duration { return d + time.Duration(rand.Float64()*float64(d/4)) }

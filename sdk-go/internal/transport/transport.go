@@ -67,6 +67,7 @@ type Transport struct {
 	cfg        Config
 	endpoints  []*Endpoint // the configured endpoints; immutable
 	limiters   limiters
+	budget     retryBudget
 	dial       dialFunc
 	closeConns func() // closes every connection made by dial, including those in use
 

@@ -11,8 +11,12 @@ import (
 )
 
 const (
-	// readsPerRound is the number of socket reads admitted per round of the Go scheduler.
-	readsPerRound = 32
+	// readsPerRound is the number of socket reads admitted per round of the Go scheduler. It is halved, down to
+	// minReadsPerRound, after each round that takes longer than maxRoundTime. Raft needs several rounds for
+	// a heartbeat, and about ten for a commit.
+	readsPerRound    = 32
+	minReadsPerRound = 4
+	maxRoundTime     = 15 * time.Millisecond
 	// acceptsPerRound gives new connections about half of a busy node's CPU time. It falls to one at
 	// a delay of slowAcceptDelay, but never to zero: a holder may need a new connection to renew.
 	acceptsPerRound = 4
@@ -124,7 +128,8 @@ type Throttle struct {
 	oldest atomic.Pointer[waiter] // the first of waiters, or nil
 
 	mu        sync.Mutex
-	taken     int // tokens of this round; readsPerRound whenever waiters is not empty
+	withheld  int // tokens of each round that are not issued, because rounds have been slow
+	taken     int // tokens of this round; all of them whenever waiters is not empty
 	waiters   []*waiter
 	refilling bool          // whether refillLoop is running
 	nextRound chan struct{} // closed by the next refill; nil unless awaitRound needs it
@@ -147,7 +152,7 @@ func (t *Throttle) Delay() time.Duration {
 func (t *Throttle) Wait() time.Duration {
 	t.mu.Lock()
 	t.startRefillLocked()
-	if t.taken < readsPerRound {
+	if t.taken < readsPerRound-t.withheld {
 		t.taken++
 		t.mu.Unlock()
 		return 0
@@ -183,9 +188,16 @@ func (t *Throttle) startRefillLocked() {
 // round in which no token was taken.
 func (t *Throttle) refillLoop() {
 	for active := true; active; {
+		start := time.Now()
 		runtime.Gosched()
+		slow := time.Since(start) > maxRoundTime
 		t.mu.Lock()
-		n := min(len(t.waiters), readsPerRound)
+		tokens := min(readsPerRound-t.withheld+1, readsPerRound)
+		if slow {
+			tokens = max(tokens/2, minReadsPerRound)
+		}
+		t.withheld = readsPerRound - tokens
+		n := min(len(t.waiters), tokens)
 		for _, w := range t.waiters[:n] {
 			close(w.admitted)
 		}
