@@ -46,7 +46,7 @@ type Ticket struct {
 // Admit decides which commands of a call may be proposed (HF-16.3). They must have the same sender
 // and session. The caller must pass the Ticket to Finish.
 //
-// An overloaded node refuses the same commands as a rate limit that has been reached (HF-10.9).
+// An overloaded node refuses the same commands as a rate limit that has been reached (HF-10.10).
 func (l *Limiter) Admit(commands []locktable.Command, load *overload.Call) Ticket {
 	p := l.policy()
 	principal, groups := commands[0].Sender()

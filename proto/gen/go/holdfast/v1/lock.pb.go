@@ -343,7 +343,7 @@ type ExecuteResponse struct {
 	// Identity and epoch of the cluster that produced this message.
 	Cluster *ClusterRef `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// Set while the cluster is overloaded: how long the client should wait before it sends another acquire.
-	// At most 7s. Other operations need not wait (HF-10.9).
+	// At most 7s. Other operations need not wait (HF-10.10).
 	ThrottleTime  *durationpb.Duration `protobuf:"bytes,4,opt,name=throttle_time,json=throttleTime,proto3" json:"throttle_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1444,7 +1444,7 @@ type ForwardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Calls to execute on the leader. They may come from different clients.
 	Calls []*Call `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
-	// Queueing delay at the forwarding node (HF-10.9).
+	// Queueing delay at the forwarding node (HF-10.10).
 	Delay         *durationpb.Duration `protobuf:"bytes,2,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1554,7 +1554,7 @@ type AwaitRequest struct {
 	Call isAwaitRequest_Call `protobuf_oneof:"call"`
 	// Has one element if the forwarding node traces the call.
 	Traces []*TraceContext `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`
-	// Queueing delay at the forwarding node (HF-10.9).
+	// Queueing delay at the forwarding node (HF-10.10).
 	Delay         *durationpb.Duration `protobuf:"bytes,6,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
