@@ -3973,6 +3973,12 @@ components:
           type: boolean
           title: insecure
           description: True if the node runs with --insecure and lacks TLS or authentication (HF-13.2).
+        overloaded:
+          type: boolean
+          title: overloaded
+          description: |-
+            True if the node has told clients to wait for over a quarter of the last 15 seconds (HF-10.10). The leader also does
+             so on behalf of the nodes that forward to it.
       title: MemberHealth
       additionalProperties: false
       description: MemberHealth is a node's report on its own condition.

@@ -10,11 +10,21 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
 
 // LimitMetrics returns the metrics of the tenants' limits, for the caller to register.
 func (s *Services) LimitMetrics() prometheus.Collector { return s.limits.Collector() }
+
+// Load returns the node's recent load (HF-10.10). It authorizes nothing.
+func (s *Services) Load() overload.Status {
+	status, quotas := s.router.Load().Status(), s.Guard.Policy()
+	for i, p := range status.Principals {
+		status.Principals[i].Quota = quotas.PrincipalQuota(p.Principal).Principal
+	}
+	return status
+}
 
 // admitRead applies the rate limits to a read before it causes a read barrier (HF-16.6). This node's
 // policy may lag, so it only selects the bucket. Allowed cluster actions are not limited.

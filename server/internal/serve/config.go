@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -129,6 +130,8 @@ type Config struct {
 	network peerport.Network
 	// statDisk measures a file system; tests replace it.
 	statDisk func(path string) (size, available uint64, err error)
+	// backlog measures the wait for the log; tests replace it.
+	backlog func(*proposer.Proposer) time.Duration
 	// lookupHost resolves the names in Join during discovery; tests replace it.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -148,6 +151,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.lookupHost == nil {
 		c.lookupHost = net.DefaultResolver.LookupHost
+	}
+	if c.backlog == nil {
+		c.backlog = (*proposer.Proposer).Backlog
 	}
 	if c.statDisk == nil {
 		c.statDisk = doctor.StatDisk

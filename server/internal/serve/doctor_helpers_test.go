@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
@@ -51,6 +52,7 @@ type wardNode struct {
 	server     *Server
 	diskUsed   atomic.Int64 // of 100 GiB
 	memoryUsed atomic.Int64 // in thousandths of the limit
+	delay      atomic.Int64 // queueing delay, in milliseconds
 	firewalled atomic.Bool  // new outgoing connections fail
 	readOnly   atomic.Bool  // the node may not write to the bucket
 	stuck      atomic.Bool  // the bucket does not respond to the node
@@ -112,6 +114,7 @@ func (w *ward) addNode(key string) *wardNode {
 			return wardBucket{store.Dir(filepath.Join(w.bucket, u.Host)), n}, nil
 		},
 		MemoryLimit: gib, MemoryInUse: func() float64 { return float64(n.memoryUsed.Load()) / 1000 },
+		backlog: func(*proposer.Proposer) time.Duration { return time.Duration(n.delay.Load()) * time.Millisecond },
 		statDisk: func(path string) (size, available uint64, err error) {
 			_, _, err = doctor.StatDisk(path)
 			return 100 * gib, uint64(100*gib - n.diskUsed.Load()), err
@@ -179,17 +182,25 @@ func (w *ward) settle() { time.Sleep(4 * time.Second) }
 // call makes an RPC to the first node with a token, and returns the response as JSON.
 func (w *ward) call(token, method, body string) []byte {
 	w.t.Helper()
-	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.nodes[0].server.ClientURL()+"/holdfast.v1."+method, strings.NewReader(body))
+	out, status := w.post(0, token, method, body)
+	if status != http.StatusOK {
+		w.t.Fatalf("%s: %s", method, out)
+	}
+	return out
+}
+
+// post is like call for any node, and returns the HTTP status instead of checking it.
+func (w *ward) post(i int, token, method, body string) (out []byte, status int) {
+	w.t.Helper()
+	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.nodes[i].server.ClientURL()+"/holdfast.v1."+method, strings.NewReader(body))
 	w.must(err)
 	req.Header = http.Header{"Content-Type": {"application/json"}, "Authorization": {"Bearer " + token}}
 	resp, err := w.client.Do(req)
 	w.must(err)
 	defer resp.Body.Close()
-	out, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		w.t.Fatalf("%s: %s, %v", method, out, err)
-	}
-	return out
+	out, err = io.ReadAll(resp.Body)
+	w.must(err)
+	return out, resp.StatusCode
 }
 
 func (w *ward) createToken(name, ttl string) *v1.CreateTokenResponse {

@@ -189,6 +189,9 @@ var mishaps = []mishap{
 		"warning forecasts: the disk of n0 runs out in 7 minutes", "warning forecasts: the memory of n0 runs out in 5 minutes",
 		"warning forecasts: namespace billing reaches its quota of 40 sessions in 2 minutes",
 	}},
+	{name: "a principal overloads a follower", cause: func(w *ward) { w.overload(1) }, want: []string{
+		"warning load: n0 has told clients to wait ...; the queueing delay is ...ms on n1; the load comes from token:crawler (7...%), token:billing (2...%)",
+	}},
 	{name: "a token is not replaced", size: 1, cause: func(w *ward) { w.createToken("billing", "86400s") },
 		want: []string{"warning tokens: API token ... of token:billing expires at 2027-01-02"}},
 
@@ -287,7 +290,7 @@ func TestDoctorPassesHealthyCluster(t *testing.T) {
 		w.issue(w.nodes[2], next, pki.Request{})
 		w.settle()
 		for range 2 { // the second probe of the store finds the object of the first
-			w.want("ok quorum", "ok members", "ok peers", "ok zones", "ok lag", "ok versions", "ok disks", "ok memory",
+			w.want("ok quorum", "ok members", "ok peers", "ok zones", "ok lag", "ok versions", "ok disks", "ok memory", "ok load",
 				"ok security", "ok tokens", "ok encryption", "ok restart", "ok backups", "!ok forecasts")
 		}
 	})

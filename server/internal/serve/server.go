@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
@@ -263,7 +264,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Observer: s.metrics,
 		Logger:   s.log,
 		Budget:   s.budget,
-		Backlog:  s.proposer.Backlog,
+		Backlog:  func() time.Duration { return s.config.backlog(s.proposer) },
 		Guard:    s.guard,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), node.Incarnation().Epoch },
 		Ready:    s.Ready,
@@ -282,7 +283,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Audit:         s.audit.Load(),
 		RecordActions: s.audit.Load() != nil || s.config.Authenticate, // other nodes may have a log
 	})
-	s.metrics.Registry().MustRegister(s.services.LimitMetrics(), standby.LagCollector(s.standby, s.started))
+	s.metrics.Registry().MustRegister(s.services.LimitMetrics(), overload.Collector(s.services.Load), standby.LagCollector(s.standby, s.started))
 	s.metrics.Registry().MustRegister(s.sharding.Collectors()...)
 	return s.openBackups()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
@@ -30,6 +31,8 @@ type Cluster interface {
 	ReadDirectory(context.Context) (*v1.GetDirectoryResponse, error)
 	// Barrier blocks until this node has applied everything that was committed before the call.
 	Barrier(context.Context) error
+	// Load describes this node only.
+	Load() overload.Status
 }
 
 // Config holds the dependencies and settings of a Doctor. Pointers and functions are required unless they

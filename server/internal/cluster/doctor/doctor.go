@@ -2,7 +2,7 @@
 // [Facts] on demand, and [Examine] derives the findings from them without I/O.
 //
 //	doctor.go                the list of checks
-//	cluster.go, nodes.go, peers.go, backups.go, limits.go, sharding.go
+//	cluster.go, nodes.go, peers.go, backups.go, limits.go, load.go, sharding.go
 //	                         the checks
 //	collect.go, local.go     collecting the facts of the cluster and of one member
 //	usage.go, trend.go       sampling the usage of resources, its metrics, and forecasts
@@ -67,6 +67,7 @@ var checks = []struct {
 	{"versions", (*exam).versions},
 	{"disks", (*exam).disks},
 	{"memory", (*exam).memory},
+	{"load", (*exam).load},
 	{"quotas", (*exam).quotas},
 	{"forecasts", (*exam).forecasts},
 	{"security", (*exam).security},

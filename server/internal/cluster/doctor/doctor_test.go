@@ -150,7 +150,7 @@ func TestIncompleteFactsDoNotPass(t *testing.T) {
 		"encryption": func(f *Facts) {
 			f.Members["n1"].Files = &peerv1.FileReport{Encrypted: true, WrappingKeys: []string{"awskms://k"}}
 		},
-		"peers disks memory forecasts security restart backups": func(f *Facts) { delete(f.Members, "n1") },
+		"peers disks memory load forecasts security restart backups": func(f *Facts) { delete(f.Members, "n1") },
 	} {
 		facts := factsOf(healthyStatus(), nil)
 		fault(&facts)

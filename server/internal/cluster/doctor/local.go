@@ -34,6 +34,7 @@ func (d *Doctor) Examine(ctx context.Context, req *peerv1.ExamineRequest) (*peer
 	resp := &peerv1.ExamineResponse{
 		ExpectedVoters: uint32(d.config.ExpectedVoters), MemoryLimitBytes: uint64(d.config.MemoryLimit),
 		Disks: d.disks(sample), Forecasts: sample.forecasts, ForecastHistory: durationpb.New(sample.history),
+		Load: loadReport(d.config.Cluster().Load()),
 	}
 	if u, err := url.Parse(d.config.ClientURL); err == nil && d.config.ClientTLS != nil && !d.config.ClientTLS.CoversHost(u.Hostname()) {
 		resp.UncoveredHost = u.Hostname()

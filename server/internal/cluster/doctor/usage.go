@@ -38,6 +38,8 @@ type sample struct {
 	disks     []*peerv1.DiskReport // the data directory's comes first
 	forecasts []*peerv1.Forecast
 	quotas    []Quota
+
+	overloaded bool
 }
 
 // StatDisk returns the size of the file system that contains path, and its available space, in bytes.
@@ -55,6 +57,7 @@ func (d *Doctor) Run(ctx context.Context) {
 	for {
 		next := s.take(time.Now())
 		next.quotas = s.takeQuotas(next.at)
+		next.overloaded = d.config.Cluster().Load().Overloaded > maxOverloaded
 		d.sample.Store(next)
 		select {
 		case <-time.After(sampleInterval):
@@ -179,6 +182,7 @@ func (d *Doctor) tokens(now time.Time) (tokens []Token) {
 func (d *Doctor) AddUsage(h *v1.MemberHealth) {
 	if s := d.sample.Load(); len(s.disks) > 0 {
 		h.DiskSizeBytes, h.DiskAvailableBytes, h.MemoryUsage = s.disks[0].GetSizeBytes(), s.disks[0].GetAvailableBytes(), s.memory
+		h.Overloaded = s.overloaded
 	}
 }
 

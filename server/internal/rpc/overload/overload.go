@@ -71,6 +71,8 @@ type Controller struct {
 	meanDelay  float64       // of the peaks, in nanoseconds
 	limited    bool          // a call was paused or refused since lastTick
 	overloaded float64       // the share of recent ticks in which that happened
+	ownPeak    time.Duration // like peakDelay, without the delays of other nodes
+	ownDelay   float64       // the mean of ownPeak over reportWindow, in nanoseconds
 	principals map[string]*principal
 	maxLoad    float64 // of any principal
 	counts     Counts
@@ -93,8 +95,16 @@ func New(delay func() time.Duration) *Controller {
 	return &Controller{delay: delay, lastTick: time.Now(), principals: map[string]*principal{}}
 }
 
-// Delay returns the node's current queueing delay.
-func (c *Controller) Delay() time.Duration { return c.delay() }
+// Delay returns the node's current queueing delay, and records it for Status. A node that only forwards
+// calls never begins one.
+func (c *Controller) Delay() time.Duration {
+	delay, now := c.delay(), time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.advance(now)
+	c.ownPeak = max(c.ownPeak, delay)
+	return delay
+}
 
 // Call is the Controller's view of one call. It is not safe for concurrent use.
 type Call struct {
@@ -107,10 +117,12 @@ type Call struct {
 // Begin counts a call with the given number of operations against its principal. upstream is the queueing
 // delay of the node that forwarded the call, or 0.
 func (c *Controller) Begin(name string, operations int, upstream time.Duration) *Call {
-	delay, now := max(c.delay(), upstream), time.Now()
+	own, now := c.delay(), time.Now()
+	delay := max(own, upstream)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance(now)
+	c.ownPeak = max(c.ownPeak, own)
 	p := c.principals[name]
 	if p == nil && len(c.principals) >= maxPrincipals {
 		name, p = "", c.principals[""]
@@ -139,6 +151,7 @@ func (c *Controller) advance(now time.Time) {
 	// What was observed counts for at most two ticks. The node was idle or paused for the rest.
 	observed := min(elapsed, 2*tick).Seconds()
 	c.meanDelay = c.meanDelay*decay + float64(c.peakDelay)*observed/window.Seconds()
+	c.ownDelay, c.ownPeak = c.ownDelay*slowDecay+float64(c.ownPeak)*observed/reportWindow.Seconds(), 0
 	c.overloaded *= slowDecay
 	if c.limited {
 		c.overloaded += observed / reportWindow.Seconds()
@@ -211,9 +224,9 @@ func (c *Call) schedule(last *time.Time, limit time.Duration, count *uint64) tim
 // Status describes a node's recent load.
 type Status struct {
 	Counts
-	// Delay is the queueing delay, averaged over about a second.
+	// Delay is the node's own queueing delay, averaged over the last 15s or so.
 	Delay time.Duration
-	// Overloaded is the share of the last 15s or so in which clients were told to wait, from 0 to 1.
+	// Overloaded is the share of that time in which clients were told to wait, from 0 to 1.
 	Overloaded float64
 	// Principals are the sources of most of the load in that time, the busiest first.
 	Principals []Share
@@ -223,6 +236,8 @@ type Status struct {
 type Share struct {
 	Principal string
 	Share     float64
+	// Quota is the name of the principal's quota in the policy, if any. A Controller leaves it empty.
+	Quota string
 }
 
 // minReportedShare limits Status.Principals to 10 elements.
@@ -233,14 +248,14 @@ func (c *Controller) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance(time.Now())
-	status := Status{Counts: c.counts, Delay: time.Duration(c.meanDelay), Overloaded: min(c.overloaded, 1)}
+	status := Status{Counts: c.counts, Delay: time.Duration(c.ownDelay), Overloaded: min(c.overloaded, 1)}
 	total := 0.0
 	for _, p := range c.principals {
 		total += p.reported
 	}
 	for name, p := range c.principals {
 		if p.reported >= minReportedShare*total {
-			status.Principals = append(status.Principals, Share{name, p.reported / total})
+			status.Principals = append(status.Principals, Share{Principal: name, Share: p.reported / total})
 		}
 	}
 	slices.SortFunc(status.Principals, func(a, b Share) int { return cmp.Compare(b.Share, a.Share) })

@@ -28,7 +28,7 @@ func (r *Router) queueingDelay() time.Duration {
 
 // reportedDelay returns the queueing delay to send with a forwarded call, or nil if it is negligible.
 func (r *Router) reportedDelay() *durationpb.Duration {
-	if delay := r.queueingDelay(); delay >= overload.PauseDelay {
+	if delay := r.load.Delay(); delay >= overload.PauseDelay {
 		return durationpb.New(delay)
 	}
 	return nil

@@ -1046,7 +1046,10 @@ type MemberHealth struct {
 	// True while the TLS files on disk are invalid and the node uses earlier ones.
 	TlsReloadFailed bool `protobuf:"varint,8,opt,name=tls_reload_failed,json=tlsReloadFailed,proto3" json:"tls_reload_failed,omitempty"`
 	// True if the node runs with --insecure and lacks TLS or authentication (HF-13.2).
-	Insecure      bool `protobuf:"varint,9,opt,name=insecure,proto3" json:"insecure,omitempty"`
+	Insecure bool `protobuf:"varint,9,opt,name=insecure,proto3" json:"insecure,omitempty"`
+	// True if the node has told clients to wait for over a quarter of the last 15 seconds (HF-10.10). The leader also does
+	// so on behalf of the nodes that forward to it.
+	Overloaded    bool `protobuf:"varint,10,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1140,6 +1143,13 @@ func (x *MemberHealth) GetTlsReloadFailed() bool {
 func (x *MemberHealth) GetInsecure() bool {
 	if x != nil {
 		return x.Insecure
+	}
+	return false
+}
+
+func (x *MemberHealth) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
 	}
 	return false
 }
@@ -1814,7 +1824,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	" \x01(\tR\x04zone\x12%\n" +
 	"\x0eserver_version\x18\v \x01(\tR\rserverVersion\x122\n" +
 	"\x15max_semantics_version\x18\f \x01(\rR\x13maxSemanticsVersion\x121\n" +
-	"\x06health\x18\r \x01(\v2\x19.holdfast.v1.MemberHealthR\x06health\"\xe5\x03\n" +
+	"\x06health\x18\r \x01(\v2\x19.holdfast.v1.MemberHealthR\x06health\"\x85\x04\n" +
 	"\fMemberHealth\x121\n" +
 	"\x06uptime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06uptime\x12&\n" +
 	"\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n" +
@@ -1824,7 +1834,11 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x17certificate_expire_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n" +
 	"\x0eca_expire_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\fcaExpireTime\x12*\n" +
 	"\x11tls_reload_failed\x18\b \x01(\bR\x0ftlsReloadFailed\x12\x1a\n" +
-	"\binsecure\x18\t \x01(\bR\binsecure\"N\n" +
+	"\binsecure\x18\t \x01(\bR\binsecure\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\n" +
+	" \x01(\bR\n" +
+	"overloaded\"N\n" +
 	"\x10AddMemberRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"F\n" +

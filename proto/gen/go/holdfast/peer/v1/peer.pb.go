@@ -2462,8 +2462,10 @@ type ExamineResponse struct {
 	Forecasts []*Forecast `protobuf:"bytes,8,rep,name=forecasts,proto3" json:"forecasts,omitempty"`
 	// How long the node has been recording that usage.
 	ForecastHistory *durationpb.Duration `protobuf:"bytes,9,opt,name=forecast_history,json=forecastHistory,proto3" json:"forecast_history,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The node's recent load.
+	Load          *LoadReport `protobuf:"bytes,10,opt,name=load,proto3" json:"load,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExamineResponse) Reset() {
@@ -2559,6 +2561,141 @@ func (x *ExamineResponse) GetForecastHistory() *durationpb.Duration {
 	return nil
 }
 
+func (x *ExamineResponse) GetLoad() *LoadReport {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
+// LoadReport describes the last 15 seconds or so on one node (HF-10.10).
+type LoadReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's own mean queueing delay.
+	Delay *durationpb.Duration `protobuf:"bytes,1,opt,name=delay,proto3" json:"delay,omitempty"`
+	// Share of the time in which the node told clients to wait, from 0 to 1.
+	Overloaded float64 `protobuf:"fixed64,2,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// The principals that caused at least a tenth of the load, the busiest first.
+	Principals    []*PrincipalLoad `protobuf:"bytes,3,rep,name=principals,proto3" json:"principals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadReport) Reset() {
+	*x = LoadReport{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadReport) ProtoMessage() {}
+
+func (x *LoadReport) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
+func (*LoadReport) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *LoadReport) GetDelay() *durationpb.Duration {
+	if x != nil {
+		return x.Delay
+	}
+	return nil
+}
+
+func (x *LoadReport) GetOverloaded() float64 {
+	if x != nil {
+		return x.Overloaded
+	}
+	return 0
+}
+
+func (x *LoadReport) GetPrincipals() []*PrincipalLoad {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
+// PrincipalLoad is one principal's part of a node's load.
+type PrincipalLoad struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for clients that are not authenticated.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Name of the principal's quota in the policy; empty if it has none.
+	Quota string `protobuf:"bytes,2,opt,name=quota,proto3" json:"quota,omitempty"`
+	// From 0 to 1.
+	Share         float64 `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrincipalLoad) Reset() {
+	*x = PrincipalLoad{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrincipalLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrincipalLoad) ProtoMessage() {}
+
+func (x *PrincipalLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrincipalLoad.ProtoReflect.Descriptor instead.
+func (*PrincipalLoad) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *PrincipalLoad) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *PrincipalLoad) GetQuota() string {
+	if x != nil {
+		return x.Quota
+	}
+	return ""
+}
+
+func (x *PrincipalLoad) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
 // DialResult is the result of a new connection to a member, including both handshakes.
 type DialResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2574,7 +2711,7 @@ type DialResult struct {
 
 func (x *DialResult) Reset() {
 	*x = DialResult{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2723,7 @@ func (x *DialResult) String() string {
 func (*DialResult) ProtoMessage() {}
 
 func (x *DialResult) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2736,7 @@ func (x *DialResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialResult.ProtoReflect.Descriptor instead.
 func (*DialResult) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DialResult) GetNodeId() string {
@@ -2642,7 +2779,7 @@ type FileReport struct {
 
 func (x *FileReport) Reset() {
 	*x = FileReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2654,7 +2791,7 @@ func (x *FileReport) String() string {
 func (*FileReport) ProtoMessage() {}
 
 func (x *FileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2667,7 +2804,7 @@ func (x *FileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileReport.ProtoReflect.Descriptor instead.
 func (*FileReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FileReport) GetErrors() []string {
@@ -2722,7 +2859,7 @@ type StoreReport struct {
 
 func (x *StoreReport) Reset() {
 	*x = StoreReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2871,7 @@ func (x *StoreReport) String() string {
 func (*StoreReport) ProtoMessage() {}
 
 func (x *StoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2884,7 @@ func (x *StoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreReport.ProtoReflect.Descriptor instead.
 func (*StoreReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StoreReport) GetStore() string {
@@ -2795,7 +2932,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2944,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2957,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DiskReport) GetName() string {
@@ -2866,7 +3003,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +3015,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +3028,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Forecast) GetResource() string {
@@ -2926,7 +3063,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +3075,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +3088,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -2973,7 +3110,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3122,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3135,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -3025,7 +3162,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3174,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3187,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -3090,7 +3227,7 @@ type ActionRecorded struct {
 
 func (x *ActionRecorded) Reset() {
 	*x = ActionRecorded{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3102,7 +3239,7 @@ func (x *ActionRecorded) String() string {
 func (*ActionRecorded) ProtoMessage() {}
 
 func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3115,7 +3252,7 @@ func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionRecorded.ProtoReflect.Descriptor instead.
 func (*ActionRecorded) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -3275,7 +3412,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\v2\x1d.holdfast.v1.MemberEncryptionR\x06member\"L\n" +
 	"\x0eExamineRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fbackup_index\x18\x02 \x01(\x04R\vbackupIndex\"\xe0\x03\n" +
+	"\fbackup_index\x18\x02 \x01(\x04R\vbackupIndex\"\x92\x04\n" +
 	"\x0fExamineResponse\x12'\n" +
 	"\x0fexpected_voters\x18\x01 \x01(\rR\x0eexpectedVoters\x122\n" +
 	"\x05dials\x18\x02 \x03(\v2\x1c.holdfast.peer.v1.DialResultR\x05dials\x122\n" +
@@ -3285,7 +3422,22 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x12memory_limit_bytes\x18\x06 \x01(\x04R\x10memoryLimitBytes\x122\n" +
 	"\x05disks\x18\a \x03(\v2\x1c.holdfast.peer.v1.DiskReportR\x05disks\x128\n" +
 	"\tforecasts\x18\b \x03(\v2\x1a.holdfast.peer.v1.ForecastR\tforecasts\x12D\n" +
-	"\x10forecast_history\x18\t \x01(\v2\x19.google.protobuf.DurationR\x0fforecastHistory\"W\n" +
+	"\x10forecast_history\x18\t \x01(\v2\x19.google.protobuf.DurationR\x0fforecastHistory\x120\n" +
+	"\x04load\x18\n" +
+	" \x01(\v2\x1c.holdfast.peer.v1.LoadReportR\x04load\"\x9e\x01\n" +
+	"\n" +
+	"LoadReport\x12/\n" +
+	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\x02 \x01(\x01R\n" +
+	"overloaded\x12?\n" +
+	"\n" +
+	"principals\x18\x03 \x03(\v2\x1f.holdfast.peer.v1.PrincipalLoadR\n" +
+	"principals\"Y\n" +
+	"\rPrincipalLoad\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x14\n" +
+	"\x05quota\x18\x02 \x01(\tR\x05quota\x12\x14\n" +
+	"\x05share\x18\x03 \x01(\x01R\x05share\"W\n" +
 	"\n" +
 	"DialResult\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
@@ -3359,7 +3511,7 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(Shutdown)(0),                         // 0: holdfast.peer.v1.Shutdown
 	(Placement)(0),                        // 1: holdfast.peer.v1.Placement
@@ -3387,159 +3539,164 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*EncryptionKeysResponse)(nil),        // 23: holdfast.peer.v1.EncryptionKeysResponse
 	(*ExamineRequest)(nil),                // 24: holdfast.peer.v1.ExamineRequest
 	(*ExamineResponse)(nil),               // 25: holdfast.peer.v1.ExamineResponse
-	(*DialResult)(nil),                    // 26: holdfast.peer.v1.DialResult
-	(*FileReport)(nil),                    // 27: holdfast.peer.v1.FileReport
-	(*StoreReport)(nil),                   // 28: holdfast.peer.v1.StoreReport
-	(*DiskReport)(nil),                    // 29: holdfast.peer.v1.DiskReport
-	(*Forecast)(nil),                      // 30: holdfast.peer.v1.Forecast
-	(*RemovedRequest)(nil),                // 31: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 32: holdfast.peer.v1.RemovedResponse
-	(*RecordAction)(nil),                  // 33: holdfast.peer.v1.RecordAction
-	(*ActionRecorded)(nil),                // 34: holdfast.peer.v1.ActionRecorded
-	(*v1.StandbyStatus)(nil),              // 35: holdfast.v1.StandbyStatus
-	(*v1.MemberHealth)(nil),               // 36: holdfast.v1.MemberHealth
-	(*v1.BackupStatus)(nil),               // 37: holdfast.v1.BackupStatus
-	(*v1.ExecuteRequest)(nil),             // 38: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 39: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 40: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 41: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 42: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 43: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 44: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 45: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 46: holdfast.v1.RevokeTokenRequest
-	(*v1.RequestReleaseRequest)(nil),      // 47: holdfast.v1.RequestReleaseRequest
-	(*v1.ClearTombstoneRequest)(nil),      // 48: holdfast.v1.ClearTombstoneRequest
-	(*v1.FreezeRequest)(nil),              // 49: holdfast.v1.FreezeRequest
-	(*v1.ThawRequest)(nil),                // 50: holdfast.v1.ThawRequest
-	(*v1.Error)(nil),                      // 51: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 52: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 53: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 54: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 55: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 56: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 57: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 58: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 59: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 60: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 61: holdfast.v1.RevokeTokenResponse
-	(*v1.RequestReleaseResponse)(nil),     // 62: holdfast.v1.RequestReleaseResponse
-	(*v1.ClearTombstoneResponse)(nil),     // 63: holdfast.v1.ClearTombstoneResponse
-	(*v1.FreezeResponse)(nil),             // 64: holdfast.v1.FreezeResponse
-	(*v1.ThawResponse)(nil),               // 65: holdfast.v1.ThawResponse
-	(*durationpb.Duration)(nil),           // 66: google.protobuf.Duration
-	(*v1.AcquireRequest)(nil),             // 67: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 68: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 69: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 70: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 71: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 72: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 73: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 74: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 75: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 76: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 77: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 78: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 79: holdfast.v1.MemberEncryption
+	(*LoadReport)(nil),                    // 26: holdfast.peer.v1.LoadReport
+	(*PrincipalLoad)(nil),                 // 27: holdfast.peer.v1.PrincipalLoad
+	(*DialResult)(nil),                    // 28: holdfast.peer.v1.DialResult
+	(*FileReport)(nil),                    // 29: holdfast.peer.v1.FileReport
+	(*StoreReport)(nil),                   // 30: holdfast.peer.v1.StoreReport
+	(*DiskReport)(nil),                    // 31: holdfast.peer.v1.DiskReport
+	(*Forecast)(nil),                      // 32: holdfast.peer.v1.Forecast
+	(*RemovedRequest)(nil),                // 33: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 34: holdfast.peer.v1.RemovedResponse
+	(*RecordAction)(nil),                  // 35: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 36: holdfast.peer.v1.ActionRecorded
+	(*v1.StandbyStatus)(nil),              // 37: holdfast.v1.StandbyStatus
+	(*v1.MemberHealth)(nil),               // 38: holdfast.v1.MemberHealth
+	(*v1.BackupStatus)(nil),               // 39: holdfast.v1.BackupStatus
+	(*v1.ExecuteRequest)(nil),             // 40: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 41: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 42: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 43: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 44: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 45: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 46: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 47: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 48: holdfast.v1.RevokeTokenRequest
+	(*v1.RequestReleaseRequest)(nil),      // 49: holdfast.v1.RequestReleaseRequest
+	(*v1.ClearTombstoneRequest)(nil),      // 50: holdfast.v1.ClearTombstoneRequest
+	(*v1.FreezeRequest)(nil),              // 51: holdfast.v1.FreezeRequest
+	(*v1.ThawRequest)(nil),                // 52: holdfast.v1.ThawRequest
+	(*v1.Error)(nil),                      // 53: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 54: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 55: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 56: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 57: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 58: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 59: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 60: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 61: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 62: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 63: holdfast.v1.RevokeTokenResponse
+	(*v1.RequestReleaseResponse)(nil),     // 64: holdfast.v1.RequestReleaseResponse
+	(*v1.ClearTombstoneResponse)(nil),     // 65: holdfast.v1.ClearTombstoneResponse
+	(*v1.FreezeResponse)(nil),             // 66: holdfast.v1.FreezeResponse
+	(*v1.ThawResponse)(nil),               // 67: holdfast.v1.ThawResponse
+	(*durationpb.Duration)(nil),           // 68: google.protobuf.Duration
+	(*v1.AcquireRequest)(nil),             // 69: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 70: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 71: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 72: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 73: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 74: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 75: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 76: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 77: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 78: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 79: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 80: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 81: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
-	35, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
+	37, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
 	4,  // 1: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
-	36, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
-	37, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
+	38, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
+	39, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
 	0,  // 4: holdfast.peer.v1.DescribeResponse.shutdown:type_name -> holdfast.peer.v1.Shutdown
 	5,  // 5: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	38, // 6: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	39, // 7: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	40, // 8: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	41, // 9: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	42, // 10: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	43, // 11: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	44, // 12: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	40, // 6: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	41, // 7: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	42, // 8: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	43, // 9: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	44, // 10: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	45, // 11: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	46, // 12: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
 	9,  // 13: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	45, // 14: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	47, // 14: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
 	8,  // 15: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	46, // 16: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	33, // 17: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
-	47, // 18: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
-	48, // 19: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
-	49, // 20: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
-	50, // 21: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
+	48, // 16: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	35, // 17: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	49, // 18: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
+	50, // 19: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
+	51, // 20: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
+	52, // 21: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
 	7,  // 22: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
-	51, // 23: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	52, // 24: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	53, // 25: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	54, // 26: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	55, // 27: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	56, // 28: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	57, // 29: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	58, // 30: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	59, // 31: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	60, // 32: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	61, // 33: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	34, // 34: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
-	62, // 35: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
-	63, // 36: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
-	64, // 37: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
-	65, // 38: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
+	53, // 23: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	54, // 24: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	55, // 25: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	56, // 26: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	57, // 27: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	58, // 28: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	59, // 29: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	60, // 30: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	61, // 31: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	62, // 32: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	63, // 33: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	36, // 34: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	64, // 35: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
+	65, // 36: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
+	66, // 37: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
+	67, // 38: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
 	6,  // 39: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	66, // 40: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
+	68, // 40: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
 	10, // 41: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
 	5,  // 42: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	67, // 43: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	68, // 44: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	69, // 43: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	70, // 44: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
 	7,  // 45: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
-	66, // 46: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
-	51, // 47: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	69, // 48: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	70, // 49: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	68, // 46: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
+	53, // 47: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	71, // 48: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	72, // 49: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
 	5,  // 50: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	71, // 51: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	72, // 52: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	73, // 53: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	74, // 54: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	71, // 55: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	51, // 56: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	75, // 57: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	76, // 58: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	77, // 59: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	78, // 60: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	73, // 51: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	74, // 52: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	75, // 53: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	76, // 54: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	73, // 55: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	53, // 56: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	77, // 57: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	78, // 58: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	79, // 59: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	80, // 60: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
 	19, // 61: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
 	19, // 62: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	79, // 63: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	26, // 64: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
-	27, // 65: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
-	28, // 66: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
-	29, // 67: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
-	30, // 68: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
-	66, // 69: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
-	1,  // 70: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
-	1,  // 71: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
-	66, // 72: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
-	66, // 73: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
-	2,  // 74: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	11, // 75: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	13, // 76: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	15, // 77: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	17, // 78: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	20, // 79: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	31, // 80: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	22, // 81: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	24, // 82: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
-	3,  // 83: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	12, // 84: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	14, // 85: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	16, // 86: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	18, // 87: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	21, // 88: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	32, // 89: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	23, // 90: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	25, // 91: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
-	83, // [83:92] is the sub-list for method output_type
-	74, // [74:83] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	81, // 63: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	28, // 64: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	29, // 65: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	30, // 66: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	31, // 67: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	32, // 68: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	68, // 69: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	26, // 70: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
+	68, // 71: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
+	27, // 72: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
+	1,  // 73: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
+	1,  // 74: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
+	68, // 75: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	68, // 76: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	2,  // 77: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	11, // 78: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	13, // 79: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	15, // 80: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	17, // 81: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	20, // 82: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	33, // 83: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	22, // 84: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	24, // 85: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
+	3,  // 86: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	12, // 87: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	14, // 88: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	16, // 89: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	18, // 90: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	21, // 91: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	34, // 92: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	23, // 93: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	25, // 94: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	86, // [86:95] is the sub-list for method output_type
+	77, // [77:86] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -3612,7 +3769,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
