@@ -42,4 +42,13 @@ var locks = []row{
 			query{"proposal queue full", total("holdfast_proposer_rate_limited_total")},
 			totalBy("limit", "holdfast_throttled_total")),
 	}},
+	{"Overload", []panel{
+		graph("Queueing delay", "s", "Clients are paused from 50 ms, and refused from 150 ms.", perNode(`holdfast_queueing_delay_seconds{$nodes}`)),
+		graph("Time overloaded", "percentunit", "Share of the time in which clients are told to wait. The leader does so for all nodes.",
+			perNode(`holdfast_overloaded_ratio{$nodes}`)),
+		graph("Pauses and refusals", "reqps", "Calls that were asked to pause, and refused calls by kind.",
+			query{"paused", total("holdfast_overload_pauses_total")}, totalBy("kind", "holdfast_overload_refusals_total")),
+		graph("Busiest principals", "percentunit", "Shares of the leader's load, by rank and quota. `holdfast cluster doctor` names the principals during an overload.",
+			query{"#{{rank}} {{quota}}", `holdfast_principal_load_ratio{$nodes} and on (instance) holdfast_leader{$nodes} == 1`}),
+	}},
 }

@@ -84,6 +84,16 @@ tests:
         eval_time: 8m
         exp_samples: [{labels: '{cluster="failing"}', value: 1}]
 
+  - name: Clients are told to wait in waves, and not only in one burst
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_overloaded_ratio{cluster="failing", instance="n1"}', values: 0.9 0.1 0.9 0.1 0.9 0.1 0.9 0.1 0.9}
+      - {series: 'holdfast_overloaded_ratio{cluster="healthy", instance="n1"}', values: 0.2x6 1 1}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastOverloaded", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
   - name: Connections are rejected for lack of memory
     interval: 1m
     input_series:

@@ -52,11 +52,13 @@ groups:
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastconnectionshigh
 
       - alert: HoldfastOverloaded
-        expr: rate(holdfast_requests_shed_total[2m]) + rate(holdfast_proposer_rate_limited_total[2m]) > 0
+        expr: |
+          avg_over_time(holdfast_overloaded_ratio[2m]) > 0.25
+          or rate(holdfast_requests_shed_total[2m]) + rate(holdfast_proposer_rate_limited_total[2m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} sheds {{ $value | humanize }} requests per second.'
+          summary: '{{ $labels.instance }} delays or refuses requests because of overload.'
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastoverloaded
 
       - alert: HoldfastHistoryDropped
