@@ -26,7 +26,7 @@ func newDoctorCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "doctor", Short: "Find problems in the cluster and suggest remedies", Args: cobra.NoArgs,
 		Long: `Check the quorum, new connections between all members, zones, replication lag, versions, disks,
-memory, quotas, certificates, API tokens, encryption keys, backups, standbys and sharding, and
+memory, load, quotas, certificates, API tokens, encryption keys, backups, standbys and sharding, and
 say what will run out at its current rate. One endpoint is enough to examine all members. The
 command writes only a probe to the backup store, works without a quorum, and requires the
 monitor action.
