@@ -1,3 +1,5 @@
+import { fromJson, toBinary } from "@bufbuild/protobuf";
+import { GetStatusResponseSchema } from "@gen/cluster_pb";
 import { expect } from "@playwright/test";
 import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
 import { createChain } from "./support/workload";
@@ -16,6 +18,29 @@ test("an operator transfers leadership", async ({ page, cluster, signIn }) => {
   await button(page, "Transfer").click();
   await expect(page.getByRole("row", { name: nodeId })).toContainText("Leader");
   expect((await cluster.call("ClusterService/GetStatus", {})).leaderId).toBe(nodeId);
+});
+
+// TestOverloadIsReportedUntilItEnds checks that a node sets the flag, and that the doctor names the principals.
+test("an overload is announced on the overview, with a link to its causes", async ({ page, cluster, signIn }) => {
+  await page.route("**/GetStatus", async (route) => {
+    const response = await cluster.post("ClusterService/GetStatus", {}, "operator");
+    const status = fromJson(GetStatusResponseSchema, await response.json());
+    const { health } = status.members.at(-1) ?? {};
+    if (health) health.overloaded = true;
+    const body = Buffer.from(toBinary(GetStatusResponseSchema, status));
+    await route.fulfill({ contentType: "application/proto", body });
+  });
+  await signIn("operator", "");
+  await expect(page.getByRole("banner")).toContainText("Overloaded");
+  const notice = page.getByRole("status").filter({ hasText: "The cluster is overloaded" });
+  await expect(notice).toBeVisible();
+  await expectAccessible(page);
+  await notice.getByRole("link", { name: "See which principals cause the load" }).click();
+  await expect(panel(page, "Findings")).toBeVisible();
+
+  await page.unrouteAll({ behavior: "wait" });
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+  await expect(notice).toBeHidden();
 });
 
 test("a follower's page keeps updating after the leader is killed", async ({ page, cluster, signIn }) => {

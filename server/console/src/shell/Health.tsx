@@ -8,11 +8,14 @@ import { formatDuration } from "@/lib/format";
 import { useLinks } from "@/lib/location";
 import { consoleUrl } from "@/lib/root";
 
+const isOverloaded = (status: GetStatusResponse) => status.members.some((member) => member.health?.overloaded);
+
 export function clusterHealth(status: GetStatusResponse): { tone: Tone; value: string } {
   if (!status.healthy) return { tone: "danger", value: "No quorum" };
   if (status.graceRemaining) return { tone: "warning", value: "Grace period" };
   if (status.memoryFull || status.members.some((member) => !member.reachable))
     return { tone: "warning", value: "Degraded" };
+  if (isOverloaded(status)) return { tone: "warning", value: "Overloaded" };
   return { tone: "good", value: "Healthy" };
 }
 
@@ -33,6 +36,7 @@ export function HealthTag() {
 export function HealthBanner() {
   const { data: status, error } = useStatus();
   const isPaused = paused.useValue();
+  const links = useLinks();
   if (isPaused)
     return (
       <Notice tone="info" title="Live updates are paused">
@@ -68,6 +72,12 @@ export function HealthBanner() {
       {status?.memoryFull && (
         <Notice tone="danger" title="The leader is low on memory">
           It rejects new sessions, grants and waits.
+        </Notice>
+      )}
+      {status && isOverloaded(status) && (
+        <Notice tone="warning" title="The cluster is overloaded">
+          It delays or refuses new sessions, acquires and reads, but not renewals or releases.{" "}
+          <Link to={links.page("/doctor")}>See which principals cause the load</Link>.
         </Notice>
       )}
       {status?.insecure && (
