@@ -63,7 +63,7 @@ func (r *retrier) next(ctx context.Context, err *v1.Error) bool {
 	}
 	r.backoff = min(max(2*r.backoff, initialBackoff), maxBackoff)
 	delay := r.backoff/2 + rand.N(r.backoff/2)
-	if delay > r.remaining() || !r.wait(ctx, delay) {
+	if delay > r.remaining() || !r.wait(ctx, delay, err) {
 		return false
 	}
 	r.router.Budget.Throttle.Wait() // An election wakes all requests at once.
@@ -72,8 +72,9 @@ func (r *retrier) next(ctx context.Context, err *v1.Error) bool {
 }
 
 // wait returns true after delay or a change of leader. It does not poll while there is no leader, because
-// thousands of requests doing so would delay the election.
-func (r *retrier) wait(ctx context.Context, delay time.Duration) bool {
+// thousands of requests doing so would delay the election. It first lets an attempt fail with NO_QUORUM, so
+// that the client receives that error and not one about the former leader (HF-10.2).
+func (r *retrier) wait(ctx context.Context, delay time.Duration, last *v1.Error) bool {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for {
@@ -81,6 +82,9 @@ func (r *retrier) wait(ctx context.Context, delay time.Duration) bool {
 		case <-r.leaderChanged:
 			r.leaderChanged = r.router.Node.LeaderChanged()
 		case <-timer.C:
+			if last.GetReason() != apierror.NoQuorum {
+				return true
+			}
 			remaining := r.remaining()
 			if remaining <= 0 {
 				return r.router.hasLeader()
