@@ -148,8 +148,10 @@ func (c *Controller) advance(now time.Time) {
 	}
 	decay := math.Exp(-elapsed.Seconds() / window.Seconds())
 	slowDecay := math.Exp(-elapsed.Seconds() / reportWindow.Seconds())
-	// What was observed counts for at most two ticks. The node was idle or paused for the rest.
+	// What was observed counts for at most two ticks. The node was idle or paused for the rest, during
+	// which the observation has decayed too.
 	observed := min(elapsed, 2*tick).Seconds()
+	observed *= math.Exp((observed - elapsed.Seconds()) / window.Seconds())
 	c.meanDelay = c.meanDelay*decay + float64(c.peakDelay)*observed/window.Seconds()
 	c.ownDelay, c.ownPeak = c.ownDelay*slowDecay+float64(c.ownPeak)*observed/reportWindow.Seconds(), 0
 	c.overloaded *= slowDecay
@@ -187,7 +189,7 @@ func (c *Call) refuse(threshold time.Duration, last *time.Time, limit time.Durat
 			Reason:     apierror.RateLimited,
 			Message:    fmt.Sprintf("server overloaded: requests are queued for %s", c.delay.Round(10*time.Millisecond)),
 			Hint:       "this attempt had no effect; retry later",
-			RetryAfter: durationpb.New(max(c.schedule(last, limit, count), c.delay, minRetry)),
+			RetryAfter: durationpb.New(max(c.schedule(last, limit, count), min(c.delay, limit), minRetry)),
 		}
 	}
 	return c.refusal
