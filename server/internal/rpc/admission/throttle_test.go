@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // During a burst, an unthrottled goroutine must be scheduled after a few readers, not after all.
@@ -63,5 +65,83 @@ func TestThrottledListenerPreservesTLS(t *testing.T) {
 			}
 			_ = resp.Body.Close()
 		})
+	}
+}
+
+// stalledThrottle returns a Throttle whose scheduler round lasts until the test calls refillLoop, as if other
+// goroutines were using the CPU. The round has no tokens left.
+func stalledThrottle() *Throttle { return &Throttle{refilling: true, taken: readsPerRound} }
+
+// HF-10.10: the wait for the CPU is the age of the oldest goroutine in the queue.
+func TestThrottleDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		throttle := stalledThrottle()
+		time.Sleep(time.Second)
+		if got := throttle.Delay(); got != 0 {
+			t.Errorf("Delay() = %v without a queue, want 0", got)
+		}
+		var waited [2 * readsPerRound]time.Duration
+		var wg sync.WaitGroup
+		for i := range waited {
+			wg.Go(func() { waited[i] = throttle.Wait() })
+			time.Sleep(time.Second)
+		}
+		want := time.Duration(len(waited)) * time.Second
+		if got := throttle.Delay(); got != want {
+			t.Errorf("Delay() = %v, want %v", got, want)
+		}
+		throttle.refillLoop()
+		wg.Wait()
+		if first, last := waited[0], waited[len(waited)-1]; first != want || last != time.Second {
+			t.Errorf("Wait() returned %v to the first and %v to the last, want %v and 1s", first, last, want)
+		}
+		if got := throttle.Delay(); got != 0 {
+			t.Errorf("Delay() = %v after the queue has drained, want 0", got)
+		}
+	})
+}
+
+// endlessListener always has another connection in its backlog.
+type endlessListener struct{ net.Listener }
+
+func (endlessListener) Accept() (net.Conn, error) { return struct{ net.Conn }{}, nil }
+
+// HF-10.10: a node accepts a few connections per scheduler round, fewer if it has a delay, but never none.
+func TestAcceptsArePaced(t *testing.T) {
+	const backlog = 1000
+	acceptedBeforeYield := func(delay time.Duration) (n int64) {
+		synctest.Test(t, func(t *testing.T) {
+			throttle := stalledThrottle()
+			var wg sync.WaitGroup
+			wg.Go(func() { throttle.Wait() })
+			time.Sleep(delay)
+			var accepted atomic.Int64
+			wg.Go(func() {
+				for listener := throttle.Listener(endlessListener{}); accepted.Load() < backlog; accepted.Add(1) {
+					if _, err := listener.Accept(); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+			synctest.Wait()
+			n = accepted.Load()
+			// End the round without shortening the queue.
+			throttle.mu.Lock()
+			if round := throttle.nextRound; round != nil {
+				throttle.nextRound = nil
+				close(round)
+			}
+			throttle.mu.Unlock()
+			synctest.Wait()
+			if accepted.Load() == n {
+				t.Errorf("at a delay of %v, no connection was accepted in the next round", delay)
+			}
+			throttle.refillLoop()
+			wg.Wait()
+		})
+		return n
+	}
+	if short, long := acceptedBeforeYield(slowAcceptDelay/2), acceptedBeforeYield(slowAcceptDelay); short >= readsPerRound || long >= short {
+		t.Errorf("accepted %d connections in a round at a short delay and %d at a long one, want a few and fewer", short, long)
 	}
 }

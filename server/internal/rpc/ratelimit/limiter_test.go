@@ -30,6 +30,7 @@ type fixture struct {
 	*Limiter
 	t       *testing.T
 	table   *lt.Table
+	load    *overload.Controller
 	session lt.SessionID
 	request uint64
 }
@@ -37,7 +38,7 @@ type fixture struct {
 func run(t *testing.T, test func(f *fixture), quotas ...policy.Quota) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t, table: lt.New()}
+		f := &fixture{t: t, table: lt.New(), load: idle()}
 		f.Limiter = New(func() *policy.Policy { return f.table.AdmissionState().Policy }, func(read func(*lt.Table)) { read(f.table) })
 		f.setQuotas(quotas...)
 		f.session = f.apply(open(worker))[0].Session
@@ -62,10 +63,15 @@ func (f *fixture) apply(commands ...lt.Command) []lt.Result {
 	return f.table.Apply(lt.Batch{Index: f.table.Index() + 1, Commands: commands}).Results
 }
 
+// idle returns the controller of a node without any queueing delay.
+func idle() *overload.Controller { return overload.New(func() time.Duration { return 0 }) }
+
+func (f *fixture) begin() *overload.Call { return f.load.Begin("", 1, 0) }
+
 // send applies the admitted commands and checks their number.
 func (f *fixture) send(want int, commands ...lt.Command) Ticket {
 	f.t.Helper()
-	ticket := f.Admit(commands, idle())
+	ticket := f.Admit(commands, f.begin())
 	f.Finish(ticket, f.apply(ticket.Admitted...))
 	if len(ticket.Admitted) != want {
 		f.t.Errorf("admitted %d of %d commands, starting with %s; want %d", len(ticket.Admitted), len(commands), commands[0].Kind(), want)
@@ -165,7 +171,7 @@ func TestRetriesAreExempt(t *testing.T) {
 	run(t, func(f *fixture) {
 		applied, inFlight := f.acquire("a", ""), f.acquire("b", "")
 		f.apply(applied)
-		defer f.Finish(f.Admit([]lt.Command{inFlight}, idle()), nil)
+		defer f.Finish(f.Admit([]lt.Command{inFlight}, f.begin()), nil)
 		<-time.After(time.Second)
 		f.drain()
 		f.send(2, &lt.Cancel{Caller: inFlight.Caller}, inFlight)
@@ -192,7 +198,7 @@ func TestRedundantCommandsAreLimited(t *testing.T) {
 		reused := f.caller()
 		flood(1+retryLimit.burst, func() lt.Command { return &lt.Release{Caller: reused, Grant: f.grant()} })
 
-		ticket := f.Admit(times(100, func() lt.Command { return f.release(f.grant()) }), idle())
+		ticket := f.Admit(times(100, func() lt.Command { return f.release(f.grant()) }), f.begin())
 		f.apply(&lt.RenewSession{Principal: worker, Session: f.session, Acked: f.request})
 		f.Finish(ticket, f.apply(ticket.Admitted...)) // all stale
 		f.send(0, f.release(f.grant()))
@@ -320,6 +326,3 @@ func TestStateIsBounded(t *testing.T) {
 		}
 	}, policy.Quota{Namespace: "*", Rate: 1})
 }
-
-// idle returns a call on a node without any queueing delay.
-func idle() *overload.Call { return overload.New(func() time.Duration { return 0 }).Begin("", 1, 0) }

@@ -1,0 +1,98 @@
+package rpc
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+)
+
+// severeDelay is far above the queueing delay from which a node refuses all new work.
+const severeDelay = 5 * time.Second
+
+// uncommittingLeader has an empty lock table, and fails the commands that it is given with NO_QUORUM.
+type uncommittingLeader struct{ rpctest.Node }
+
+func (*uncommittingLeader) IsLeader() bool                   { return true }
+func (*uncommittingLeader) View(read func(*locktable.Table)) { read(locktable.New()) }
+
+func (*uncommittingLeader) Submit(context.Context, proposer.Batch) (proposer.Response, error) {
+	return proposer.Response{}, proposer.ErrNoQuorum
+}
+
+type uncommittingWaiters struct{}
+
+func (uncommittingWaiters) Await(context.Context, waiters.Call) (waiters.Response, error) {
+	return waiters.Response{}, proposer.ErrNoQuorum
+}
+
+// lastOfMany calls send for long enough that a delay does not count as a burst, and returns its last reason.
+func lastOfMany(send func() *v1.Error) (reason v1.ErrorReason) {
+	for range 100 {
+		time.Sleep(50 * time.Millisecond)
+		reason = send().GetReason()
+	}
+	return reason
+}
+
+// HF-10.10: an idle leader refuses the new work of an overloaded follower, but not that of the others.
+func TestLeaderUsesDelayOfFollower(t *testing.T) {
+	for name, send := range map[string]func(context.Context, peerService, time.Duration) *v1.Error{
+		"Forward": func(ctx context.Context, s peerService, delay time.Duration) *v1.Error {
+			resp, _ := s.Forward(ctx, &peerv1.ForwardRequest{Delay: durationpb.New(delay), Calls: []*peerv1.Call{
+				{Call: &peerv1.Call_OpenSession{OpenSession: &v1.OpenSessionRequest{}}},
+			}})
+			return resp.GetReplies()[0].GetError()
+		},
+		"Await": func(ctx context.Context, s peerService, delay time.Duration) *v1.Error {
+			resp, _ := s.Await(ctx, &peerv1.AwaitRequest{Delay: durationpb.New(delay), Call: &peerv1.AwaitRequest_Acquire{
+				Acquire: &v1.AcquireRequest{Name: "a", Nonce: "n"},
+			}})
+			return resp.GetError()
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := peerService{newTestServices(&uncommittingLeader{})}
+			s.router.Waiters = uncommittingWaiters{}
+			if got := lastOfMany(func() *v1.Error { return send(t.Context(), s, severeDelay) }); got != apierror.RateLimited {
+				t.Errorf("%s with a delay: got %v, want RATE_LIMITED", name, got)
+			}
+			if got := send(t.Context(), s, 0); got.GetReason() != apierror.NoQuorum {
+				t.Errorf("%s without a delay: got %v, want the proposer's NO_QUORUM", name, got)
+			}
+		})
+	}
+}
+
+// HF-10.10: an overloaded node refuses reads of locks, but not probes or the calls of operators.
+func TestOverloadRefusesOnlyReadsOfLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := testConfig(&uncommittingLeader{})
+		config.Backlog = func() time.Duration { return severeDelay }
+		s := New(config)
+		for name, c := range map[string]struct {
+			need guard.Requirement
+			want v1.ErrorReason
+		}{
+			"lock":           {mayRead(locktable.DefaultNamespace, "a"), apierror.RateLimited},
+			"probe":          {guard.Requirement{}, 0},
+			"cluster action": {guard.Requirement{Action: policy.Admin}, 0},
+		} {
+			if got := lastOfMany(func() *v1.Error { return s.admitRead(t.Context(), c.need) }); got != c.want {
+				t.Errorf("%s: got %v, want %v", name, got, c.want)
+			}
+		}
+	})
+}
