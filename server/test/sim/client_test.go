@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
@@ -27,6 +28,7 @@ type client struct {
 	stream      uint64 // random stream number
 	rng         *lockedRand
 	simpleLocks bool
+	refusals    atomic.Int64
 
 	mu           sync.Mutex
 	target       *host // presumed leader
@@ -372,7 +374,11 @@ func (c *client) send(command locktable.Command, h *host) <-chan response {
 		if p == nil {
 			return
 		}
-		resp, err := p.submit(command, 2*time.Second)
+		resp, err := p.serve(command, 2*time.Second)
+		if errors.Is(err, errRefused) {
+			c.refusals.Add(1)
+			c.sim.refusals.Add(1)
+		}
 		if p.hasExited() || !net.transmit(h.name, c.name, nil) || p.hasExited() || c.rng.percent(1) {
 			return // drop the response
 		}

@@ -110,6 +110,7 @@ var allFaults = []fault{
 	{"bit-flip", bitFlip}, {"replace-node", replaceNode}, {"node-outage", nodeOutage},
 	{"follower-lag", followerLag}, {"transfer-storm", transferStorm},
 	{"clock-fast", clockFast}, {"clock-slow", clockSlow}, {"clock-stop", clockStop}, {"clock-jump", clockJump},
+	{"overload", overloadBurst},
 }
 
 // leaderChangeFaults are the faults most likely to cause a leader change.

@@ -14,11 +14,14 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
 
 // host is a simulated machine with a disk, a clock, a network address and at most one process.
@@ -51,6 +54,8 @@ type process struct {
 	host     *host
 	node     *raftnode.Node
 	prop     *proposer.Proposer
+	load     *overload.Controller
+	limits   *ratelimit.Limiter
 	streams  *streams
 	exited   chan struct{} // closed when the process exits or is killed
 	exitOnce sync.Once
@@ -103,7 +108,9 @@ func (h *host) start(bootstrap bool) error {
 		}
 	}
 	p := &process{host: h, streams: newStreams(h), exited: make(chan struct{})}
-	p.prop = proposer.New(proposer.Config{NodeID: dir.NodeID(), Now: h.clock.now, MinPipelineCommands: h.sim.minPipeline})
+	p.prop = proposer.New(proposer.Config{
+		NodeID: dir.NodeID(), Now: h.clock.now, MinPipelineCommands: h.sim.minPipeline, MaxEntryCommands: h.sim.maxEntryCommands,
+	})
 	h.mu.Lock()
 	h.listener, h.nodeID = p.streams, dir.NodeID()
 	h.mu.Unlock()
@@ -118,6 +125,7 @@ func (h *host) start(bootstrap bool) error {
 		h.listener = nil
 		return err
 	}
+	p.load, p.limits = overload.New(p.prop.Backlog), ratelimit.New(p.policy, p.node.View)
 	p.prop.Start(raftLog{p.node})
 	h.proc = p
 	go h.watch(p)
@@ -235,6 +243,28 @@ func (p *process) hasExited() bool {
 	default:
 		return false
 	}
+}
+
+func (p *process) policy() (current *policy.Policy) {
+	p.node.View(func(t *locktable.Table) { current = t.AdmissionState().Policy })
+	return current
+}
+
+var errRefused = errors.New("refused by admission control")
+
+// serve submits a client's command if the leader admits it, like the router (HF-10.10).
+func (p *process) serve(command locktable.Command, timeout time.Duration) (proposer.Response, error) {
+	if !p.prop.IsLeader() {
+		return p.submit(command, timeout)
+	}
+	principal, _ := command.Sender()
+	ticket := p.limits.Admit([]locktable.Command{command}, p.load.Begin(principal, 1, 0))
+	if len(ticket.Admitted) == 0 {
+		return proposer.Response{}, errRefused
+	}
+	resp, err := p.submit(command, timeout)
+	p.limits.Finish(ticket, resp.Results)
+	return resp, err
 }
 
 // submit proposes a command and waits for its result. A nil command submits a read barrier.

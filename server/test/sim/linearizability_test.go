@@ -59,6 +59,7 @@ func TestSimpleLocksAreLinearizable(t *testing.T) {
 	for seed := range seeds(t, *budgetFlag/3) {
 		p := planOf(seed)
 		p.simpleLocks, p.duration, p.clients = true, 15*time.Second, 4
+		p.maxEntryCommands = 0 // A crowd would add only uncontended locks.
 		r := simulate(t, seed, p)
 		n, err := blackbox.Check(r.history, t.ArtifactDir())
 		if err != nil {

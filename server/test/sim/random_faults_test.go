@@ -54,7 +54,7 @@ func planOf(seed uint64) plan {
 	rng := newRand(seed, 0)
 	p := plan{
 		nodes: pick(rng, []int{3, 3, 5}), clients: 2 + rng.intN(4), duration: 30 * time.Second,
-		faults: allFaults,
+		faults: allFaults, maxEntryCommands: pick(rng, []int{0, 0, smallEntryCommands}),
 	}
 	if *leadersFlag > 0 {
 		p.faults = leaderChangeFaults
@@ -95,6 +95,7 @@ func TestRandomFaults(t *testing.T) {
 // totals accumulates statistics across simulation runs.
 type totals struct {
 	runs, leaders, restores int
+	refusals                int
 	elapsed                 time.Duration
 	sum                     check.Summary
 	faults                  map[string]int
@@ -104,6 +105,7 @@ func (a *totals) add(r result) {
 	a.runs++
 	a.leaders += r.leaders
 	a.restores += r.restores
+	a.refusals += r.refusals
 	a.elapsed += r.elapsed
 	s := r.summary
 	a.sum.Entries += s.Entries
@@ -123,9 +125,9 @@ func (a *totals) add(r result) {
 
 func (a *totals) String() string {
 	text := fmt.Sprintf("%d runs, %v of virtual time, %d leader changes, %d snapshots installed or restored\n"+
-		"%d entries, %d commands: %d completed, %d unknown (%d of them found in the log), %d not done, %d reads\n"+
+		"%d entries, %d commands: %d completed, %d unknown (%d of them found in the log), %d not done (%d refused), %d reads\n"+
 		"%d grants, %d leases expired, %d deadlocks\n", a.runs, a.elapsed.Round(time.Second), a.leaders, a.restores,
-		a.sum.Entries, a.sum.Commands, a.sum.Completed, a.sum.Unknown, a.sum.Resolved, a.sum.NotDone, a.sum.Reads,
+		a.sum.Entries, a.sum.Commands, a.sum.Completed, a.sum.Unknown, a.sum.Resolved, a.sum.NotDone, a.refusals, a.sum.Reads,
 		a.sum.Grants, a.sum.Expired, a.sum.Deadlocks)
 	for _, name := range slices.SortedFunc(maps.Keys(a.faults), cmp.Compare) {
 		text += fmt.Sprintf("%8d %s\n", a.faults[name], name)

@@ -27,6 +27,10 @@ type simulation struct {
 	minPipeline int // queued commands that trigger a second in-flight entry; 0 for default
 	stopClients chan struct{}
 
+	maxEntryCommands int          // see plan
+	crowdClients     atomic.Int64 // started so far
+	refusals         atomic.Int64 // of all clients
+
 	background sync.WaitGroup // background requests that must finish before the run ends
 	replacing  atomic.Bool    // ensures that only one node is replaced or kept down at a time
 
@@ -43,6 +47,9 @@ type plan struct {
 	duration    time.Duration // virtual time during which faults are injected
 	faults      []fault
 	config      func(*raftnode.Config)
+
+	maxEntryCommands int               // 0 for default
+	script           func(*simulation) // if set, runs under load before the faults
 }
 
 // result holds the history and statistics of a run.
@@ -50,6 +57,7 @@ type result struct {
 	summary  check.Summary
 	faults   map[string]int
 	leaders  int // number of terms that had a leader
+	refusals int // attempts that admission control refused
 	restores int // snapshots installed or restored
 	elapsed  time.Duration
 	history  check.History
@@ -92,7 +100,7 @@ func newSimulation(seed uint64, dir string) *simulation {
 // run starts the cluster, injects faults under load, waits for recovery and verifies the history.
 func (sim *simulation) run(p plan) (r result, failure string) {
 	defer sim.close()
-	sim.config.SnapshotBytes = 64 << 10
+	sim.config.SnapshotBytes, sim.maxEntryCommands = 64<<10, p.maxEntryCommands
 	if sim.rng.percent(50) {
 		sim.minPipeline = 1 // reach two in-flight entries even with few clients
 	}
@@ -111,6 +119,9 @@ func (sim *simulation) run(p plan) (r result, failure string) {
 	}
 	done := make(chan struct{})
 	others.Go(func() { sim.compareHashes(done) })
+	if p.script != nil {
+		p.script(sim)
+	}
 	injectors := sim.injectFaults(p.faults, p.duration)
 	injectors.Wait()
 	sim.recorder.logSchedule("all faults ended")
@@ -348,7 +359,7 @@ func (sim *simulation) verify() (result, string) {
 		return result{}, failure
 	}
 	r := result{history: sim.recorder.fullHistory(), faults: sim.recorder.faults, elapsed: sim.recorder.now(),
-		leaders: len(sim.recorder.leaderByTerm), restores: sim.recorder.restores}
+		leaders: len(sim.recorder.leaderByTerm), restores: sim.recorder.restores, refusals: int(sim.refusals.Load())}
 	var err error
 	if r.summary, err = check.Verify(r.history); err != nil {
 		sim.recorder.fail("%v", err)
