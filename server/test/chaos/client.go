@@ -21,6 +21,7 @@ type ClientConfig struct {
 	Name        string
 	Endpoints   []string
 	RegisterURL string // base URL of the register server
+	Crowd       int    // if not 0, the process runs this many crowd clients instead of the workloads
 }
 
 const (
@@ -63,6 +64,10 @@ func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Wr
 		}
 		close(c.stop) // also reached on EOF, when the harness has exited
 	}()
+	if config.Crowd > 0 {
+		c.runCrowd(ctx)
+		return nil
+	}
 	for i, work := range []func(context.Context, *holdfast.Client) error{c.simpleLockStep, c.simpleLockStep, c.hierarchyStep, c.hierarchyStep, c.registerStep} {
 		wg.Go(func() { c.repeat(ctx, i, work) })
 	}

@@ -96,3 +96,24 @@ func (c *client) deadlockStorm(ctx context.Context, n int) {
 	}
 	wg.Wait()
 }
+
+// runCrowd starts separate SDK clients that each acquire and release a lock of their own without a pause. They run
+// until the process exits, which it does when runCrowd returns.
+func (c *client) runCrowd(ctx context.Context) {
+	for i := range c.config.Crowd {
+		member := &client{config: c.config, reporter: c.reporter, stop: c.stop, token: c.token, tls: c.tls}
+		name := fmt.Sprintf("crowd-%s-%d", c.config.Name, i)
+		go member.repeat(ctx, i, func(ctx context.Context, sdk *holdfast.Client) error {
+			for {
+				h, err := sdk.Lock(name).Acquire(ctx)
+				if err != nil {
+					return err
+				}
+				if err := h.Release(context.WithoutCancel(ctx)); err != nil {
+					return err
+				}
+			}
+		})
+	}
+	<-c.stop
+}

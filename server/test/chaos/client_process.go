@@ -24,10 +24,11 @@ type clientProcess struct {
 	uses   []registerUse
 }
 
-func (r *round) startClient(name string) error {
+func (r *round) startClient(name string, args ...string) error {
 	c := &clientProcess{name: name, done: make(chan struct{}), calls: map[int]message{}}
 	c.cmd = exec.Command(r.config.ClientBinary, "client", "--name", name, "--register", r.registers.url,
 		"--endpoints", strings.Join(r.endpoints, ","))
+	c.cmd.Args = append(c.cmd.Args, args...)
 	c.cmd.Env = append(os.Environ(), r.clientEnv...)
 	errs := &tailBuffer{}
 	c.cmd.Stderr = errs
@@ -104,11 +105,15 @@ func (c *clientProcess) resume() error { return c.cmd.Process.Signal(syscall.SIG
 func (r *round) replaceClient(c *clientProcess) error {
 	_ = c.cmd.Process.Kill()
 	<-c.done
-	// Move the client to the front, which keeps its history but hides it from pickClient.
+	r.hideClient(c)
+	return r.startClient(fmt.Sprintf("c%d", len(r.clients)+1))
+}
+
+// hideClient moves a client to the front, which keeps its history but hides it from pickClient.
+func (r *round) hideClient(c *clientProcess) {
 	for i, other := range r.clients {
 		if other == c {
 			r.clients = append(append([]*clientProcess{c}, r.clients[:i]...), r.clients[i+1:]...)
 		}
 	}
-	return r.startClient(fmt.Sprintf("c%d", len(r.clients)+1))
 }

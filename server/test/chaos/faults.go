@@ -73,6 +73,7 @@ var allFaults = []fault{
 	{name: "mass-expiry", inject: loadBurst("expiry", 200)},
 	{name: "thundering-herd", inject: loadBurst("herd", 150)},
 	{name: "deadlock-storm", inject: loadBurst("deadlocks", 15)},
+	{name: "overload", inject: overload},
 }
 
 func (r *round) node(i int) *devcluster.Node { return r.cluster.Nodes[i] }

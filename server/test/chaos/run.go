@@ -29,6 +29,7 @@ type Config struct {
 	FaultInterval time.Duration // maximum time between recovery and the next fault
 	Times         int           // stop after this many injections of each fault; 0 means no limit
 	Nodes         int           // cluster size, 3 or 5; 0 uses both
+	Crowd         int           // clients of the overload fault
 	Seed          uint64
 
 	Insecure         bool   // run without TLS, authentication, audit and encryption
@@ -66,6 +67,9 @@ func Run(ctx context.Context, config Config) error {
 	faults, err := config.selectedFaults()
 	if err != nil {
 		return err
+	}
+	if config.Crowd < 1 && slices.ContainsFunc(faults, func(f fault) bool { return f.name == "overload" }) {
+		return fmt.Errorf("--crowd is %d, but must be at least 1", config.Crowd)
 	}
 	keep := config.Dir != ""
 	if !keep {

@@ -52,6 +52,7 @@ func runCommand() *cobra.Command {
 	flags.DurationVar(&config.FaultInterval, "fault-interval", 600*time.Millisecond, "maximum time between recovery and the next fault")
 	flags.IntVar(&config.Times, "times", 0, "stop after this many injections of each fault and failpoint (default: no limit)")
 	flags.IntVar(&config.Nodes, "nodes", 0, "cluster size, 3 or 5 (default: both)")
+	flags.IntVar(&config.Crowd, "crowd", 500, "number of clients that the overload fault starts")
 	flags.Uint64Var(&config.Seed, "seed", 0, "seed for the fault schedule (default: current time)")
 	flags.StringVar(&config.Binary, "server", "", "path of the holdfast binary (default: next to this binary)")
 	flags.BoolVar(&config.Insecure, "insecure", false, "run without TLS, authentication, audit and encryption")
@@ -116,5 +117,6 @@ func clientCommand() *cobra.Command {
 	cmd.Flags().StringVar(&config.Name, "name", "", "")
 	cmd.Flags().StringSliceVar(&config.Endpoints, "endpoints", nil, "")
 	cmd.Flags().StringVar(&config.RegisterURL, "register", "", "")
+	cmd.Flags().IntVar(&config.Crowd, "crowd", 0, "")
 	return cmd
 }
