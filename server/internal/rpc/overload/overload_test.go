@@ -291,7 +291,8 @@ func TestPrincipalsAreBounded(t *testing.T) {
 			t.Errorf("measures for a further principal = %v, want all", got)
 		}
 		time.Sleep(time.Hour)
-		if f.Status(); len(f.principals) != 0 {
+		f.Status()
+		if len(f.principals) != 0 {
 			t.Errorf("tracking %d principals an hour later, want none", len(f.principals))
 		}
 	})

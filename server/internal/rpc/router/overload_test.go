@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -62,7 +63,7 @@ func (l *loadedLeader) view(read func(*locktable.Table)) {
 
 func (l *loadedLeader) apply(commands ...locktable.Command) (results []locktable.Result) {
 	l.view(func(t *locktable.Table) {
-		results = t.Apply(locktable.Batch{Index: t.Index() + 1, Commands: commands}).Results
+		results = slices.Clone(t.Apply(locktable.Batch{Index: t.Index() + 1, Commands: commands}).Results)
 	})
 	return results
 }
