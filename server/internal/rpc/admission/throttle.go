@@ -17,10 +17,16 @@ const (
 	readsPerRound    = 32
 	minReadsPerRound = 4
 	maxRoundTime     = 15 * time.Millisecond
-	// acceptsPerRound gives new connections about half of a busy node's CPU time. It falls to one at
-	// a delay of slowAcceptDelay, but never to zero: a holder may need a new connection to renew.
-	acceptsPerRound = 4
-	slowAcceptDelay = 100 * time.Millisecond
+	// A connection is accepted for every acceptCost reads that a round allows, or for every busyAcceptCost
+	// while reads are queued. That is about half of the CPU time. New connections are never stopped
+	// altogether, because a holder may need one to renew its session.
+	acceptCost     = 4
+	busyAcceptCost = 12
+	// maxBacklogAge is the age at which a connection is closed instead of accepted, once crowdSize connections
+	// in a row have been older than a fifth of it. Its client would soon give up and try another node, so
+	// that several nodes would each do a handshake for it in vain.
+	maxBacklogAge = 500 * time.Millisecond
+	crowdSize     = 64
 	// staleDelay is the delay from which a connection is checked before its input is used.
 	staleDelay = 500 * time.Millisecond
 )
@@ -38,10 +44,19 @@ func (t *Throttle) Listener(l net.Listener) net.Listener {
 type throttledListener struct {
 	net.Listener
 	throttle *Throttle
-	accepted int // since the last yield
+	credit   int // in reads
+	late     int // consecutive connections that have waited in the backlog
 }
 
 func (l *throttledListener) Accept() (net.Conn, error) {
+	for l.credit <= 0 {
+		l.credit += l.throttle.awaitRound()
+	}
+	if l.throttle.Delay() > 0 {
+		l.credit -= busyAcceptCost
+	} else {
+		l.credit -= acceptCost
+	}
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil {
@@ -50,17 +65,20 @@ func (l *throttledListener) Accept() (net.Conn, error) {
 		if _, ok := conn.(*tls.Conn); ok {
 			return conn, nil
 		}
-		if hasHungUp(conn) { // while it was in the backlog
-			_ = conn.Close()
-			continue
+		if !l.refuses(idleTime(conn)) {
+			return &throttledConn{Conn: conn, throttle: l.throttle}, nil
 		}
-		l.accepted++
-		if l.accepted >= acceptsPerRound || l.throttle.Delay() >= slowAcceptDelay {
-			l.accepted = 0
-			l.throttle.awaitRound()
-		}
-		return &throttledConn{Conn: conn, throttle: l.throttle}, nil
+		l.throttle.refused.Add(1)
+		_ = conn.Close()
 	}
+}
+
+func (l *throttledListener) refuses(age time.Duration) bool {
+	l.late++
+	if age < maxBacklogAge/5 {
+		l.late = 0
+	}
+	return l.late > crowdSize && age > maxBacklogAge
 }
 
 type throttledConn struct {
@@ -125,7 +143,8 @@ func closeWrite(c net.Conn) error {
 // It is a FIFO token bucket that is refilled once per scheduler round instead of by a clock. Tokens are not
 // returned, so a slow request does not delay others. The connection and stream limits bound its queue.
 type Throttle struct {
-	oldest atomic.Pointer[waiter] // the first of waiters, or nil
+	oldest  atomic.Pointer[waiter] // the first of waiters, or nil
+	refused atomic.Uint64          // connections that were closed because they had waited too long
 
 	mu        sync.Mutex
 	withheld  int // tokens of each round that are not issued, because rounds have been slow
@@ -165,16 +184,17 @@ func (t *Throttle) Wait() time.Duration {
 	return time.Since(w.since)
 }
 
-// awaitRound blocks until the next refill.
-func (t *Throttle) awaitRound() {
+// awaitRound blocks until the next refill, and returns the number of reads that it allows.
+func (t *Throttle) awaitRound() int {
 	t.mu.Lock()
 	t.startRefillLocked()
 	if t.nextRound == nil {
 		t.nextRound = make(chan struct{})
 	}
-	round := t.nextRound
+	round, tokens := t.nextRound, readsPerRound-t.withheld
 	t.mu.Unlock()
 	<-round
+	return tokens
 }
 
 func (t *Throttle) startRefillLocked() {

@@ -127,6 +127,7 @@ func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []
 	case call.GetRenewSession() != nil:
 		return r.renewals.forward(ctx, call)
 	default:
+		r.load.Begin(call.GetIdentity().GetPrincipal(), len(commands), 0) // so that reads here are weighed against it
 		return r.commands.forward(ctx, call)
 	}
 }

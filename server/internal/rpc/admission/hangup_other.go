@@ -1,8 +1,0 @@
-//go:build !linux
-
-package admission
-
-import "net"
-
-// hasHungUp needs POLLRDHUP. Without it, net/http notices a closed connection once it has read the request.
-func hasHungUp(net.Conn) bool { return false }
