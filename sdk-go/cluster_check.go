@@ -77,15 +77,18 @@ func (c *Client) runClusterCheck(unblock func()) {
 	clusters := map[string]bool{}
 	var found []string
 	var probes sync.WaitGroup
-	for _, ep := range c.transport.Endpoints() {
+	for i, ep := range c.transport.Endpoints() {
 		probes.Go(func() {
 			id := c.transport.ProbeClusterID(ctx, ep)
 			if id == "" {
 				return
 			}
-			time.AfterFunc(clusterCheckGrace, unblock)
 			check.mu.Lock()
 			defer check.mu.Unlock()
+			if len(found) == 0 || i == 0 { // so that an unresponsive first endpoint costs no attempt
+				c.transport.StartAt(ep)
+			}
+			time.AfterFunc(clusterCheckGrace, unblock)
 			clusters[id], found = true, append(found, fmt.Sprintf("%s is in %s", ep.URL, id))
 			if len(clusters) > 1 {
 				slices.Sort(found)

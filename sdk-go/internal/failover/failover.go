@@ -21,11 +21,9 @@ import (
 
 const (
 	stallThreshold = 250 * time.Millisecond // age of a call at which polling starts
-	// firstStallThreshold applies before the node has responded, because the connection may be in its backlog.
-	firstStallThreshold = 1500 * time.Millisecond
-	confirmTimeout      = 500 * time.Millisecond // for the node to report a new term
-	pollTimeout         = 15 * time.Second       // the server responds within 10s
-	witnessBackoff      = 5 * time.Second        // after every witness has failed in turn
+	confirmTimeout = 500 * time.Millisecond // for the node to report a new term
+	pollTimeout    = 15 * time.Second       // the server responds within 10s
+	witnessBackoff = 5 * time.Second        // after every witness has failed in turn
 )
 
 // Monitor tracks the calls in flight at one node. Set all exported fields before the first use.
@@ -126,7 +124,7 @@ func (m *Monitor) run(ctx context.Context) {
 		switch {
 		case !running:
 			return
-		case !stalled, m.Busy():
+		case !stalled, m.knownTerm() == 0, m.Busy(): // the first call may just be waiting for its connection
 		case m.consult(ctx, witnesses[next]):
 			failures = 0
 		default:
@@ -141,14 +139,10 @@ func (m *Monitor) run(ctx context.Context) {
 
 // scan reports whether an awaited call has stalled, and marks the monitor as stopped if none is awaited.
 func (m *Monitor) scan() (stalled, running bool) {
-	threshold := stallThreshold
-	if m.knownTerm() == 0 {
-		threshold = firstStallThreshold
-	}
 	for _, c := range m.listCalls() {
 		if c.awaited == nil || c.awaited() { // without mu: awaited may take a lock that callers of Wake hold
 			running = true
-			stalled = stalled || time.Since(c.started) >= threshold
+			stalled = stalled || time.Since(c.started) >= stallThreshold
 		}
 	}
 	m.mu.Lock()

@@ -23,6 +23,8 @@ import (
 const (
 	failureCooldown = 10 * time.Second // after a network error, an endpoint is not followed as leader
 
+	toleratedTimeouts = 2 // before a connection is given up
+
 	minResetInterval = time.Second      // between two resets of a connection pool
 	maxResetInterval = 30 * time.Second // the interval doubles up to this while the endpoint is down
 )
@@ -59,6 +61,7 @@ type Endpoint struct {
 	pools         [numPools]*connPool
 	resetInterval time.Duration // 0 if the endpoint has responded since the last reset
 	cooldownUntil time.Duration
+	timeouts      int // since the last success, up to toleratedTimeouts
 }
 
 // connPool is a replaceable set of connections to an endpoint.
@@ -132,12 +135,16 @@ func (ep *Endpoint) services(kind PoolKind) *Services {
 // recordFailure handles a network error or timeout. It resets the affected pool, so that the next RPC
 // resolves the host name again and dials; RPCs in flight keep their connections. Other pools are left
 // alone and resets back off exponentially, because a node that is merely overloaded would suffer from
-// thousands of clients reconnecting.
-func (ep *Endpoint) recordFailure(now time.Duration, kind PoolKind) {
+// thousands of clients reconnecting. For the same reason, the first two failures with mayBeSlow reset nothing.
+func (ep *Endpoint) recordFailure(now time.Duration, kind PoolKind, mayBeSlow bool) {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
 	ep.cooldownUntil = now + failureCooldown
 	ep.reachable.Store(false)
+	if mayBeSlow && ep.timeouts < toleratedTimeouts {
+		ep.timeouts++
+		return
+	}
 
 	// A success since the pool's last reset shortens its interval. Resets of other pools do not extend it.
 	pool := ep.pools[kind]
@@ -153,7 +160,7 @@ func (ep *Endpoint) recordFailure(now time.Duration, kind PoolKind) {
 func (ep *Endpoint) recordSuccess() {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
-	ep.resetInterval = 0
+	ep.resetInterval, ep.timeouts = 0, 0
 }
 
 // RecentlyFailed reports whether the endpoint had a network error or timeout in the last 10s.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -108,16 +109,27 @@ func callWithProbes[T any](ctx context.Context, t *Transport, ep *Endpoint, opts
 	return resp, err
 }
 
-// ProbeClusterID returns the cluster ID of ep, or "" if it does not respond before ctx is done. It
-// uses a temporary connection, so it affects neither routing nor circuit breakers.
+// ProbeClusterID returns the cluster ID of ep, or "" if it does not respond before ctx is done. It affects
+// neither routing nor circuit breakers. The connection stays open if the session is likely to need it.
 func (t *Transport) ProbeClusterID(ctx context.Context, ep *Endpoint) string {
 	var resp *v1.GetLockResponse
+	svc := ep.services(ControlPool)
 	_ = t.authenticated(ctx, CallOptions{}, func(ctx context.Context) (err error) {
-		svc := t.newServices(ep.URL, DataPool)
-		defer svc.closeIdle()
 		resp, err = svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeLockName, Stale: true})
 		return err
 	})
+	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && resp.GetCluster().GetLeader() != "" && ep != t.endpoints[0] {
+		svc.closeIdle()
+	}
 	t.observeEpoch(resp.GetCluster())
 	return resp.GetCluster().GetClusterId()
+}
+
+// StartAt routes calls to ep, unless another endpoint has already served one.
+func (t *Transport) StartAt(ep *Endpoint) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lastResponder.Load() == nil {
+		t.next = slices.Index(t.endpoints, ep)
+	}
 }

@@ -73,6 +73,7 @@ type Transport struct {
 
 	incarnation failover.Incarnation
 
+	probed            atomic.Bool // ProbeClusterID has had a response
 	lastResponder     atomic.Pointer[Endpoint]
 	lastBatchEndpoint atomic.Pointer[Endpoint]    // nil if the last batch failed
 	events            atomic.Pointer[eventStream] // nil while no event stream is open

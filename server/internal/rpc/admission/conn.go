@@ -14,7 +14,8 @@ import (
 const (
 	http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
-	handshakeTimeout = 5 * time.Second
+	// handshakeTimeout equals the dial timeout of the SDKs. A handshake that is aborted is soon repeated.
+	handshakeTimeout = 12 * time.Second
 	// tlsBytes is the memory that TLS adds to a connection with small records.
 	tlsBytes = 12 << 10
 	// Handshakes above typicalHandshakeBytes count as in flight. TLS holds their input in two buffers.
