@@ -123,6 +123,8 @@ func (c *conn) Read(p []byte) (int, error) {
 func (c *conn) handshake(secure *tls.Conn) error {
 	timeout := time.AfterFunc(handshakeTimeout, func() { abort(c) })
 	defer timeout.Stop()
+	// net/http has set the shorter deadline for a request's header.
+	_ = c.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	if err := secure.Handshake(); err != nil {
 		if c.tlsInput > 0 { // A TCP health check sends nothing.
 			c.budget.connections.handshakeFailures.Add(1)

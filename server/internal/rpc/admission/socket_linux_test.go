@@ -50,29 +50,14 @@ type wrappedConn struct{ net.Conn }
 
 func (c wrappedConn) NetConn() net.Conn { return c.Conn }
 
-type backlogListener struct {
-	net.Listener
-	backlog []net.Conn
-}
-
-func (l *backlogListener) Accept() (conn net.Conn, _ error) {
-	conn, l.backlog = l.backlog[0], l.backlog[1:]
-	return conn, nil
-}
-
-// HF-10.10: a connection whose client gave up while it was in the backlog is closed without being served.
-func TestAcceptSkipsHungUpConnections(t *testing.T) {
-	gone := connect(t, "gone", true)
-	conn, err := new(Throttle).Listener(&backlogListener{backlog: []net.Conn{gone, connect(t, "live", false)}}).Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	request := make([]byte, 4)
-	if _, err := io.ReadFull(conn, request); err != nil || string(request) != "live" {
-		t.Errorf("read %q, %v; want the request of the connected client", request, err)
-	}
-	if err := gone.Close(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("closing the skipped connection: %v, want it to be closed already", err)
+// HF-10.10: a connection's age is the time since its last packet, also behind a wrapper.
+func TestIdleTime(t *testing.T) {
+	start := time.Now()
+	conn := connect(t, "data", false)
+	const jiffy = 10 * time.Millisecond
+	time.Sleep(3 * jiffy)
+	if idle := idleTime(conn); idle < 2*jiffy || idle > time.Since(start)+jiffy {
+		t.Errorf("idleTime() = %v after %v", idle, time.Since(start))
 	}
 }
 

@@ -109,7 +109,7 @@ func (endlessListener) Accept() (net.Conn, error) { return struct{ net.Conn }{},
 // HF-10.10: a node accepts a few connections per scheduler round, fewer if it has a delay, but never none.
 func TestAcceptsArePaced(t *testing.T) {
 	const backlog = 1000
-	acceptedBeforeYield := func(delay time.Duration) (n int64) {
+	acceptedInRound := func(delay time.Duration) (n int64) {
 		synctest.Test(t, func(t *testing.T) {
 			throttle := stalledThrottle()
 			var wg sync.WaitGroup
@@ -124,24 +124,35 @@ func TestAcceptsArePaced(t *testing.T) {
 				}
 			})
 			synctest.Wait()
-			n = accepted.Load()
 			// End the round without shortening the queue.
 			throttle.mu.Lock()
-			if round := throttle.nextRound; round != nil {
-				throttle.nextRound = nil
-				close(round)
-			}
+			close(throttle.nextRound)
+			throttle.nextRound = nil
 			throttle.mu.Unlock()
 			synctest.Wait()
-			if accepted.Load() == n {
-				t.Errorf("at a delay of %v, no connection was accepted in the next round", delay)
-			}
+			n = accepted.Load()
 			throttle.refillLoop()
 			wg.Wait()
 		})
 		return n
 	}
-	if short, long := acceptedBeforeYield(slowAcceptDelay/2), acceptedBeforeYield(slowAcceptDelay); short >= readsPerRound || long >= short {
-		t.Errorf("accepted %d connections in a round at a short delay and %d at a long one, want a few and fewer", short, long)
+	if idle, busy := acceptedInRound(0), acceptedInRound(time.Second); idle >= readsPerRound || busy >= idle || busy == 0 {
+		t.Errorf("accepted %d connections in a round without a delay and %d with one, want a few and fewer", idle, busy)
+	}
+}
+
+// HF-10.10: only the connections of a crowd are refused, and not those that a stall has delayed.
+func TestOldConnectionsOfACrowdAreRefused(t *testing.T) {
+	var l throttledListener
+	for i := range crowdSize {
+		if l.refuses(time.Minute) {
+			t.Fatalf("connection %d was refused", i+1)
+		}
+	}
+	if l.refuses(maxBacklogAge) || !l.refuses(maxBacklogAge+time.Millisecond) {
+		t.Errorf("in a crowd, exactly the connections older than %v must be refused", maxBacklogAge)
+	}
+	if l.refuses(0) || l.refuses(time.Minute) {
+		t.Error("a connection was refused after the backlog had drained")
 	}
 }
