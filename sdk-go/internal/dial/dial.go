@@ -25,6 +25,9 @@ func Within(timeout time.Duration) func(ctx context.Context, network, address st
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
+		if err := processPacer.wait(ctx); err != nil {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
+		}
 		return connect(ctx, network, address, net.DefaultResolver.LookupNetIP, (&net.Dialer{KeepAlive: keepAlive}).DialContext)
 	}
 }
