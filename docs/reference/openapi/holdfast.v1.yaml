@@ -1810,6 +1810,12 @@ components:
           title: cluster
           description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        throttleTime:
+          title: throttle_time
+          description: |-
+            Set while the cluster is overloaded: how long the client should wait before it sends another acquire.
+             At most 7s. Other operations need not wait (HF-10.10).
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: ExecuteResponse
       additionalProperties: false
       description: ExecuteResponse contains the results of a batch.
