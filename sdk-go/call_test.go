@@ -49,6 +49,12 @@ func TestAttemptTimeoutAdapts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		if level := c.transport.Timeouts.Level.Load(); level != 0 {
+			t.Errorf("level %d after four fast responses, want 0", level)
+		}
+		for range 10 { // refills the retry budget
+			_ = must[*Handle](t)(c.Lock("c").Acquire(t.Context())).Release(t.Context())
+		}
 		f.inject(hang)
 		got = acquireAsync(c, "d")
 		time.Sleep(10 * time.Second)

@@ -115,8 +115,9 @@ func (c *Client) onEpoch(ref *v1.ClusterRef) {
 }
 
 // session returns the live session, opening one if necessary. Concurrent callers share one attempt,
-// which is cancelled when the last of them stops waiting.
-func (c *Client) session(ctx context.Context) (*session, error) {
+// which is cancelled when the last of them stops waiting. If the cluster refuses sessions, a positive
+// waitLimit bounds the wait (HF-11.18).
+func (c *Client) session(ctx context.Context, waitLimit time.Duration) (*session, error) {
 	if err := c.checkCluster(ctx); err != nil {
 		return nil, err
 	}
@@ -135,17 +136,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	future.waiters++
 	c.mu.Unlock()
 
-	timeout := c.callTimer(ctx)
-	defer timeout.Stop()
-	var waitErr error
-	select {
-	case <-future.done:
-	case <-ctx.Done():
-		waitErr = contextError(ctx, "open session", c.lastError())
-	case <-timeout.C:
-		waitErr = &Error{Reason: ErrUnavailable, Message: "timed out opening a session",
-			cause: c.lastError()}
-	}
+	waitErr := c.awaitSession(ctx, future, waitLimit)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	future.waiters--
@@ -162,6 +153,28 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 		}
 	}
 	return nil, waitErr
+}
+
+// awaitSession returns nil once future is done, or the reason to stop waiting for it.
+func (c *Client) awaitSession(ctx context.Context, future *sessionFuture, waitLimit time.Duration) error {
+	timeout := c.callTimer(ctx)
+	defer timeout.Stop()
+	limit := time.NewTimer(cmp.Or(waitLimit, maxTimeout))
+	defer limit.Stop()
+	for {
+		select {
+		case <-future.done:
+			return nil
+		case <-ctx.Done():
+			return contextError(ctx, "open session", c.lastError())
+		case <-timeout.C:
+			return &Error{Reason: ErrUnavailable, Message: "timed out opening a session", cause: c.lastError()}
+		case <-limit.C:
+			if pause := c.router.Current().Throttle.Remaining(); pause > 0 {
+				return pausedError("open session", pause)
+			}
+		}
+	}
 }
 
 // startSession opens a session in the background. The caller must hold c.mu.
@@ -221,7 +234,7 @@ func (c *Client) closedOr(err error) error {
 
 // SessionID returns the ID of the client's session, opening one if necessary.
 func (c *Client) SessionID(ctx context.Context) (uint64, error) {
-	s, err := c.session(ctx)
+	s, err := c.session(ctx, 0)
 	if err != nil {
 		return 0, err
 	}

@@ -94,10 +94,16 @@ func (c *Client) acquireSessionless(ctx context.Context, l *request, cfg acquire
 		// With the caller's nonce, another process must be able to send the same request (HF-11.19).
 		req.Metadata = cmp.Or(cfg.metadata, c.cfg.metadata)
 	}
+	start, attempts := time.Now(), 0
 	// A long wait must not occupy the only trial request of a half-open circuit breaker.
 	opts := transport.CallOptions{BypassBreaker: true, LongRunning: true}
 	resp, err := callSessionless(ctx, c, opts, l.label(),
 		func(ctx context.Context, svc *transport.Services) (*v1.AcquireResponse, error) {
+			// Backoffs count against the wait limit, unless a nonce has to identify the same request (HF-7.1).
+			attempts++
+			if attempts > 1 && cfg.waitLimit > 0 && cfg.nonce == "" && !transport.MayHaveExecuted(ctx) {
+				req.Wait = durationToProto(max(cfg.waitLimit-time.Since(start), time.Millisecond))
+			}
 			return svc.Lock().Acquire(ctx, req)
 		})
 	return resp, err

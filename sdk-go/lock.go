@@ -203,9 +203,6 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 	if ctx.Err() != nil {
 		return nil, contextError(ctx, r.label(), nil)
 	}
-	if cfg, err = r.c.awaitThrottle(ctx, cfg, r.label()); err != nil {
-		return nil, err
-	}
 	var sc scope
 	if !cfg.background {
 		sc = scopeOf(ctx, r.c)
@@ -220,7 +217,7 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 	}
 	// The request continues at the new home, however long the move takes (HF-11.31).
 	for {
-		if _, err = r.c.session(ctx); err == nil { // first, because this counts against the wait limit
+		if _, err = r.c.session(ctx, 0); err == nil { // first, because this counts against the wait limit
 			rest := *cfg
 			if cfg.waitLimit > 0 {
 				rest.waitLimit = max(cfg.waitLimit-time.Since(start), time.Millisecond)
@@ -239,6 +236,10 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 	alloc := &acquireAlloc{}
 	h := &alloc.handle
 	h.acquireCtx, h.declaration = ctx, cfg.declaration
+	var start time.Time
+	if cfg.waitLimit > 0 {
+		start = time.Now()
+	}
 	p, err := r.plan(ctx, sc, cfg, block, alloc)
 	if h.group != nil {
 		defer h.run.settle(h)
@@ -248,7 +249,11 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 	}
 	h.hold = p.reentered
 	if h.hold == nil {
-		hold, err := r.send(requestCtx, p.owner, p.cfg, alloc)
+		cfg, err := p.owner.s.awaitPause(ctx, p.cfg, start, r.label())
+		if err != nil {
+			return nil, err
+		}
+		hold, err := r.send(requestCtx, p.owner, cfg, alloc)
 		if err != nil {
 			return nil, explainSelfDeadlock(err, r.label())
 		}

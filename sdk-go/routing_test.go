@@ -359,7 +359,7 @@ func TestFailureResetsConnections(t *testing.T) {
 		}
 		f.setDown("n1", true)
 		f.breakStreams()
-		time.Sleep(5 * time.Second)
+		time.Sleep(15 * time.Second) // for a renewal to fail too
 		f.setDown("n1", false)
 		time.Sleep(5 * time.Second)
 		if n := made.Load(); n < 2 || n > 12 { // two pools, each at most once a second

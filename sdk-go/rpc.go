@@ -93,8 +93,8 @@ type CallOptions struct {
 // Call runs rpc, which must send one request to the given node, until it succeeds or ctx is done. There
 // is no default timeout.
 //
-// Call tries each endpoint in turn, and pauses for 200ms when all have failed, or for as long as a rate
-// limit requires. It abandons a node that stops responding (HF-11.7), refreshes a rejected credential
+// Call tries each endpoint in turn, and pauses for 200ms when all have failed, or for as long as the server
+// asks (HF-11.18). It abandons a node that stops responding (HF-11.7), refreshes a rejected credential
 // (HF-11.16), and follows redirects to other clusters (HF-11.30). It also follows leader hints, but
 // with a token only to configured endpoints (HF-14.9).
 //

@@ -117,8 +117,8 @@ func TestCallWaitsForRetryAfter(t *testing.T) {
 		limited := rejection(t, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_RATE_LIMITED, RetryAfter: durationpb.New(3 * time.Second)})
 		start := time.Now()
 		_, err := callFailing(t, true, []error{limited}, Endpoints("a", "b"))
-		if waited := time.Since(start); waited != 3*time.Second || err != nil {
-			t.Errorf("retried after %v (error %v), want 3s", waited, err)
+		if waited := time.Since(start); waited <= 3*time.Second || waited > 3750*time.Millisecond || err != nil {
+			t.Errorf("retried after %v (error %v), want 3s plus up to 25%%", waited, err)
 		}
 	})
 }

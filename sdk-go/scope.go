@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // This file decides the owner of an acquire, the grants that it enters (its parents), and those that
@@ -64,7 +65,7 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 	h, block := &alloc.handle, sc.handle.innermostUnreleased()
 	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
 	h.nesting.external = cfg.parents
-	s, err := r.c.sessionUnder(ctx, h.outer)
+	s, err := r.c.sessionUnder(ctx, h.outer, cfg.waitLimit)
 	if err != nil {
 		return acquirePlan{}, err
 	}
@@ -109,11 +110,11 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 
 // sessionUnder returns the session of the enclosing handle, if there is one. Work under a lock must fail with its
 // session instead of continuing in a new one.
-func (c *Client) sessionUnder(ctx context.Context, outer *Handle) (*session, error) {
+func (c *Client) sessionUnder(ctx context.Context, outer *Handle, waitLimit time.Duration) (*session, error) {
 	if outer != nil {
 		return outer.hold.s, c.checkCluster(ctx)
 	}
-	return c.session(ctx)
+	return c.session(ctx, waitLimit)
 }
 
 // innermostUnreleased returns h, or the nearest enclosing handle if h was released. Both h and the result may be nil.

@@ -71,7 +71,8 @@ type session struct {
 func openSession(ctx context.Context, c *Client) (*session, error) {
 	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationToProto(c.cfg.ttl),
 		Metadata: c.cfg.metadata, Nonce: newNonce()}
-	opts := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout, StartsWork: true}
+	opts := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout, StartsWork: true, Sticky: true}
+	clock.Sleep(ctx, c.router.Current().Throttle.Remaining()) // a previous attempt may have been refused
 	var home *transport.Transport
 	resp, timing, err := callWithRetry(ctx, c.router, opts, "open session",
 		func(ctx context.Context, svc *transport.Services) (*v1.OpenSessionResponse, error) {
@@ -90,6 +91,7 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 		earlyEvents: make(map[int64]*v1.EventsResponse), pendingReleases: make(map[int64]int),
 		downgrades: make(map[int64]*downgrade)}
 	s.batcher.init()
+	s.responded = make(chan struct{}, 1)
 	s.start = time.Now()
 	if s.ttl <= 0 {
 		s.ttl = c.cfg.ttl

@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
@@ -14,6 +15,11 @@ import (
 // maxStaleResponses is the number of STALE_REQUEST responses after which a wait stops relying on
 // the event stream. Without a limit, it would hang if the server kept rejecting streams.
 const maxStaleResponses = 10
+
+// maxIdleStreamDials is the number of consecutive attempts without a response after which a session
+// without waiters stops dialing for its event stream. The stream then follows the next renewal, so that
+// thousands of clients reconnect in the order of their deadlines instead of all at once (HF-11.7).
+const maxIdleStreamDials = 2
 
 // eventState tracks the session's event stream, which delivers the outcomes of waits and the loss
 // of grants (HF-11.6). Its fields are guarded by session.mu.
@@ -27,16 +33,26 @@ type eventState struct {
 	streamStarted bool   // streamStart is valid
 	streamStart   uint64 // every event after this log index will be delivered
 	cursor        string
-	unverified    []*hold // stack of leased holds; verifyLeases runs while it is not empty
+	responded     chan struct{} // capacity 1; signaled by each response to a batch or renewal
+	unverified    []*hold       // stack of leased holds; verifyLeases runs while it is not empty
 }
 
 // eventLoop reads the event stream, reconnecting with backoff, until the session ends.
 func (s *session) eventLoop() {
-	for failures := 0; s.ctx.Err() == nil; {
+	for failures, unanswered := 0, 0; s.ctx.Err() == nil; {
+		select {
+		case <-s.responded:
+		default:
+		}
 		received, err := s.readEvents()
 		if s.ctx.Err() != nil {
 			return
 		}
+		unanswered++
+		if received || err == nil || apierror.From(err).Cause == nil {
+			unanswered = 0
+		}
+		err = publicError(err)
 		if reasonOf(err) == ErrCompacted {
 			s.lock()
 			s.cursor = ""
@@ -49,6 +65,13 @@ func (s *session) eventLoop() {
 		}
 		if !clock.Sleep(s.ctx, retryDelay(failures, err)) {
 			return
+		}
+		if unanswered >= maxIdleStreamDials && !s.hasWaiters() {
+			select {
+			case <-s.responded:
+			case <-s.ctx.Done():
+				return
+			}
 		}
 		if !received {
 			// Unary RPCs may work where streams do not. Poll only after the backoff: an earlier
@@ -64,7 +87,8 @@ func (s *session) readEvents() (received bool, err error) {
 	req := &v1.EventsRequest{SessionId: s.id, Cursor: s.cursor}
 	s.unlock()
 	restarted := req.GetCursor() == ""
-	err = readStream(s.ctx, s.transport, transport.CallOptions{Pool: transport.ControlPool, Awaited: s.hasWaiters},
+	opts := transport.CallOptions{Pool: transport.ControlPool, Sticky: !s.hasWaiters(), Awaited: s.hasWaiters}
+	err = transport.Stream(s.ctx, s.transport, opts,
 		func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
 			return svc.Session().Events(ctx, req)
 		},
@@ -166,6 +190,10 @@ func (s *session) pollWaits() {
 // waiting. Other sessions stay where they are, so that they do not all reconnect to a new leader at
 // the same time.
 func (s *session) moveStreamLocked() {
+	select {
+	case s.responded <- struct{}{}:
+	default:
+	}
 	if len(s.waits) > 0 {
 		s.transport.MoveEventStream()
 	}

@@ -140,7 +140,7 @@ func TestDeadlineIsAnchoredAtSendTime(t *testing.T) {
 			return fault{hang: call.method == "RenewSession" || call.method == "Events"}
 		})
 		start := time.Now()
-		s, err := c.session(t.Context())
+		s, err := c.session(t.Context(), 0)
 		if err != nil {
 			t.Fatal(err)
 		}

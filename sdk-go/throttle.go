@@ -7,33 +7,41 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
-// awaitThrottle waits until the pause that an overloaded cluster has requested is over (HF-11.18). It
-// returns cfg with the rest of its wait limit, or ErrRateLimited if the pause outlasts that limit. A
-// try-acquire waits for up to the call timeout.
-func (c *Client) awaitThrottle(ctx context.Context, cfg *acquireConfig, label string) (*acquireConfig, error) {
-	pause := c.router.Current().Throttle.Remaining()
-	if pause == 0 {
+// awaitPause waits until the pause that an overloaded cluster has requested is over (HF-11.18). start is when
+// the acquire began. It returns cfg with the rest of its wait limit, or ErrRateLimited if the pause outlasts that
+// limit. A try-acquire waits for up to the call timeout.
+func (s *session) awaitPause(ctx context.Context, cfg *acquireConfig, start time.Time, label string) (*acquireConfig, error) {
+	throttle := &s.transport.Throttle
+	if !throttle.Busy() {
 		return cfg, nil
 	}
 	limit := maxTimeout
 	if cfg.waitLimit > 0 {
-		limit = cfg.waitLimit
-	} else if timeout := c.responseTimeout(ctx, cfg); timeout > 0 {
+		limit = cfg.waitLimit - time.Since(start)
+	} else if timeout := s.c.responseTimeout(ctx, cfg); timeout > 0 {
 		limit = timeout
 	}
-	ctx, done := cancelWith(ctx, c.closing)
-	defer done()
-	err := &Error{Reason: ErrRateLimited, Message: label + ": the cluster is overloaded, and has asked this client to pause",
-		Hint: "this attempt had no effect; retry later", RetryAfter: max(pause-limit, 0)}
-	if !clock.Sleep(ctx, min(pause, limit)) {
-		return nil, contextError(ctx, label, err)
-	}
-	if pause >= limit {
-		return nil, err
+	pause := throttle.Remaining()
+	if pause > 0 {
+		untilClose, done := cancelWith(ctx, s.c.closing)
+		defer done()
+		switch slept, err := clock.Sleep(untilClose, min(pause, limit)), pausedError(label, pause-limit); {
+		case ctx.Err() != nil:
+			return nil, contextError(ctx, label, err)
+		case !slept: // a closing session still accepts an acquire under a held lock
+			return cfg, nil
+		case pause >= limit:
+			return nil, err
+		}
 	}
 	rest := *cfg
-	if cfg.waitLimit > 0 && cfg.nonce == "" { // a request with a nonce must be repeatable (HF-7.1)
+	if cfg.waitLimit > 0 {
 		rest.waitLimit = max(limit-pause, time.Millisecond)
 	}
 	return &rest, nil
+}
+
+func pausedError(label string, remaining time.Duration) error {
+	return &Error{Reason: ErrRateLimited, Message: label + ": the cluster is overloaded, and has asked this client to pause",
+		Hint: "this attempt had no effect; retry later", RetryAfter: max(remaining, 0)}
 }

@@ -29,6 +29,8 @@ type CallOptions struct {
 
 	// BypassBreaker sends the RPC even if all breakers are open, and keeps it out of their counts.
 	BypassBreaker bool
+	// Sticky prefers Transport.control to the leader.
+	Sticky bool
 	// LongRunning marks an RPC whose timeout is too long to detect a frozen node. Its endpoint is
 	// probed while it is in flight.
 	LongRunning bool
@@ -37,7 +39,8 @@ type CallOptions struct {
 	Diagnostic bool
 	// StartsWork marks an RPC whose rejection with RATE_LIMITED extends Transport.Throttle.
 	StartsWork bool
-	// Awaited reports whether a caller currently depends on a stream. Nil means always.
+	// Awaited reports whether a caller currently depends on the RPC, so that it is worth polling for elections.
+	// Nil means always.
 	Awaited func() bool
 }
 
@@ -63,7 +66,7 @@ func Once[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]
 
 func route[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
 	for redirects := 0; ; redirects++ {
-		ep, report, err := t.pick(opts.BypassBreaker)
+		ep, report, err := t.pick(opts)
 		if err != nil {
 			var zero T
 			return zero, Timing{}, err
@@ -71,6 +74,9 @@ func route[T any](ctx context.Context, t *Transport, opts CallOptions, rpc RPC[T
 		resp, timing, err := attempt(ctx, t, ep, opts, rpc)
 		report(Classify(err, ctx.Err() != nil))
 		if err == nil {
+			if opts.Sticky {
+				t.control.Store(ep)
+			}
 			return resp, timing, nil
 		}
 		switch e := apierror.From(err); {
@@ -109,7 +115,7 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 	defer cancel()
 	var tracked *failover.Call
 	if !opts.Diagnostic {
-		tracked = ep.monitor.Track(cancel, nil)
+		tracked = ep.monitor.Track(cancel, opts.Awaited)
 		defer ep.monitor.Untrack(tracked)
 	}
 
@@ -134,7 +140,7 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 	}
 	if err == nil {
 		t.budget.succeeded()
-		return resp, timing, t.observeResponse(ep, resp)
+		return resp, timing, t.observeResponse(ep, opts, resp)
 	}
 	e := apierror.From(err)
 	if timedOut && !tracked.Aborted() || e.Reason == apierror.NoQuorum || e.Reason == apierror.OutcomeUnknown {
@@ -147,7 +153,7 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 }
 
 // observeResponse verifies that a unary response comes from the right cluster, and updates routing.
-func (t *Transport) observeResponse(ep *Endpoint, resp any) error {
+func (t *Transport) observeResponse(ep *Endpoint, opts CallOptions, resp any) error {
 	ep.recordSuccess()
 	r, ok := resp.(clusterResponse)
 	if !ok {
@@ -157,7 +163,7 @@ func (t *Transport) observeResponse(ep *Endpoint, resp any) error {
 		return err
 	}
 	ep.reachable.Store(true)
-	t.observeLeader(r.GetCluster().GetLeader(), ep)
+	t.observeLeader(r.GetCluster().GetLeader(), ep, !opts.Sticky)
 	t.lastResponder.Store(ep)
 	ep.monitor.Observe(r.GetCluster().GetTerm())
 	return nil

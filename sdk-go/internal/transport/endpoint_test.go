@@ -13,7 +13,7 @@ func TestPoolResetsBackOff(t *testing.T) {
 	failFor := func(start, duration time.Duration) (resets []float64) {
 		for elapsed := time.Duration(0); elapsed < duration; elapsed += 100 * time.Millisecond {
 			before := ep.services(DataPool)
-			ep.recordFailure(start+elapsed, DataPool)
+			ep.recordFailure(start+elapsed, DataPool, false)
 			if ep.services(DataPool) != before {
 				resets = append(resets, elapsed.Seconds())
 			}
@@ -32,10 +32,10 @@ func TestPoolResetsBackOff(t *testing.T) {
 func TestOtherPoolsDoNotExtendResetInterval(t *testing.T) {
 	ep := newTestTransport(t, "n1").endpoints[0]
 	for _, kind := range []PoolKind{ControlPool, DataPool, BatchPool} {
-		ep.recordFailure(time.Hour, kind)
+		ep.recordFailure(time.Hour, kind, false)
 	}
 	before := ep.services(ControlPool)
-	ep.recordFailure(time.Hour+minResetInterval, ControlPool)
+	ep.recordFailure(time.Hour+minResetInterval, ControlPool, false)
 	if ep.services(ControlPool) == before {
 		t.Error("control pool was not reset after its own interval")
 	}
@@ -44,12 +44,24 @@ func TestOtherPoolsDoNotExtendResetInterval(t *testing.T) {
 func TestFailureResetsOnlyAffectedPool(t *testing.T) {
 	ep := newTestTransport(t, "n1").endpoints[0]
 	batch, control, data := ep.services(BatchPool), ep.services(ControlPool), ep.services(DataPool)
-	ep.recordFailure(time.Hour, BatchPool)
+	ep.recordFailure(time.Hour, BatchPool, false)
 	if ep.services(BatchPool) == batch || ep.services(ControlPool) != control || ep.services(DataPool) != data {
 		t.Error("a failed batch must reset the batch pool and no other")
 	}
-	ep.recordFailure(time.Hour, ControlPool)
+	ep.recordFailure(time.Hour, ControlPool, false)
 	if ep.services(ControlPool) == control {
 		t.Error("control pool was not reset by its own failure")
+	}
+}
+
+// HF-11.7
+func TestFirstTimeoutsKeepConnections(t *testing.T) {
+	ep := newTestTransport(t, "n1", "n2").endpoints[0]
+	before := ep.services(ControlPool)
+	for i := range toleratedTimeouts + 1 {
+		ep.recordFailure(time.Hour, ControlPool, true)
+		if kept := ep.services(ControlPool) == before; kept != (i < toleratedTimeouts) {
+			t.Errorf("after %d timeouts, kept = %v", i+1, kept)
+		}
 	}
 }

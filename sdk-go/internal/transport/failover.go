@@ -61,5 +61,6 @@ func (t *Transport) failOver(witness, leader string) {
 	t.mu.Lock()
 	t.leader, t.next = nil, i
 	t.mu.Unlock()
-	t.observeLeader(leader, t.endpoints[i])
+	t.control.Store(nil)
+	t.observeLeader(leader, t.endpoints[i], true)
 }

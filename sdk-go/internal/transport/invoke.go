@@ -108,7 +108,7 @@ func invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(
 				break
 			}
 			if e.RetryAfter > 0 {
-				delay, responded = e.RetryAfter, true
+				delay, responded = withJitter(e.RetryAfter), true
 				break
 			}
 		}

@@ -118,7 +118,7 @@ func (t *Transport) ProbeClusterID(ctx context.Context, ep *Endpoint) string {
 		resp, err = svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeLockName, Stale: true})
 		return err
 	})
-	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && resp.GetCluster().GetLeader() != "" && ep != t.endpoints[0] {
+	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && ep != t.endpoints[0] {
 		svc.closeIdle()
 	}
 	t.observeEpoch(resp.GetCluster())

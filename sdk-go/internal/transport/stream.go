@@ -46,7 +46,7 @@ func Stream[T any](ctx context.Context, target Target, opts CallOptions,
 
 func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 	open RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
-	ep, report, err := t.pick(false)
+	ep, report, err := t.pick(opts)
 	if err != nil {
 		return err
 	}
@@ -65,6 +65,7 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 	stream, err := open(ctx, ep.services(opts.Pool))
 	accepted := false
 	for err == nil && stream.Receive() {
+		first := !accepted
 		accepted = true
 		idle.Stop() // time spent in handle does not count against the endpoint
 		report(VerdictSuccess)
@@ -74,8 +75,11 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 			if err = t.verifyCluster(ep, r.GetCluster()); err != nil {
 				break
 			}
-			t.observeLeader(r.GetCluster().GetLeader(), ep)
+			t.observeLeader(r.GetCluster().GetLeader(), ep, !opts.Sticky)
 			ep.monitor.Observe(r.GetCluster().GetTerm())
+		}
+		if first && opts.Pool == ControlPool {
+			t.control.Store(ep)
 		}
 		if !handle(msg) {
 			break

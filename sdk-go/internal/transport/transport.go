@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -72,6 +73,10 @@ type Transport struct {
 	closeConns func() // closes every connection made by dial, including those in use
 
 	incarnation failover.Incarnation
+
+	// control last served a Sticky call or the event stream, and has not failed since. Its connection is
+	// open, whereas following the leader would make all clients connect to it after each election.
+	control atomic.Pointer[Endpoint]
 
 	probed            atomic.Bool // ProbeClusterID has had a response
 	lastResponder     atomic.Pointer[Endpoint]
@@ -145,14 +150,17 @@ func (t *Transport) endpointLocked(baseURL string) *Endpoint {
 }
 
 // pick chooses the endpoint for the next attempt, skipping those whose breaker is open. The caller
-// must call the returned function once with the attempt's verdict. With bypassBreaker, pick still
+// must call the returned function once with the attempt's verdict. With BypassBreaker, pick still
 // prefers a closed breaker, but it never fails and the verdict is ignored.
-func (t *Transport) pick(bypassBreaker bool) (*Endpoint, func(Verdict), error) {
+func (t *Transport) pick(opts CallOptions) (*Endpoint, func(Verdict), error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	candidates := t.candidatesLocked(make([]*Endpoint, 0, len(t.endpoints)+1))
+	candidates := t.candidatesLocked(make([]*Endpoint, 0, len(t.endpoints)+2))
+	if ep := t.control.Load(); opts.Sticky && ep != nil {
+		candidates = slices.Insert(candidates, 0, ep)
+	}
 	for _, ep := range candidates {
-		if bypassBreaker {
+		if opts.BypassBreaker {
 			if ep.breaker.state() == "closed" {
 				return ep, func(Verdict) {}, nil
 			}
@@ -162,7 +170,7 @@ func (t *Transport) pick(bypassBreaker bool) (*Endpoint, func(Verdict), error) {
 			return ep, report, nil
 		}
 	}
-	if bypassBreaker {
+	if opts.BypassBreaker {
 		return candidates[0], func(Verdict) {}, nil
 	}
 	return nil, nil, &apierror.Error{Reason: apierror.CircuitOpen, Cause: t.lastErr,
@@ -216,6 +224,7 @@ func (t *Transport) rotate(ep *Endpoint, err *apierror.Error) {
 
 // skipLocked makes pick stop preferring ep.
 func (t *Transport) skipLocked(ep *Endpoint) {
+	t.control.CompareAndSwap(ep, nil)
 	if t.leader == ep {
 		t.leader = nil
 	}
@@ -260,8 +269,8 @@ func (t *Transport) followRedirect(leader string, from *Endpoint) bool {
 
 // observeLeader adopts the leader named by a successful response. The current endpoint works, while
 // the leader's own address may be unreachable, for example behind a load balancer. An unverified
-// address is therefore probed first (HF-11.7).
-func (t *Transport) observeLeader(leader string, from *Endpoint) {
+// address is therefore probed first (HF-11.7), or ignored unless mayProbe.
+func (t *Transport) observeLeader(leader string, from *Endpoint, mayProbe bool) {
 	if t.cfg.Generic != nil { // the response to some RPCs depends on the node, so calls stay where they are
 		return
 	}
@@ -273,7 +282,7 @@ func (t *Transport) observeLeader(leader string, from *Endpoint) {
 	defer t.mu.Unlock()
 	if ep.reachable.Load() {
 		t.leader = ep
-	} else {
+	} else if mayProbe {
 		t.startProbeLocked(ep)
 	}
 }

@@ -36,14 +36,14 @@ func TestBypassPrefersClosedBreaker(t *testing.T) {
 		}
 	}
 	trip(tr.endpoints[0])
-	if ep, _, err := tr.pick(true); err != nil || ep != tr.endpoints[1] {
+	if ep, _, err := tr.pick(CallOptions{BypassBreaker: true}); err != nil || ep != tr.endpoints[1] {
 		t.Fatalf("did not pick the endpoint with the closed breaker; err = %v", err)
 	}
 	trip(tr.endpoints[1])
-	if ep, _, err := tr.pick(true); err != nil || ep == nil {
+	if ep, _, err := tr.pick(CallOptions{BypassBreaker: true}); err != nil || ep == nil {
 		t.Fatalf("bypass failed with all breakers open: %v", err)
 	}
-	if _, _, err := tr.pick(false); err == nil || apierror.From(err).Reason != apierror.CircuitOpen {
+	if _, _, err := tr.pick(CallOptions{}); err == nil || apierror.From(err).Reason != apierror.CircuitOpen {
 		t.Fatalf("got %v, want CIRCUIT_OPEN", err)
 	}
 }
