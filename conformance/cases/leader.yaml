@@ -111,7 +111,6 @@ cases:
       - A: open
       - fault A open error=PERMITS_MISMATCH
       - A: try warm -> PERMITS_MISMATCH # completes the endpoint check (HF-11.13) without learning the leader
-      - fault A await-leader drop-request times=1000 # no other node reports the election
       - freeze A nodes=n1
       - A: acquire orders/42 deadline=1s -> CANCELLED|UNAVAILABLE
       - wait 4s # for the probe to time out

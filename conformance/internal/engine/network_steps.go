@@ -57,7 +57,7 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 	if len(s.Args) > 2 {
 		r.Action = s.Args[2]
 	}
-	for _, name := range []string{"delay-request", "delay-response"} {
+	for _, name := range []string{"delay-request", "delay-response", "throttle-time"} {
 		if text := s.Opt(name); text != "" {
 			r.Action, r.Delay = name, scenario.Duration(text)
 		}
@@ -75,7 +75,7 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 	if text := s.Opt("skip"); text != "" {
 		r.Skip, _ = strconv.Atoi(text)
 	}
-	if !slices.Contains([]string{"drop-request", "drop-response", "duplicate", "delay-request", "delay-response", "error"}, r.Action) {
+	if !slices.Contains([]string{"drop-request", "drop-response", "duplicate", "delay-request", "delay-response", "throttle-time", "error"}, r.Action) {
 		return fmt.Errorf("unknown fault %q", r.Action)
 	}
 	a.link.Add(r)

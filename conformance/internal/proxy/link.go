@@ -17,7 +17,7 @@ const (
 // Rule injects a fault into the calls that contain an operation.
 type Rule struct {
 	Op string // an Op.Kind, or "any"
-	// drop-request, drop-response, duplicate, delay-request, delay-response or error
+	// drop-request, drop-response, duplicate, delay-request, delay-response, throttle-time or error
 	Action string
 	Delay  time.Duration
 	Reason string   // for the error action: a key of injectableCodes

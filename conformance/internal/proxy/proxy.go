@@ -23,6 +23,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -195,7 +196,7 @@ func (ep *endpoint) forward(w http.ResponseWriter, r *http.Request, raw []byte, 
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
-	body = ep.recordResponse(c, response, body, responseType)
+	body = ep.recordResponse(c, rule, response, body, responseType)
 	injectResponseFault(r.Context(), rule)
 	body, wrongCluster := ep.link.rewriteRedirect(response, body)
 	if leader := ep.redirectTarget(response, body); leader != "" && !wrongCluster {
@@ -238,7 +239,7 @@ func (ep *endpoint) send(ctx context.Context, r *http.Request, raw []byte) (*htt
 }
 
 // recordResponse adds a unary response to the trace and returns the body to send to the client.
-func (ep *endpoint) recordResponse(c *Call, response *http.Response, body []byte, name protoreflect.FullName) []byte {
+func (ep *endpoint) recordResponse(c *Call, rule *Rule, response *http.Response, body []byte, name protoreflect.FullName) []byte {
 	b := codecFor(response.Header.Get("Content-Type"), response.Header.Get("Content-Encoding"))
 	m := b.decode(body, name)
 	text := summarize(m)
@@ -251,8 +252,14 @@ func (ep *endpoint) recordResponse(c *Call, response *http.Response, body []byte
 	if opened, ok := m.(*v1.OpenSessionResponse); ok {
 		ep.link.AddSession(opened.GetSessionId())
 	}
-	if b.gzip && !b.enveloped && leaderOf(m) != "" {
+	executed, throttles := m.(*v1.ExecuteResponse)
+	throttles = throttles && rule != nil && rule.Action == "throttle-time"
+	if b.gzip && !b.enveloped && (throttles || leaderOf(m) != "") {
 		response.Header.Del("Content-Encoding") // the rewritten body is uncompressed
+	}
+	if throttles {
+		executed.ThrottleTime = durationpb.New(rule.Delay)
+		body = b.replace(body, m)
 	}
 	return ep.rewriteLeader(b, m, body)
 }
@@ -288,6 +295,11 @@ func (ep *endpoint) rewriteLeader(b bodyCodec, m proto.Message, raw []byte) []by
 		}
 	}
 	m.(interface{ GetCluster() *v1.ClusterRef }).GetCluster().Leader = url
+	return b.replace(raw, m)
+}
+
+// replace returns raw with m in place of its first message.
+func (b bodyCodec) replace(raw []byte, m proto.Message) []byte {
 	rewritten, err := b.encode(m)
 	if err != nil {
 		return raw

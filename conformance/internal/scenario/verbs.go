@@ -28,7 +28,7 @@ var (
 		"background", "reentrant", "inside", "meta", "parent", "owner", "min-hold", "notify", "declaration", "declares"}
 	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
-		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after",
+		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after", "throttle-time",
 		"min-hold", "revoke-after", "grace", "timeout"}
 	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank"}
 )
@@ -119,8 +119,8 @@ var verbs = map[string]verb{
 		minArgs: 1, maxArgs: 1, opts: []string{"nodes", "streams"}},
 	"heal": {usage: "heal A", minArgs: 1, maxArgs: 1},
 	"fault": {usage: "fault A OPERATION drop-request | drop-response | duplicate | delay-request=1s | delay-response=1s | " +
-		"error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
-		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
+		"throttle-time=1s | error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
+		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "throttle-time", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
 	"clear-faults": {usage: "clear-faults A", minArgs: 1, maxArgs: 1},
 	"wire": {usage: "wire A OPERATION -> calls ...", minArgs: 2, maxArgs: 2, hasOutcome: true, outcomes: []string{"calls"},
 		opts: []string{"node", "since", "within"}},
