@@ -40,6 +40,7 @@ import {
   type WaitParams,
 } from "./options.js";
 import { continuesWork, conversionParents, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
+import { awaitPause, openWithinLimit } from "./pause.js";
 import type { AcquireSpec } from "./scope.js";
 import { HeldHandles } from "./shutdown.js";
 import { acrossMoves, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
@@ -150,36 +151,20 @@ export class Core {
    * Returns the live session, opening one if necessary. If opening took so long that the session
    * has already expired locally, another one is opened.
    */
-  async session(signals: readonly (AbortSignal | undefined)[] = []): Promise<Session> {
+  async session(signals: readonly (AbortSignal | undefined)[] = [], wait?: WaitParams): Promise<Session> {
     const { router } = this;
     const { passed } = this.clusterCheck;
     if (passed && this.#opening?.usable && this.#opening.session !== undefined) return this.#opening.session;
-    return await this.withTimeout("open session", this.config.callTimeoutMs, signals, async (callSignal) => {
-      if (!passed) await this.clusterCheck.verify(callSignal);
-      for (;;) {
-        const session = await this.#joinOpen(router, callSignal);
-        if (session.alive()) return session;
-      }
-    });
-  }
-
-  /**
-   * Waits for a session to open. Concurrent callers share one attempt, which is aborted when the
-   * last of them stops waiting.
-   */
-  async #joinOpen(router: Router, callSignal: AbortSignal): Promise<Session> {
-    if (!this.#opening?.usable) this.#opening = new SessionOpener((openSignal) => this.#open(router, openSignal));
-    const opening = this.#opening;
-    opening.waiters++;
-    try {
-      return await raceAbort(callSignal, opening.promise);
-    } finally {
-      opening.waiters--;
-      if (opening.waiters === 0 && opening.session === undefined) {
-        opening.failed = true;
-        opening.controller.abort();
-      }
-    }
+    return await openWithinLimit(router, wait, (paused) =>
+      this.withTimeout("open session", this.config.callTimeoutMs, [...signals, paused], async (callSignal) => {
+        if (!passed) await this.clusterCheck.verify(router.seed, callSignal);
+        for (;;) {
+          if (!this.#opening?.usable) this.#opening = new SessionOpener((openSignal) => this.#open(router, openSignal));
+          const session = await this.#opening.join(callSignal);
+          if (session.alive()) return session;
+        }
+      }),
+    );
   }
 
   /** The configured session metadata, or the platform's default. */
@@ -346,16 +331,21 @@ export class Core {
       const reentered = owner.state?.reenter(claims);
       if (reentered !== undefined) return reentered;
     }
-    const session = await this.session(signals);
+    const { clock } = this.platform;
+    const startedAt = clock();
+    const session = await this.session(signals, wait);
+    const { busy } = session.context.transport.throttle;
+    const rest = busy ? await awaitPause(this, session, formatClaims(claims), wait, startedAt, signals) : wait;
     throwIfCancelled(signals, formatClaims(claims));
     const ownerState = owner.stateIn(session);
     for (let retries = 0; ; ) {
       const { parents, enclosing } = listGrants(placement, claims);
       const tokens = parents.map((parent) => parent.token); // an upgrade may change them during the wait
-      const op = acquireOp(ownerState, claims, wait, parents, enclosing);
+      const op = acquireOp(ownerState, claims, rest, parents, enclosing);
       op.trace = trace;
+      if (rest.hasWaitLimit && rest.waitMs > 0) op.waitDeadline = clock() + rest.waitMs;
       session.batcher.submit(op);
-      await awaitOutcome(this, session, op, wait, signals);
+      await awaitOutcome(this, session, op, rest, signals);
       if (op.retryAfter !== undefined) {
         const deadline = new Deadline(requestTimeout(wait, this.config), signals);
         await raceAbort(deadline.signal, op.retryAfter).catch(() => undefined);

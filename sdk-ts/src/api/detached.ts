@@ -29,10 +29,11 @@ export async function acquire(core: Core, claims: readonly Claim[], options: Det
   const { clock } = core.platform;
   const waitDeadline = clock() + wait.waitMs;
   let op = acquireOp(undefined, claims, wait);
+  if (wait.hasWaitLimit && wait.waitMs > 0) op.waitDeadline = waitDeadline;
   let effect = new Effect();
   const signals = [options.signal, core.closing.signal];
   const granted = core.withTimeout(op.label, requestTimeout(wait, core.config), signals, async (callSignal) => {
-    if (!core.clusterCheck.passed) await core.clusterCheck.verify(callSignal);
+    if (!core.clusterCheck.passed) await core.clusterCheck.verify(core.router.seed, callSignal);
     for (let failures = 1; ; failures++) {
       const response = await sendAcquire(core, op, options, effect, callSignal);
       effect = new Effect(); // the response has settled the earlier attempts
@@ -49,6 +50,7 @@ export async function acquire(core: Core, claims: readonly Claim[], options: Det
       // The server has not said that the lock is held.
       if (waitMs <= 0) throw new HoldfastError("UNAVAILABLE", `${op.label}: the wait was interrupted, and its limit has passed`);
       op = acquireOp(undefined, claims, { ...wait, waitMs });
+      op.waitDeadline = waitDeadline;
     }
   });
   try {
@@ -75,7 +77,15 @@ async function sendAcquire(
   const ttlMs = checkDuration("ttlMs", options.ttlMs);
   if (ttlMs !== undefined) request.ttl = durationToProto(ttlMs);
   try {
-    const call = effect.track((s, signal) => s.lock.acquire(request, { signal }));
+    let attempts = 0;
+    const call = effect.track((s, signal) => {
+      attempts++;
+      // Backoffs count against the wait limit, unless a nonce has to identify the same request (HF-7.1).
+      if (attempts > 1 && op.waitDeadline < Infinity && !options.nonce && !effect.possible) {
+        request.wait = durationToProto(Math.max(1, op.waitDeadline - core.platform.clock()));
+      }
+      return s.lock.acquire(request, { signal });
+    });
     const [response] = await core.router.callWithRetry(WAIT, call, callSignal);
     return response;
   } catch (e) {

@@ -20,7 +20,7 @@ import {
 } from "../gen/holdfast/v1/lock_pb.js";
 import type { Stamp } from "../gen/holdfast/v1/types_pb.js";
 import { startTimer, type Timer } from "../platform/timers.js";
-import { errorFromProto } from "../protoconv.js";
+import { durationFromProto, durationToProto, errorFromProto } from "../protoconv.js";
 import { BATCH } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
 import type { Timing } from "../transport/transport.js";
@@ -44,7 +44,7 @@ export type Result = Exclude<OperationResult["result"], { case: undefined } | { 
 
 interface BatcherSession extends SessionControl {
   readonly downgrades: DowngradeTracker;
-  readonly events: { moveIfWaiting(): void; willDeliver(op: Op): boolean };
+  readonly events: { handleResponse(): void; willDeliver(op: Op): boolean };
   readonly outcomes: { handleResult(op: Op, result: Result): void };
   readonly orphans: { collect(): Promise<void> };
 }
@@ -207,6 +207,7 @@ export class Batcher {
         failure.permanent = true;
       }
       session.checkEpoch(response.cluster);
+      if (response.throttleTime) session.context.transport.throttle.extend(durationFromProto(response.throttleTime));
     } catch (e) {
       failure = e instanceof HoldfastError ? e : new HoldfastError("INTERNAL", "", { cause: e });
       failure.permanent ||= !(e instanceof HoldfastError);
@@ -216,7 +217,7 @@ export class Batcher {
     if (session.ended !== undefined) return; // failAll has already finished the operations
     if (failure === undefined && response !== undefined) this.#handleResponse(ops, response, timing);
     else this.#handleFailure(ops, failure);
-    if (failure === undefined) session.events.moveIfWaiting();
+    if (failure === undefined) session.events.handleResponse();
     if (this.inFlight === 0) session.earlyEvents.clear();
     this.scheduleFlush();
   }
@@ -316,19 +317,33 @@ export class Batcher {
   /** Retries operations after their own backoff, without delaying others. */
   #retryLater(ops: Op[], e: HoldfastError | undefined): void {
     if (ops.length === 0) return;
+    const delayMs = retryDelay(ops[0]!.rejections + 1, e);
     for (const op of ops) {
       op.lastFailure = e;
       op.rejections++;
       op.parked = acquires(op) && !(op.uncertain || op.waiting);
       if (op.parked && op.abandoned) this.finish(op, e);
     }
-    this.#schedule(retryDelay(ops[0]!.rejections, e), () => {
-      for (const op of ops) {
+    const retries = ops.filter((op) => this.#chargeWait(op, delayMs, e));
+    this.#schedule(delayMs, () => {
+      for (const op of retries) {
         op.parked = false;
         // Skip an acquire that a cancel will settle, and a cancel with nothing to settle.
         if (!(op.abandoned && acquires(op)) && !op.target?.done) this.enqueue(op);
       }
     });
+  }
+
+  /**
+   * Counts the backoff of a parked acquire against its wait limit (HF-11.18). If nothing remains, this returns
+   * false, and the acquire fails with `e` when the limit expires.
+   */
+  #chargeWait(op: Op, delayMs: number, e: HoldfastError | undefined): boolean {
+    if (!op.parked || op.request.case !== "acquire" || op.waitDeadline === Infinity) return true;
+    const restMs = op.waitDeadline - this.session.context.platform.clock();
+    if (restMs > delayMs) op.request.value.wait = durationToProto(Math.max(1, restMs - delayMs));
+    else this.#schedule(Math.max(0, restMs), () => this.finish(op, e));
+    return restMs > delayMs;
   }
 
   /**

@@ -9,14 +9,16 @@
  * gap. The client resends the request with its original ID, which returns its current outcome, and
  * verifies that the lock is still held (HF-11.6).
  *
- * While no stream can be opened, the client polls by resending its waiting requests.
+ * While no stream can be opened, the client polls by resending its waiting requests. If it has
+ * none, the next attempt follows a renewal or batch, so that thousands of clients reconnect in the
+ * order of their deadlines instead of all at once (HF-11.7).
  */
 import { create } from "@bufbuild/protobuf";
 
 import { HoldfastError } from "../errors.js";
 import { GetLockRequestSchema, type Lock, LockSchema } from "../gen/holdfast/v1/lock_pb.js";
 import { EventsRequestSchema, type EventsResponse, SessionEventKind } from "../gen/holdfast/v1/session_pb.js";
-import { sleep } from "../platform/abort.js";
+import { raceAbort, sleep } from "../platform/abort.js";
 import { endReasonName, lostReasonFromProto } from "../protoconv.js";
 import { READ } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
@@ -28,6 +30,8 @@ import type { Hold, Op } from "./state.js";
 
 /** After this many `STALE_REQUEST` responses, a request stops waiting for the stream to recover. */
 const MAX_STALE_RESPONSES = 10;
+/** After this many consecutive attempts without a response from a node, an idle session stops dialing. */
+const MAX_IDLE_DIALS = 2;
 
 interface EventSession extends SessionControl {
   readonly batcher: Batcher;
@@ -41,6 +45,7 @@ export class EventStream {
   /** The log index of the last restart. Events after it are delivered without gaps. */
   startIndex = 0n;
   #cursor = "";
+  #onResponse: (() => void) | undefined;
   /** A stack of leased holds to verify. `#verifyLeases` is running whenever it is not empty. */
   readonly #unverifiedLeases: Hold[] = [];
 
@@ -51,7 +56,9 @@ export class EventStream {
     const { session } = this;
     const { signal } = session.lifetime;
     let failures = 0;
+    let unanswered = 0;
     do {
+      const responded = new Promise<void>((resolve) => (this.#onResponse = resolve));
       let received = false;
       let restarted = this.#cursor === "";
       const request = create(EventsRequestSchema, { sessionId: session.id, cursor: this.#cursor });
@@ -75,7 +82,11 @@ export class EventStream {
         session.handleError(e);
       }
       failures = received ? 1 : failures + 1;
+      const rejected = HoldfastError.is(failure) && !failure.networkFailure && failure.cause === undefined;
+      unanswered = received || rejected ? 0 : unanswered + 1;
       await sleep(retryDelay(failures, failure), signal);
+      // A request starts to wait only through the response to a batch, which ends this wait.
+      if (unanswered >= MAX_IDLE_DIALS && !this.#hasWaiters()) await raceAbort(signal, responded).catch(() => undefined);
       if (!received) this.#pollWaits(); // a proxy may allow unary calls but block streams
     } while (!signal.aborted);
   }
@@ -151,10 +162,12 @@ export class EventStream {
   }
 
   /**
-   * Lets the transport move the stream to a better endpoint, but only while a request is waiting.
+   * Called after each response to a batch or renewal. Lets a stream that has stopped dialing try again,
+   * and lets the transport move the stream to a better endpoint, but only while a request is waiting.
    * Otherwise thousands of idle sessions would reconnect to each new leader.
    */
-  moveIfWaiting(): void {
+  handleResponse(): void {
+    this.#onResponse?.();
     if (this.#hasWaiters()) this.session.context.transport.moveEventStream();
   }
 

@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 
 import { RenewSessionRequestSchema } from "../gen/holdfast/v1/session_pb.js";
 import { linkAbort, sleep } from "../platform/abort.js";
-import { type CallPolicy, CONTROL } from "../transport/policy.js";
+import { type CallPolicy, RENEWAL } from "../transport/policy.js";
 import { backoff } from "../transport/retry.js";
 import type { Batcher } from "./batch.js";
 import type { SessionControl } from "./control.js";
@@ -28,7 +28,7 @@ export class Keepalive {
     const { session } = this;
     // Cap each attempt so that there is time to try other endpoints before the session expires.
     const maxTimeoutMs = Math.max(100, session.ttlMs / 6);
-    const policy: CallPolicy = { ...CONTROL, timeoutMs: Math.min(CONTROL.timeoutMs, maxTimeoutMs), maxTimeoutMs };
+    const policy: CallPolicy = { ...RENEWAL, timeoutMs: Math.min(RENEWAL.timeoutMs, maxTimeoutMs), maxTimeoutMs };
     let failures = 0;
     while (await this.#sleep(failures)) {
       if (this.nextDelay(failures) > session.ttlMs / 10) continue; // another command renewed the session
@@ -46,7 +46,7 @@ export class Keepalive {
         this.lastError = undefined;
         session.updateAnchor(timing, response.stamp, response.deadlines);
         session.checkEpoch(response.cluster);
-        session.events.moveIfWaiting();
+        session.events.handleResponse();
       } catch (e) {
         failures++;
         this.lastError = e;

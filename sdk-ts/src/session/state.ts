@@ -25,7 +25,7 @@ import { type ExpiryHeap, NameIndex } from "./hold_index.js";
 /** The dependencies and settings that the client passes to a session. */
 export interface SessionContext {
   readonly platform: Platform;
-  readonly transport: Pick<Transport, "callOnce" | "callWithRetry" | "stream" | "moveEventStream" | "lastError">;
+  readonly transport: Pick<Transport, "callOnce" | "callWithRetry" | "stream" | "moveEventStream" | "lastError" | "throttle">;
   readonly log: Logger;
   readonly namespace: string;
   readonly ttlMs: number;
@@ -55,8 +55,8 @@ export interface SessionView {
 export type OpRequest = Exclude<Operation["operation"], { case: undefined }>;
 
 /**
- * One operation and its progress. The request must not change once it has an ID, because retries
- * are deduplicated by that ID.
+ * One operation and its progress. The request must not change once it may have been applied, because
+ * retries are deduplicated by its ID.
  */
 export class Op {
   /** Set if the operation is sampled. */
@@ -80,6 +80,8 @@ export class Op {
   uncertain = false;
   /** Whether the operation is backing off, and none of its attempts was applied. */
   parked = false;
+  /** For an acquire with a positive wait limit, the local time at which that expires. */
+  waitDeadline = Infinity;
   /** Whether the operation is in one of the batcher's send queues. */
   enqueued = false;
   /** Whether the server has responded with `QUEUED`. */

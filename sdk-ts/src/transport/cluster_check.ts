@@ -1,12 +1,10 @@
 /** Checks that all endpoints belong to one cluster (HF-11.13). */
-import { createClient } from "@connectrpc/connect";
-
 import { HoldfastError } from "../errors.js";
-import { LockService } from "../gen/holdfast/v1/lock_pb.js";
 import type { Logger } from "../logger.js";
 import { Deadline, raceAbort, sleep } from "../platform/abort.js";
 import type { Platform } from "../platform/platform.js";
 import type { Credentials } from "./credentials.js";
+import type { Transport } from "./transport.js";
 
 const PROBE_NAME = "holdfast/cluster-id";
 const PROBE_TIMEOUT_MS = 3000;
@@ -33,10 +31,10 @@ export class ClusterCheck {
   }
 
   /** Rejects with `FORKED` if the endpoints are known to differ. Starts a check if one is due, and waits briefly for it. */
-  async verify(signal: AbortSignal): Promise<void> {
+  async verify(transport: Transport, signal: AbortSignal): Promise<void> {
     if (!this.passed && this.platform.clock() >= this.#nextAt) {
       this.#nextAt = Number.POSITIVE_INFINITY;
-      this.#ready = new Promise((resolve, reject) => void this.#run(resolve).then(resolve, reject));
+      this.#ready = new Promise((resolve, reject) => void this.#run(transport, resolve).then(resolve, reject));
     }
     await raceAbort(signal, this.#ready);
     if (this.#mismatch !== undefined) {
@@ -44,12 +42,13 @@ export class ClusterCheck {
     }
   }
 
-  async #run(unblock: () => void): Promise<void> {
+  async #run(transport: Transport, unblock: () => void): Promise<void> {
     const clusters = new Set<string>();
     const memberships: string[] = [];
-    const probes = [...this.baseUrls].map(async (baseUrl) => {
-      const id = await this.#probe(baseUrl);
+    const probes = [...this.baseUrls].map(async (baseUrl, i) => {
+      const id = await this.#probe(transport, baseUrl, i === 0);
       if (id === "") return;
+      if (i === 0 || clusters.size === 0) transport.startAt(i); // so that an unresponsive first endpoint costs no attempt
       void sleep(GRACE_MS, this.closed).then(unblock);
       clusters.add(id);
       memberships.push(`${baseUrl} is in ${id}`);
@@ -63,14 +62,18 @@ export class ClusterCheck {
     if (this.#mismatch !== undefined) this.log.error?.(this.#mismatch);
   }
 
-  /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and breakers unaffected. */
-  async #probe(baseUrl: string): Promise<string> {
-    const pool = this.platform.connect(baseUrl);
+  /**
+   * The cluster ID of an endpoint, or "". This affects neither routing nor breakers. Only the connection to the first
+   * endpoint stays open, because the session is likely to need it.
+   */
+  async #probe(transport: Transport, baseUrl: string, first: boolean): Promise<string> {
+    const endpoint = first ? transport.endpoint(baseUrl) : transport.newEndpoint(baseUrl);
     const deadline = new Deadline(PROBE_TIMEOUT_MS, [this.closed]);
     try {
-      await raceAbort(deadline.signal, pool.connected("control"));
+      await raceAbort(deadline.signal, endpoint.connected("control"));
       await this.credentials.ready(deadline.signal);
-      const locks = createClient(LockService, this.credentials.attachTo(pool.transport("control")));
+      deadline.signal.throwIfAborted();
+      const locks = endpoint.services("control").lock;
       const response = await locks.getLock({ name: PROBE_NAME, stale: true }, { signal: deadline.signal });
       if (response.cluster !== undefined) this.credentials.incarnation.observe(response.cluster);
       return response.cluster?.clusterId ?? "";
@@ -78,7 +81,7 @@ export class ClusterCheck {
       return "";
     } finally {
       deadline.dispose();
-      pool.close();
+      if (!first) endpoint.close();
     }
   }
 }

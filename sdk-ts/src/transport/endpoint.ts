@@ -15,6 +15,8 @@ const COOLDOWN_MS = 10_000;
 /** Minimum time between redials. It doubles while the endpoint keeps failing. */
 const INITIAL_REDIAL_BACKOFF_MS = 1000;
 const MAX_REDIAL_BACKOFF_MS = 30_000;
+/** An HTTP/2 connection survives this many consecutive timeouts, because a busy node would only have to accept another. */
+const MAX_TOLERATED_TIMEOUTS = 2;
 
 /** RPC clients for one channel of one endpoint. */
 export interface Services {
@@ -39,6 +41,7 @@ export class Endpoint {
   readonly #pool: ConnectionPool;
   readonly #services = new Map<Channel, Services>();
   readonly #lastRedialAt = new Map<Channel, number>();
+  readonly #timeouts = new Map<Channel, number>();
   #tls: object | undefined;
   #redialBackoffMs = INITIAL_REDIAL_BACKOFF_MS;
   #cooldownUntil = Number.NEGATIVE_INFINITY;
@@ -83,14 +86,23 @@ export class Endpoint {
     for (const channel of ["control", "data", "batch"] as const) this.#pool.redial(channel);
   }
 
-  recordResponse(): void {
+  recordResponse(channel: Channel): void {
+    this.#timeouts.delete(channel);
     this.#redialBackoffMs = INITIAL_REDIAL_BACKOFF_MS;
   }
 
-  /** Starts the cooldown and, unless it did so recently, redials the channel with a new DNS lookup. */
-  recordNetworkFailure(channel: Channel, now: number): void {
+  /**
+   * Starts the cooldown and, unless it did so recently, redials the channel with a new DNS lookup. `mayBeSlow` marks
+   * a timeout that may be tolerated.
+   */
+  recordNetworkFailure(channel: Channel, now: number, mayBeSlow: boolean): void {
     this.#cooldownUntil = now + COOLDOWN_MS;
     this.reachable = false;
+    const timeouts = this.#timeouts.get(channel) ?? 0;
+    if (mayBeSlow && channel !== "batch" && timeouts < MAX_TOLERATED_TIMEOUTS) {
+      this.#timeouts.set(channel, timeouts + 1);
+      return;
+    }
     const last = this.#lastRedialAt.get(channel);
     if (last !== undefined && now - last < this.#redialBackoffMs) return;
     if (last !== undefined) this.#redialBackoffMs = Math.min(MAX_REDIAL_BACKOFF_MS, 2 * this.#redialBackoffMs);

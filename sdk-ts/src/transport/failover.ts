@@ -9,6 +9,7 @@ import type { ClusterRef } from "../gen/holdfast/v1/types_pb.js";
 import { linkAbort, raceAbort, sleep } from "../platform/abort.js";
 import { startTimer } from "../platform/timers.js";
 import type { Endpoint } from "./endpoint.js";
+import type { Throttle } from "./throttle.js";
 
 const STALL_THRESHOLD_MS = 250; // age of a call at which polling starts
 const CONFIRM_TIMEOUT_MS = 500; // for the node to report a new term
@@ -29,6 +30,7 @@ export class Failover {
 
   constructor(
     private readonly endpoints: readonly Endpoint[],
+    private readonly throttle: Throttle,
     private readonly redirect: (witness: Endpoint, leader: string) => void,
   ) {}
 
@@ -69,6 +71,8 @@ export class Failover {
       if (oldest === undefined) break;
       // A timer may fire a millisecond early.
       if (performance.now() - oldest.started < STALL_THRESHOLD_MS - 1) continue;
+      // A first call may just be waiting for its connection, and polls would add to an overload.
+      if (endpoint.term === 0n || this.throttle.busy) continue;
       if (await this.#consultWitness(endpoint, witnesses[index]!)) {
         failures = 0;
         continue;

@@ -21,6 +21,10 @@ export interface CallPolicy {
   readonly limiter?: LimiterName;
   /** Whether calls go to the configured endpoints, wherever the namespace is (HF-11.30). */
   readonly configuredCluster?: boolean;
+  /** Whether calls stay at the session's endpoint instead of following or probing the leader (HF-11.7). */
+  readonly sticky?: boolean;
+  /** Whether no caller waits for the call, so that it is not worth polling for elections. */
+  readonly background?: boolean;
 }
 
 /** An attempt takes at most half of the default call timeout, which leaves time for another endpoint. */
@@ -45,7 +49,8 @@ export const CLUSTER: CallPolicy = { ...ADMIN, configuredCluster: true };
 export const WAIT: CallPolicy = { channel: "data", bypassBreaker: true, timeoutMs: 25 * 3_600_000, longRunning: true };
 export const CONTROL: CallPolicy = { channel: "control", bypassBreaker: true, timeoutMs: ATTEMPT_TIMEOUT_MS };
 export const DETACHED: CallPolicy = { ...CONTROL, limiter: "detached" };
-export const OPEN: CallPolicy = { channel: "control", bypassBreaker: false, timeoutMs: ATTEMPT_TIMEOUT_MS };
+export const OPEN: CallPolicy = { ...CONTROL, bypassBreaker: false, sticky: true };
+export const RENEWAL: CallPolicy = { ...CONTROL, sticky: true, background: true };
 export const PROBE: CallPolicy = { ...READ, channel: "control" };
 export const BATCH: CallPolicy = { channel: "batch", bypassBreaker: false, timeoutMs: ATTEMPT_TIMEOUT_MS };
 

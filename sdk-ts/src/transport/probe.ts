@@ -8,6 +8,7 @@
 import type { Clock } from "../platform/clock.js";
 import { startInterval } from "../platform/timers.js";
 import type { Call, Endpoint } from "./endpoint.js";
+import type { Throttle } from "./throttle.js";
 
 /** Minimum time between probes of one endpoint. */
 const MIN_PROBE_INTERVAL_MS = 10_000;
@@ -24,6 +25,7 @@ export class Prober {
   constructor(
     private readonly endpoints: readonly Endpoint[],
     private readonly clock: Clock,
+    private readonly throttle: Throttle,
     private readonly send: (endpoint: Endpoint, call: Call<object>, signal: AbortSignal) => Promise<unknown>,
   ) {}
 
@@ -35,9 +37,9 @@ export class Prober {
     this.send(endpoint, staleRead, this.#stopped.signal).catch(() => undefined);
   }
 
-  /** Probes an endpoint that has not responded, if there is another endpoint to fail over to. */
+  /** Probes an endpoint that has not responded, if there is another endpoint to fail over to and no known overload. */
   suspect(endpoint: Endpoint): void {
-    if (this.endpoints.some((other) => other !== endpoint)) this.probe(endpoint);
+    if (!this.throttle.busy && this.endpoints.some((other) => other !== endpoint)) this.probe(endpoint);
   }
 
   /** Probes the endpoint of a long-running call periodically, until the returned function is called. */

@@ -13,9 +13,10 @@ import { type Call, Endpoint, parseEndpoint, type Services } from "./endpoint.js
 import { Failover } from "./failover.js";
 import type { Incarnation } from "./incarnation.js";
 import { Limiter, MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK } from "./limiter.js";
-import { type CallPolicy, PROBE, STREAM, WAIT } from "./policy.js";
+import { type CallPolicy, OPEN, PROBE, STREAM, WAIT } from "./policy.js";
 import { Prober } from "./probe.js";
-import { retryDelay } from "./retry.js";
+import { backoff, RetryBudget, retryDelay } from "./retry.js";
+import { Throttle } from "./throttle.js";
 
 /** Maximum number of consecutive `NOT_LEADER` or `WRONG_CLUSTER` redirects to follow without backoff. */
 const MAX_REDIRECTS = 3;
@@ -49,7 +50,9 @@ function clusterOf(response: object): ClusterRef | undefined {
 export class Transport {
   /** The most recent attempt failure, reported as the cause of timeouts. A success clears it. */
   lastError: HoldfastError | undefined;
+  readonly throttle: Throttle;
   readonly #timeouts = new AdaptiveTimeout();
+  readonly #budget = new RetryBudget();
   readonly #limiters = { reads: new Limiter(MAX_CONCURRENT_CALLS), detached: new Limiter(MAX_CONCURRENT_CALLS) };
   readonly #startLimiter = new Limiter(MAX_STARTS_PER_TICK);
   readonly #stopLimiter = new Limiter(MAX_STARTS_PER_TICK);
@@ -59,6 +62,8 @@ export class Transport {
   readonly #failover: Failover;
   #leader: Endpoint | undefined;
   #lastResponder: Endpoint | undefined;
+  /** Last served a sticky call or the event stream, and has not failed since. Its connection is already open. */
+  #control: Endpoint | undefined;
   #eventStream: { endpoint: Endpoint; controller: AbortController } | undefined;
   #next = 0;
   #permitsLeader: (baseUrl: string) => boolean = () => true;
@@ -75,10 +80,11 @@ export class Transport {
   ) {
     this.#endpoints = [...new Set(baseUrls)].map((baseUrl) => this.endpoint(baseUrl));
     for (const endpoint of this.#endpoints) endpoint.reachable = true;
-    this.#prober = new Prober(this.#endpoints, platform.clock, (endpoint, call, signal) =>
+    this.throttle = new Throttle(platform.clock);
+    this.#prober = new Prober(this.#endpoints, platform.clock, this.throttle, (endpoint, call, signal) =>
       this.attempt(endpoint, PROBE, call, signal),
     );
-    this.#failover = new Failover(this.#endpoints, this.#redirect.bind(this));
+    this.#failover = new Failover(this.#endpoints, this.throttle, this.#redirect.bind(this));
     // Terms of different epochs are not comparable.
     credentials.incarnation.listeners.push(() => this.#byUrl.forEach((endpoint) => (endpoint.term = 0n)));
     credentials.incarnation.listeners.push((ref) => this.onEpoch?.(ref));
@@ -107,21 +113,28 @@ export class Transport {
 
   /** Returns the endpoint for a base URL, creating it on first use. */
   endpoint(baseUrl: string): Endpoint {
-    let endpoint = this.#byUrl.get(baseUrl);
-    if (endpoint === undefined) {
-      const breaker = new Breaker(this.platform.clock, (from, to) => {
-        this.log.info?.(`circuit breaker for ${baseUrl} changed from ${from} to ${to}`);
-      });
-      endpoint = new Endpoint(baseUrl, breaker, this.platform, this.credentials);
-      this.#byUrl.set(baseUrl, endpoint);
-    }
-    return endpoint;
+    if (!this.#byUrl.has(baseUrl)) this.#byUrl.set(baseUrl, this.newEndpoint(baseUrl));
+    return this.#byUrl.get(baseUrl)!;
   }
 
-  #pick(bypassBreaker: boolean): { endpoint: Endpoint; attempt: Attempt | undefined } {
+  /** Returns an endpoint with its own connections, which the caller must close. */
+  newEndpoint(baseUrl: string): Endpoint {
+    const breaker = new Breaker(this.platform.clock, (from, to) => {
+      this.log.info?.(`circuit breaker for ${baseUrl} changed from ${from} to ${to}`);
+    });
+    return new Endpoint(baseUrl, breaker, this.platform, this.credentials);
+  }
+
+  /** Routes calls to the configured endpoint with this index, unless a call has already succeeded. */
+  startAt(index: number): void {
+    if (this.#lastResponder === undefined) this.#next = index;
+  }
+
+  #pick(bypassBreaker: boolean, sticky = false): { endpoint: Endpoint; attempt: Attempt | undefined } {
     const n = this.#endpoints.length;
     const candidates = this.#endpoints.map((_, i) => this.#endpoints[(this.#next + i) % n]!);
     if (this.#leader?.healthy(this.platform.clock())) candidates.unshift(this.#leader);
+    if (sticky && this.#control !== undefined) candidates.unshift(this.#control);
     for (const endpoint of candidates) {
       if (bypassBreaker) {
         if (endpoint.breaker.state === "closed") return { endpoint, attempt: undefined };
@@ -144,16 +157,21 @@ export class Transport {
     this.#avoid(endpoint);
   }
 
+  #recordNetworkFailure(endpoint: Endpoint, channel: Channel, timedOut: boolean): void {
+    endpoint.recordNetworkFailure(channel, this.platform.clock(), timedOut && this.#endpoints.length > 1);
+  }
+
   #avoid(endpoint: Endpoint): void {
+    if (this.#control === endpoint) this.#control = undefined;
     if (this.#leader === endpoint) this.#leader = undefined;
     if (this.#endpoints[this.#next % this.#endpoints.length] === endpoint) this.#next++;
   }
 
   /** Routes the next attempts to the leader if it may be followed, and otherwise to the witness. */
   #redirect(witness: Endpoint, leader: string): void {
-    this.#leader = undefined;
+    this.#leader = this.#control = undefined;
     this.#next = this.#endpoints.indexOf(witness);
-    this.#observeLeader(leader, witness);
+    this.#observeLeader(leader, witness, true);
   }
 
   /** Returns the endpoint for a leader hint from `source`, or undefined if the hint must be ignored. */
@@ -177,6 +195,7 @@ export class Transport {
     const endpoint = this.#resolveLeader(leader, source);
     if (endpoint === undefined) return false;
     this.#leader = endpoint;
+    if (this.#control === source) this.#control = undefined;
     return endpoint !== source;
   }
 
@@ -184,11 +203,11 @@ export class Transport {
    * Handles the leader hint of a successful response. An unverified address is first probed in the
    * background, because it may be unreachable, for example behind a load balancer (HF-11.7).
    */
-  #observeLeader(leader: string, source: Endpoint): void {
+  #observeLeader(leader: string, source: Endpoint, mayProbe: boolean): void {
     const endpoint = this.#resolveLeader(leader, source);
     if (endpoint === undefined) return;
     if (endpoint.reachable) this.#leader = endpoint;
-    else this.#prober.probe(endpoint);
+    else if (mayProbe) this.#prober.probe(endpoint);
   }
 
   /**
@@ -217,7 +236,7 @@ export class Transport {
   }
 
   /** Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader hint. */
-  #checkCluster(response: object, endpoint: Endpoint): void {
+  #checkCluster(response: object, endpoint: Endpoint, sticky = false): void {
     const ref = clusterOf(response);
     if (ref === undefined || ref.clusterId === "") return;
     const known = this.credentials.incarnation;
@@ -236,7 +255,7 @@ export class Transport {
       );
     }
     this.lastError = undefined;
-    this.#observeLeader(ref.leader, endpoint);
+    this.#observeLeader(ref.leader, endpoint, !sticky);
     endpoint.observeTerm(ref.term);
   }
 
@@ -254,10 +273,10 @@ export class Transport {
     // Do not reconnect if the client was closed while the call waited for a permit.
     if (signal?.aborted) throw cancelledError(signal);
     for (let redirects = 0; ; redirects++) {
-      const { endpoint, attempt } = this.#pick(policy.bypassBreaker);
+      const { endpoint, attempt } = this.#pick(policy.bypassBreaker, policy.sticky);
       let failure: unknown;
       const controller = new AbortController();
-      const untrack = this.#failover.track(endpoint, () => controller.abort());
+      const untrack = this.#failover.track(endpoint, () => controller.abort(), () => !policy.background);
       try {
         return await this.#attempt(endpoint, policy, call, signal, controller);
       } catch (e) {
@@ -311,7 +330,8 @@ export class Transport {
       const failure = controller.signal.aborted
         ? networkError(`${endpoint.baseUrl}: attempt timed out`, undefined)
         : callError(e, endpoint.baseUrl);
-      if (failure.networkFailure) endpoint.recordNetworkFailure(policy.channel, this.platform.clock());
+      this.#budget.recordFailure(failure, timedOut);
+      if (failure.networkFailure) this.#recordNetworkFailure(endpoint, policy.channel, timedOut);
       if (failure.networkFailure && policy === PROBE) this.#handleProbeFailure(endpoint, timedOut);
       throw failure;
     } finally {
@@ -320,10 +340,12 @@ export class Transport {
       unlink();
     }
     const timing = { sentAt, rttMs: this.platform.clock() - sentAt };
-    endpoint.recordResponse();
+    endpoint.recordResponse(policy.channel);
+    this.#budget.recordSuccess();
     // Neither lock wait times nor probe latencies reflect the load of the serving node.
     if (policy !== WAIT && policy !== PROBE) this.#timeouts.recordResponse(level, policy, timing.rttMs);
-    this.#checkCluster(response, endpoint);
+    this.#checkCluster(response, endpoint, policy.sticky);
+    if (policy.sticky) this.#control = endpoint;
     endpoint.reachable = true;
     this.#lastResponder = endpoint;
     return [response, timing];
@@ -344,13 +366,16 @@ export class Transport {
       if (policy.longRunning) await this.#throttleStart(signal);
       if (limiter !== undefined && !(await limiter.acquire(signal))) throw cancelledError(signal);
       const at = target?.current ?? this;
+      if (policy === OPEN && at.throttle.remainingMs > 0) await sleep(at.throttle.remainingMs, signal);
       try {
         return [...(await at.callOnce(policy, call, signal).finally(() => limiter?.release())), at];
       } catch (e) {
         target?.failed(at, e);
         if (!isRetryable(e)) throw e;
         if (e.reason === "WRONG_CLUSTER" && redirects++ < MAX_REDIRECTS) continue;
-        if (!(await sleep(retryDelay(failures, e), signal))) throw cancelledError(signal);
+        const refused = policy === OPEN && e.reason === "RATE_LIMITED";
+        if (refused) at.throttle.extend(e.retryAfterMs);
+        if (!(await sleep(refused ? backoff(failures) : retryDelay(failures, e), signal))) throw cancelledError(signal);
       }
     }
   }
@@ -371,7 +396,7 @@ export class Transport {
   /**
    * Reads a stream from one endpoint until it ends, fails, idles for too long or the consumer
    * stops. A stream on the `control` channel is the session's event stream, which `moveEventStream`
-   * can also end.
+   * can also end. It is sticky unless it is `awaited`.
    */
   stream<T extends object>(
     channel: Channel,
@@ -390,7 +415,8 @@ export class Transport {
   ): AsyncGenerator<T, void, undefined> {
     if (channel !== "control") await this.#throttleStart(signal);
     if (signal.aborted) throw cancelledError(signal);
-    const picked = this.#pick(false);
+    const sticky = awaited?.() === false;
+    const picked = this.#pick(false, sticky);
     const { endpoint } = picked;
     let { attempt } = picked;
     const controller = new AbortController();
@@ -409,9 +435,11 @@ export class Transport {
       for await (const message of open(endpoint.services(channel), controller.signal)) {
         signal.throwIfAborted(); // a cancelled watch stays open until #stopWatch aborts it
         clearTimeout(timer);
+        const first = attempt !== undefined;
         if (attempt !== undefined) endpoint.breaker.report(attempt, "success");
         attempt = undefined;
-        this.#checkCluster(message, endpoint);
+        this.#checkCluster(message, endpoint, sticky);
+        if (first && channel === "control") this.#control = endpoint;
         yield message;
         timer = startTimer(expire, this.streamIdleTimeoutMs);
       }
@@ -424,7 +452,7 @@ export class Transport {
         : callError(e, endpoint.baseUrl, true);
       // The stream outlived its credential. The caller resumes it with the current one.
       if (attempt === undefined && HoldfastError.is(failure, "UNAUTHENTICATED")) return;
-      this.#handleStreamFailure(endpoint, channel, failure as HoldfastError);
+      this.#handleStreamFailure(endpoint, channel, failure as HoldfastError, timedOut);
       throw failure;
     } finally {
       clearTimeout(timer);
@@ -436,8 +464,8 @@ export class Transport {
     }
   }
 
-  #handleStreamFailure(endpoint: Endpoint, channel: Channel, e: HoldfastError): void {
-    if (e.networkFailure) endpoint.recordNetworkFailure(channel, this.platform.clock());
+  #handleStreamFailure(endpoint: Endpoint, channel: Channel, e: HoldfastError, timedOut: boolean): void {
+    if (e.networkFailure) this.#recordNetworkFailure(endpoint, channel, timedOut);
     if (!isRetryable(e) && !mayBeProxyRejection(e)) return;
     if (!(e.reason === "NOT_LEADER" && this.#followRedirect(e.leader, endpoint))) this.#recordFailure(endpoint, e);
   }

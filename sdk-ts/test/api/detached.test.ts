@@ -18,6 +18,7 @@ import {
 } from "../../src/gen/holdfast/v1/lock_pb.js";
 import { Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
 import { createClient, HoldfastError } from "../../src/index.js";
+import { durationFromProto } from "../../src/protoconv.js";
 import { eventually, Server, uniqueName } from "../support/server.js";
 import { CLUSTER } from "../support/session_fixture.js";
 
@@ -180,6 +181,27 @@ function outcome(kind: Outcome): () => AcquireResponse {
 const connectionReset = (): AcquireResponse => {
   throw new ConnectError("reset", Code.Unavailable);
 };
+
+const rateLimited = (): AcquireResponse => {
+  const value = create(ErrorSchema, { reason: ErrorReason.RATE_LIMITED, retryAfter: { nanos: 20e6 } });
+  throw new ConnectError("no", Code.ResourceExhausted, undefined, [{ desc: ErrorSchema, value }]);
+};
+
+describe("HF-11.18: a detached acquire that is rate limited", () => {
+  for (const { name, options, first, waitMs } of [
+    { name: "is resent with the rest of its wait limit", options: { waitMs: 10 }, first: rateLimited, waitMs: 1 },
+    { name: "remains a try-acquire", options: { waitMs: 0 }, first: rateLimited, waitMs: 0 },
+    { name: "is unchanged with the caller's nonce", options: { waitMs: 10, nonce: "n" }, first: rateLimited, waitMs: 10 },
+    { name: "is unchanged if it may have been applied", options: { waitMs: 10 }, first: connectionReset, waitMs: 10 },
+  ]) {
+    test(name, async () => {
+      const node = new ScriptedNode([first, rateLimited, outcome(Outcome.GRANTED)]);
+      await node.client.acquireDetached("a", options);
+      assert.equal(durationFromProto(node.acquires[2]!.wait), waitMs);
+      await node.client.close();
+    });
+  }
+});
 
 describe("detached grants after a connection failure", () => {
   test("HF-4.12: a cancelled wait is resubmitted with its remaining wait limit", async () => {

@@ -26,6 +26,7 @@ import { acquireOp, type AcquireParams } from "../../src/session/requests.js";
 import { Session } from "../../src/session/session.js";
 import type { Hold, Op } from "../../src/session/state.js";
 import type { CallPolicy } from "../../src/transport/policy.js";
+import { Throttle } from "../../src/transport/throttle.js";
 import type { Timing } from "../../src/transport/transport.js";
 import type { Mode } from "../../src/types.js";
 import "./process_ref.js";
@@ -128,6 +129,7 @@ export class SessionFixture {
       stream: () => undefined,
       moveEventStream: () => undefined,
       lastError: undefined,
+      throttle: new Throttle(() => this.now),
     };
     this.session = new Session(
       create(OpenSessionResponseSchema, {

@@ -123,7 +123,21 @@ describe("an attempt", () => {
     assert.deepEqual(f.callCounts, [0, 1]);
   });
 
-  test("times out and redials", async () => {
+  test("HF-11.7: keeps a shared connection through two timeouts if there is another endpoint", async () => {
+    const endpoint = f.transport.endpoint(f.urls[0]);
+    const redials = async (handler: Handler): Promise<number> => {
+      f.handlers.set(f.urls[0], handler);
+      const call: Call<object> = (s, signal) => s.lock.getLock({ name: "a" }, { signal });
+      await f.transport.attempt(endpoint, { ...READ, timeoutMs: 30 }, call).catch(() => undefined);
+      return f.redialled.length;
+    };
+    const seen: number[] = [];
+    for (const handler of [hang, hang, ok(), hang, hang, hang]) seen.push(await redials(handler));
+    assert.deepEqual(seen, [0, 0, 0, 0, 0, 1]);
+  });
+
+  test("times out and redials the only endpoint", async () => {
+    f.transport = f.newTransport([f.urls[0]]);
     f.handlers.set(f.urls[0], hang);
     await assert.rejects(f.get({ ...READ, timeoutMs: 30 }), (e) => {
       assert.ok(HoldfastError.is(e, "UNAVAILABLE"));
