@@ -22,7 +22,8 @@ from holdfast._runtime.engine import AsyncWait, Job
 from holdfast._session.requests import acquire_op
 from holdfast._session.session import Session
 from holdfast._session.state import HandleState, Hold, Op, OwnerState
-from holdfast._transport.transport import Timing
+from holdfast._transport.call import Timing
+from holdfast._transport.overload import Throttle
 from holdfast._types import Claim
 
 MS = 10**6
@@ -59,6 +60,7 @@ class FakeTransport:
         self.renewals: list[session_pb.RenewSessionRequest] = []
         self.now: Callable[[], int] = lambda: 0
         self.rtt = 0
+        self.throttle = Throttle()
         self.session = self.lock = self
 
     async def call_once(self, policy: Any, call: Any) -> tuple[Any, Timing]:

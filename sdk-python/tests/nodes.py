@@ -12,8 +12,10 @@ from typing import Any
 from protobuf import Message
 
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb, types_pb
+from holdfast._protoconv import duration_to_proto
+from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
-from holdfast._transport.transport import CallPolicy, Transport
+from holdfast._transport.transport import Transport
 
 Handler = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
 
@@ -77,9 +79,15 @@ def proto(message: Message[Any]) -> Handler:
 
 
 def reject_with(
-    reason: errors_pb.ErrorReason, leader: str = "", *, code: str = "unavailable"
+    reason: errors_pb.ErrorReason,
+    leader: str = "",
+    *,
+    code: str = "unavailable",
+    retry_after: float | None = None,
 ) -> Handler:
-    detail = errors_pb.Error(reason=reason, message="no", leader=leader).to_binary()
+    detail = errors_pb.Error(
+        reason=reason, message="no", leader=leader, retry_after=duration_to_proto(retry_after)
+    ).to_binary()
     text = json.dumps(
         {
             "code": code,

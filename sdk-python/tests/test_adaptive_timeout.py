@@ -10,9 +10,9 @@ import pytest
 import holdfast
 from holdfast._api.options import DEFAULT_CALL_TIMEOUT
 from holdfast._gen.holdfast.v1 import lock_pb
-from holdfast._transport import endpoint
+from holdfast._transport import call, endpoint
 from holdfast._transport import transport as transport_module
-from holdfast._transport.transport import CallPolicy
+from holdfast._transport.call import CallPolicy
 from nodes import TransportHarness, hang, ok
 
 
@@ -55,7 +55,7 @@ async def test_stream_open_timeout_is_scaled(
 
 def test_read_timeout_leaves_time_for_second_endpoint() -> None:
     """Otherwise a frozen node could use up the entire call timeout."""
-    assert 2 * transport_module.READ.max_timeout <= DEFAULT_CALL_TIMEOUT
+    assert 2 * call.READ.max_timeout <= DEFAULT_CALL_TIMEOUT
 
 
 async def test_timeout_follows_response_latency(env: TransportHarness) -> None:

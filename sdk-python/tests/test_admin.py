@@ -13,8 +13,8 @@ from holdfast import AsyncClient, Reason, UnavailableError
 from holdfast._api import admin
 from holdfast._gen.holdfast.v1 import admin_pb, errors_pb
 from holdfast._runtime.engine import AsyncWait
+from holdfast._transport.call import ADMIN
 from holdfast._transport.command import Command
-from holdfast._transport.transport import ADMIN
 from nodes import FakeNode, drop, reject_with
 
 NOT_HOLDER = reject_with(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")

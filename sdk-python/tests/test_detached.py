@@ -142,6 +142,22 @@ async def test_wait_is_requeued_after_connection_loss(node: tuple[FakeNode, str]
     assert 60 - (time.monotonic() - started) <= remaining < 60
 
 
+@pytest.mark.parametrize(
+    ("reason", "nonce", "shortened"),
+    [("RATE_LIMITED", "", True), ("RATE_LIMITED", "n-1", False), ("OUTCOME_UNKNOWN", "", False)],
+)
+async def test_backoff_counts_against_wait_limit(
+    node: tuple[FakeNode, str], reason: str, nonce: str, shortened: bool
+) -> None:
+    """HF-11.18. A request that may have been applied must not change (HF-7.1)."""
+    requests: list[lock_pb.AcquireRequest] = []
+    steps = reject_with(errors_pb.ErrorReason[reason]), outcome(types_pb.Outcome.GRANTED)
+    node[0].handler = in_sequence(*(recording(requests, step) for step in steps))
+    async with AsyncClient(node[1]) as client:
+        await client.acquire_detached("a", wait=60, nonce=nonce)
+    assert [r.wait.seconds for r in requests] == [60, 59 if shortened else 60]
+
+
 async def test_interrupted_wait_is_not_contention(node: tuple[FakeNode, str]) -> None:
     """HF-11.29."""
     node[0].handler = outcome(types_pb.Outcome.CANCELLED)

@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 import pytest
 
 import holdfast
+from holdfast._transport.call import CallPolicy
 from holdfast._transport.endpoint import parse_endpoint
-from holdfast._transport.transport import CallPolicy
 from nodes import TransportHarness, hang, ok
 
 

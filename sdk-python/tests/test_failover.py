@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
-import socket
+import asyncio
 import subprocess
 import sys
 
 import pytest
 
+from holdfast._gen.holdfast.v1 import lock_pb, types_pb
+from nodes import FakeNode, hang, proto
+
 PROGRAM = """
 import os, sys
 import holdfast
-from holdfast._transport import transport as transport_module
+from holdfast._transport import call
 
-object.__setattr__(transport_module.READ, "timeout", 0)  # only the monitor can end an attempt
+object.__setattr__(call.READ, "timeout", 0)  # only the monitor can end an attempt
 with holdfast.Client(*sys.argv[1:]) as client:
+    client.get_lock("answered")  # a node that has never responded causes no poll
     client.get_lock("a")
     if os.fork() == 0:
-        client.get_lock("a")  # the child starts at the first endpoint again
+        client.get_lock("answered")  # the child starts at the first endpoint again
+        client.get_lock("a")
         print("child", flush=True)
         os._exit(0)
     os.wait()
@@ -26,11 +31,13 @@ print("parent")
 
 
 @pytest.mark.parametrize("prelude", ["", "from gevent import monkey; monkey.patch_all()"])
-def test_parent_and_child_leave_a_frozen_endpoint(url: str, prelude: str) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as frozen:
-        endpoints = [f"127.0.0.1:{frozen.getsockname()[1]}", url]
-        command = [sys.executable, "-Wignore::DeprecationWarning", "-c", prelude + PROGRAM]
-        done = subprocess.run(
-            [*command, *endpoints], capture_output=True, text=True, timeout=60, check=False
-        )
+async def test_parent_and_child_leave_a_frozen_endpoint(
+    node: tuple[FakeNode, str], url: str, prelude: str
+) -> None:
+    answer = proto(lock_pb.GetLockResponse(cluster=types_pb.ClusterRef(term=1)))
+    node[0].handler = lambda body: (answer if b"answered" in body else hang)(body)
+    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", prelude + PROGRAM, node[1], url]
+    done = await asyncio.to_thread(
+        subprocess.run, command, capture_output=True, text=True, timeout=60, check=False
+    )
     assert (done.stdout.split(), done.stderr) == (["child", "parent"], "")

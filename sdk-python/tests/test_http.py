@@ -13,8 +13,8 @@ from connectrpc.errors import ConnectError
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import endpoint, http
+from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
-from holdfast._transport.transport import CallPolicy
 from nodes import TransportHarness
 
 

@@ -15,10 +15,11 @@ from holdfast._api.reads import Watcher
 from holdfast._gen.holdfast.v1.lock_pb import GetLockRequest, GetLockResponse
 from holdfast._runtime.engine import AsyncWait
 from holdfast._transport import http
+from holdfast._transport.call import READ, CallPolicy
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.endpoint import Stubs
 from holdfast._transport.limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter
-from holdfast._transport.transport import READ, CallPolicy, Transport
+from holdfast._transport.transport import Transport
 from nodes import FakeNode
 
 

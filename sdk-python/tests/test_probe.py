@@ -20,8 +20,9 @@ from holdfast._gen.holdfast.v1 import cluster_pb, errors_pb, lock_pb, session_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import http, probe
 from holdfast._transport import transport as transport_module
+from holdfast._transport.call import READ, CallPolicy
 from holdfast._transport.credentials import Credentials
-from holdfast._transport.transport import READ, CallPolicy, Transport
+from holdfast._transport.transport import Transport
 from nodes import FakeNode, Handler, hang, ok, proto, reject_with
 
 PROBE = lock_pb.GetLockRequest(name=transport_module.PROBE_LOCK_NAME, stale=True).to_binary()

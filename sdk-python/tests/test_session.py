@@ -19,7 +19,7 @@ from holdfast._api.core import Core
 from holdfast._api.options import Config
 from holdfast._errors import LostReason, Reason, error, has_reason
 from holdfast._gen.holdfast.v1 import session_pb, types_pb
-from holdfast._transport.transport import Timing
+from holdfast._transport.call import Timing
 
 
 async def test_local_deadline_allows_for_drift_and_margin() -> None:

@@ -16,9 +16,10 @@ from holdfast._errors import has_reason
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb
 from holdfast._transport import endpoint, probe
 from holdfast._transport import transport as transport_module
+from holdfast._transport.call import ATTEMPT_TIMEOUT, CallPolicy
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.endpoint import Stubs
-from holdfast._transport.transport import ATTEMPT_TIMEOUT, CallPolicy, Transport
+from holdfast._transport.transport import Transport
 from nodes import READ, FakeNode, TransportHarness, drop, hang, ok, reject_with
 
 

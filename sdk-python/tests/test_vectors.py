@@ -21,9 +21,9 @@ from holdfast._errors import Reason, error, retryable
 from holdfast._gen.holdfast.v1 import errors_pb, types_pb
 from holdfast._session.state import Hold
 from holdfast._transport.breaker import FAILURE_THRESHOLD, OPEN_DURATION, Breaker, Verdict, classify
+from holdfast._transport.call import Timing
 from holdfast._transport.errors import translate_error
 from holdfast._transport.retry import retry_delay
-from holdfast._transport.transport import Timing
 
 
 def vectors(name: str) -> Any:

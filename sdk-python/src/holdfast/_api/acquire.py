@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from dataclasses import replace
@@ -18,8 +19,8 @@ from .._errors import (
     reached_wait_limit,
 )
 from .._runtime.engine import Latch, WaitStrategy
-from .._session.requests import acquire_op
-from .._session.session import session_of
+from .._session.requests import MIN_WAIT, acquire_op
+from .._session.session import Session, session_of
 from .._session.state import HandleState, HandleTracker, Op, OwnerState
 from .._transport.retry import backoff
 from .._types import Claim, label
@@ -84,8 +85,8 @@ async def _acquire_across_moves(
     while True:
         try:
             if moved and opts.limit:
-                await core.session(strategy, opts.latch)  # This counts against the wait limit.
-                opts = replace(opts, wait=max(deadline - time.monotonic(), 0.001))
+                await core.session(strategy, opts.latch, deadline)  # It counts as waiting.
+                opts = replace(opts, wait=max(deadline - time.monotonic(), MIN_WAIT))
             return await _acquire(core, strategy, claims, opts, state, owner)
         except HoldfastError as e:
             waiting = moved and isinstance(e, UnavailableError) and time.monotonic() < deadline
@@ -111,9 +112,16 @@ async def _acquire(
     if owner_state is not None and opts.lease is None and owner_state.reenter(claims, state):
         return
     _admit(core, owner, owner_state)
-    owner_state = core.owner(owner._identity, await core.session(strategy, opts.latch))
+    # A try-acquire waits out a pause for up to the call timeout (HF-11.18).
+    limit = math.inf if opts.limit is None else opts.limit or core.config.call_timeout
+    deadline = time.monotonic() + limit
+    owner_state = core.owner(owner._identity, await core.session(strategy, opts.latch, deadline))
     assert owner_state is not None
     session = session_of(owner_state)
+    if session.transport.throttle.busy():
+        await _await_pause(core, strategy, session, label(claims), opts.latch, deadline)
+        if opts.limit is not None and opts.limit > 0:
+            opts = replace(opts, wait=max(deadline - time.monotonic(), MIN_WAIT))
     retries = 0
     while True:
         op = state.op = _request(core, claims, opts, state, owner, owner_state)
@@ -150,6 +158,30 @@ async def _acquire(
         if op.error is not None:
             raise copy_error(op.error)
         return
+
+
+async def _await_pause(
+    core: Core,
+    strategy: WaitStrategy,
+    session: Session,
+    name: str,
+    cancel: Latch | None,
+    deadline: float,
+) -> None:
+    """Wait until the current pause, the client or the session ends (HF-11.18).
+
+    Later extensions are ignored, so that the responses to other calls cannot starve an acquire.
+    """
+    throttle = session.transport.throttle
+    until, now = throttle.until, time.monotonic()
+    if until <= now:
+        return
+    timeout = max(min(until, deadline) - now, 0)
+    woken = await strategy.wait(cancel, core.closing, session.finished, timeout=timeout)
+    if cancel is not None and cancel.is_set():
+        raise error(Reason.CANCELLED, f"{name}: the wait was cancelled", cause=throttle.error(name))
+    if not woken and deadline < until:
+        raise throttle.error(name)
 
 
 def _admit(core: Core, owner: Owner, owner_state: OwnerState | None) -> bool:

@@ -17,10 +17,10 @@ from .._protoconv import (
     stamp_from_proto,
 )
 from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, run_blocking
+from .._transport.call import ADMIN, ADMIN_TIMEOUT, CLUSTER, CallPolicy
 from .._transport.command import Command
 from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.router import Router
-from .._transport.transport import ADMIN, ADMIN_TIMEOUT, CLUSTER, CallPolicy
 from .._types import Claim, CycleStep, Freeze, Stamp
 from .core import Core
 from .detached import parse_ref

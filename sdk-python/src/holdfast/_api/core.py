@@ -7,6 +7,7 @@ import contextlib
 import os
 import secrets
 import sys
+import time
 import warnings
 import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
@@ -27,12 +28,13 @@ from .._runtime.engine import (
 from .._runtime.threads import host_forks_unsafely, host_has_forked, native_rlock
 from .._session.session import CLOSE_POLL_INTERVAL, Session
 from .._session.state import HandleState, Op, OwnerState
+from .._transport.call import OPEN_SESSION, CallPolicy
 from .._transport.cluster_check import ClusterCheck
 from .._transport.command import Command
 from .._transport.credentials import Credentials, load_tls, load_token, tls_option
 from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.router import Router
-from .._transport.transport import CallPolicy, Transport
+from .._transport.transport import Transport
 from .._transport.trust import RedirectPolicy
 from .exit import release_at_exit
 from .metadata import client_metadata
@@ -43,6 +45,7 @@ from .telemetry import Telemetry
 MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
 MIN_CLOSE_CALL_TIMEOUT = 5.0  # seconds
 MASTER_CHECK_INTERVAL = 1.0  # seconds
+REFUSAL_CHECK_INTERVAL = 0.05  # seconds between checks for a refusal, once a wait limit has expired
 
 T = TypeVar("T")
 _UNTRACKED = contextlib.nullcontext()
@@ -260,16 +263,21 @@ class Core:
         """Fail with FORKED if the endpoints belong to different clusters (HF-11.13)."""
         if not self._cluster_check.passed:
             await self.run_job(
-                strategy, "check endpoints", lambda _: self._cluster_check.verify(), cancel=cancel
+                strategy,
+                "check endpoints",
+                lambda router: self._cluster_check.verify(router.seed),
+                cancel=cancel,
             )
 
     # Session.
 
-    async def session(self, strategy: WaitStrategy, cancel: Latch | None = None) -> Session:
+    async def session(
+        self, strategy: WaitStrategy, cancel: Latch | None = None, deadline: float | None = None
+    ) -> Session:
         """Return the live session, opening one if necessary.
 
         Concurrent callers share one attempt, which is cancelled when the last of them stops
-        waiting.
+        waiting. `deadline`, in `time.monotonic`, bounds a pause (default: the call timeout).
         """
         self.check_fork()
         await self.check_cluster(strategy, cancel)
@@ -285,7 +293,7 @@ class Core:
                 attempt = self._session_attempt = SessionAttempt(engine.job(coroutine))
             attempt.waiters += 1
         try:
-            done = await strategy.wait(attempt.job.done, cancel, timeout=self.config.call_timeout)
+            done = await self._await_session(strategy, router, attempt, cancel, deadline)
         finally:
             with self.lock:
                 attempt.waiters -= 1
@@ -301,6 +309,33 @@ class Core:
                 Reason.CANCELLED, "cancelled while opening a session", cause=router.last_error
             )
         raise error(Reason.UNAVAILABLE, "timed out opening a session", cause=router.last_error)
+
+    async def _await_session(
+        self,
+        strategy: WaitStrategy,
+        router: Router,
+        attempt: SessionAttempt,
+        cancel: Latch | None,
+        deadline: float | None,
+    ) -> bool:
+        """Wait for an attempt or a cancellation. Returns False after the call timeout.
+
+        That timeout restarts after a pause. A pause fails with RATE_LIMITED at `deadline`.
+        """
+        started, call_timeout = time.monotonic(), self.config.call_timeout
+        if deadline is None:
+            deadline = started + call_timeout
+        while not attempt.job.done.is_set():
+            now, throttle = time.monotonic(), router.current.throttle
+            if deadline <= now < throttle.until:
+                raise throttle.error("open session")
+            timeout = max(started, throttle.until) + call_timeout - now
+            if timeout <= 0:
+                return False
+            timeout = min(timeout, max(deadline - now, REFUSAL_CHECK_INTERVAL))
+            if await strategy.wait(attempt.job.done, cancel, timeout=timeout):
+                break
+        return True
 
     async def session_id(self, strategy: WaitStrategy) -> int:
         self.check_fork()
@@ -480,7 +515,8 @@ async def _open_session(
         home = router.transport_of(stubs)
         return stubs.session.open_session(request)
 
-    response, timing = await router.call_with_retry(CallPolicy(control=True), rpc)
+    await asyncio.sleep(home.throttle.remaining())  # An earlier attempt may have been refused.
+    response, timing = await router.call_with_retry(OPEN_SESSION, rpc)
     session = Session(
         response,
         timing,

@@ -24,13 +24,14 @@ from .._gen.holdfast.v1.types_pb import Outcome
 from .._protoconv import claims_to_proto, duration_to_proto, enum_name, grant_from_proto
 from .._runtime.engine import WaitStrategy, with_timeout
 from .._session.outcome import outcome_error, record_blockers
-from .._session.requests import acquire_fields
+from .._session.requests import MIN_WAIT, acquire_fields
 from .._session.state import Op, OpKind
+from .._transport.call import CallPolicy
 from .._transport.command import Command
+from .._transport.endpoint import Stubs
 from .._transport.limiter import LimitGroup
 from .._transport.retry import backoff
 from .._transport.router import Router
-from .._transport.transport import CallPolicy
 from .._types import Claim, GrantInfo, label
 from .core import Core
 from .handle import MIN_RELEASE_TIMEOUT, response_timeout
@@ -135,7 +136,18 @@ async def _acquire_once(
         nonce=nonce or secrets.token_hex(16),
         **acquire_fields(opts),
     )
-    rpc = Command(lambda stubs: stubs.lock.acquire(request))
+    started, is_retry = time.monotonic(), False
+
+    def send(stubs: Stubs) -> Any:
+        nonlocal is_retry
+        # Backoffs count against the wait limit, unless the nonce must identify the same request.
+        if is_retry and opts.limit and not nonce and not rpc.uncertain:
+            rest = opts.limit - (time.monotonic() - started)
+            request.wait = duration_to_proto(max(rest, MIN_WAIT))
+        is_retry = True
+        return stubs.lock.acquire(request)
+
+    rpc = Command(send)
     limit = response_timeout(core, opts)
     timeout = float("inf") if limit is None else limit
     response = await core.call(

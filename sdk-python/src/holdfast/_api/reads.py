@@ -19,10 +19,10 @@ from .._protoconv import (
     session_from_proto,
 )
 from .._runtime.engine import Engine, Latch, WaitStrategy
+from .._transport.call import READ
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
 from .._transport.router import Router
-from .._transport.transport import READ
 from .._types import Explanation, LockEvent, LockInfo, SessionInfo
 from .core import Core
 from .options import Cancel

@@ -21,12 +21,13 @@ from typing import Any, Protocol
 
 from .._errors import HoldfastError, Reason, copy_error, error, has_reason, retryable
 from .._gen.holdfast.v1 import lock_pb
-from .._protoconv import error_from_proto
+from .._protoconv import duration_from_proto, duration_to_proto, error_from_proto
+from .._transport.call import CallPolicy, Timing
 from .._transport.command import Command
 from .._transport.retry import retry_delay
-from .._transport.transport import CallPolicy, Timing
 from .control import SessionControl
 from .downgrade import DowngradeTracker, is_upgrade
+from .requests import MIN_WAIT
 from .state import Op, OpKind
 
 MAX_IN_FLIGHT = 2  # batches per session
@@ -44,7 +45,7 @@ CLEANUP_OPS = {OpKind.RELEASE, OpKind.CANCEL}
 class _Listener(Protocol):
     """The methods of `EventListener` that the batcher uses."""
 
-    def move_if_waiting(self) -> None: ...
+    def on_response(self) -> None: ...
     def will_deliver_outcome(self, op: Op) -> bool: ...
 
 
@@ -221,6 +222,7 @@ class Batcher:
             self._session.handle_error(failure)
         elif response is not None:
             self._session.check_epoch(response.cluster)
+            self._session.transport.throttle.extend(duration_from_proto(response.throttle_time))
         with self._session.lock:
             self.in_flight -= 1
             for op in ops:
@@ -230,7 +232,7 @@ class Batcher:
                 return  # Ending the session has already failed every operation.
             if failure is None and response is not None:
                 self._apply_response(ops, response, timing)
-                self._session.listener.move_if_waiting()
+                self._session.listener.on_response()
             elif failure is not None:
                 self._on_batch_error(ops, failure)
             if self.in_flight == 0:
@@ -343,12 +345,16 @@ class Batcher:
 
     def _retry_later(self, ops: list[Op], e: HoldfastError | None) -> None:
         """Retry operations after their own backoff, without delaying others."""
+        if not ops:
+            return
+        delay = retry_delay(ops[0].rejections + 1, e)
         for op in ops:
             op.last_error = e
             op.rejections += 1
             op.parked = _acquires(op) and not (op.uncertain or op.waiting)
             if op.parked and op.abandoned:
                 self.finish(op, e)
+        ops = [op for op in ops if self._charge_wait(op, delay, e)]
 
         def resume() -> None:
             with self._session.lock:
@@ -358,8 +364,26 @@ class Batcher:
                         self.enqueue(op)
             self._flush()
 
-        if ops:
-            self._session.engine.loop.call_later(retry_delay(ops[0].rejections, e), resume)
+        self._session.engine.loop.call_later(delay, resume)
+
+    def _charge_wait(self, op: Op, delay: float, e: HoldfastError | None) -> bool:
+        """Count a backoff against the wait limit of a parked acquire (HF-11.18).
+
+        Returns False if nothing remains. The acquire then fails with `e` when the limit expires.
+        """
+        if not op.parked or op.wait_ends_at is None:
+            return True
+        remaining = (op.wait_ends_at - self._session.clock()) / 1e9
+        if remaining > delay:
+            op.request.wait = duration_to_proto(max(remaining - delay, MIN_WAIT))
+            return True
+
+        def expire() -> None:
+            with self._session.lock:
+                self.finish(op, e)
+
+        self._session.engine.loop.call_later(remaining, expire)
+        return False
 
     def _reject(self, op: Op, e: HoldfastError | None) -> None:
         """Handle a non-retryable rejection that the server has not recorded.

@@ -12,7 +12,8 @@ from typing import Any, Protocol
 
 from .._errors import HoldfastError
 from .._gen.holdfast.v1 import session_pb, types_pb
-from .._transport.transport import Timing, Transport
+from .._transport.call import Timing
+from .._transport.transport import Transport
 from .state import Hold, SessionContext
 
 

@@ -22,9 +22,9 @@ from .._errors import HoldfastError, LostError, Reason
 from .._gen.holdfast.v1 import lock_pb, session_pb, types_pb
 from .._gen.holdfast.v1.session_pb import SessionEventKind
 from .._protoconv import enum_name, lost_reason_from_proto
+from .._transport.call import CallPolicy
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
-from .._transport.transport import CallPolicy
 from .batch import Batcher
 from .control import SessionControl
 from .outcome import OutcomeHandler
@@ -33,6 +33,9 @@ from .state import Hold, Op
 
 # STALE_REQUEST responses after which a request stops waiting for an event that may never come.
 MAX_STALE_RESPONSES = 10
+# Consecutive unanswered attempts after which an idle stream waits for a renewal or batch. Clients
+# then reconnect in the order of their deadlines instead of all at once (HF-11.7).
+MAX_IDLE_STREAM_DIALS = 2
 
 
 class _Session(SessionControl, Protocol):
@@ -50,12 +53,14 @@ class EventListener:
         self.started = False  # whether any stream has delivered an event
         self.start_index = 0  # events after this log index are delivered without gaps
         self._cursor = ""
+        self._responded = asyncio.Event()  # a batch or renewal succeeded since the last dial
         self._unverified: list[Hold] = []  # a stack; `_verify_leases` runs while it is not empty
 
     async def run(self) -> None:
         """Read events until cancelled, reconnecting from the last cursor."""
-        failures = 0
+        failures = unanswered = 0
         while True:
+            self._responded.clear()
             received = False
             restarted = not self._cursor
             request = session_pb.EventsRequest(session_id=self._session.id, cursor=self._cursor)
@@ -78,7 +83,10 @@ class EventListener:
                     self._cursor = ""
                 self._session.handle_error(e)
             failures = 1 if received else failures + 1
+            unanswered = 0 if received or _is_answer(failure) else unanswered + 1
             await asyncio.sleep(retry_delay(failures, failure))
+            if unanswered >= MAX_IDLE_STREAM_DIALS and self._is_idle():
+                await self._responded.wait()  # Only a response can add a waiter.
             if not received:  # A proxy may block streams but allow unary calls.
                 self._poll_waits()
 
@@ -97,13 +105,19 @@ class EventListener:
                     self._session.batcher.enqueue(op)
             self._session.batcher.schedule_flush()
 
-    def move_if_waiting(self) -> None:
-        """Move the stream to the endpoint that responded last, if a request is waiting.
+    def on_response(self) -> None:
+        """Resume dialing after a batch or renewal. If a request is waiting, move the stream too.
 
         Idle sessions do not move, so that a new leader is not flooded with connections.
         """
+        self._responded.set()
         if self._has_waiters():
             self._session.transport.move_event_stream()
+
+    def _is_idle(self) -> bool:
+        """Report whether no request, not even a stale one, awaits an event."""
+        with self._session.lock:
+            return not (self._has_waiters() or self._session.batcher.stale_ops)
 
     def _has_waiters(self) -> bool:
         with self._session.lock:
@@ -252,3 +266,8 @@ class EventListener:
 
         response, _ = await self._session.transport.call_once(CallPolicy(), rpc)
         return response.lock or lock_pb.Lock()
+
+
+def _is_answer(e: HoldfastError | None) -> bool:
+    """Report whether a node ended a stream, as opposed to the network or a proxy."""
+    return e is None or (e.__cause__ is None and not e._unreachable)

@@ -8,9 +8,9 @@ from typing import Any, Protocol
 
 from .._errors import HoldfastError
 from .._gen.holdfast.v1 import session_pb
+from .._transport.call import ATTEMPT_TIMEOUT, CallPolicy
 from .._transport.endpoint import Stubs
 from .._transport.retry import backoff
-from .._transport.transport import ATTEMPT_TIMEOUT, CallPolicy
 from .batch import Batcher
 from .control import SessionControl
 from .events import EventListener
@@ -41,6 +41,8 @@ class KeepAlive:
         policy = CallPolicy(
             control=True,
             bypass_breaker=True,
+            sticky=True,
+            awaited=False,
             timeout=min(ATTEMPT_TIMEOUT, max_timeout),
             max_timeout=max_timeout,
         )
@@ -66,7 +68,7 @@ class KeepAlive:
             failures, self.last_error = 0, None
             self._session.update_anchor(timing, response.stamp, response.deadlines)
             self._session.check_epoch(response.cluster)
-            self._session.listener.move_if_waiting()
+            self._session.listener.on_response()
 
     async def _sleep_until_due(self) -> None:
         """Sleep until a renewal is due. Any other request that renews the session postpones it.

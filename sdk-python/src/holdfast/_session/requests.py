@@ -13,6 +13,7 @@ from .._runtime.engine import Latch
 from .._types import Claim, DeadlockAction, Mode, label
 from .state import HandleState, Hold, Op, OpKind, OwnerState
 
+MIN_WAIT = 0.001  # seconds; a wait limit of 0 would make the request a try-acquire
 MAX_WAIT = 24 * 3600.0  # seconds; the server's limit, after which an unlimited wait queues again
 
 
@@ -58,7 +59,10 @@ def acquire_op(
         **acquire_fields(opts),
     )
     tokens = tuple([(p, p.token) for p in parents])
-    return Op(OpKind.ACQUIRE, owner, label(claims), request, state=state, parents=tokens)
+    op = Op(OpKind.ACQUIRE, owner, label(claims), request, state=state, parents=tokens)
+    if opts.limit:
+        op.wait_ends_at = owner.session.clock() + int(opts.limit * 1e9)
+    return op
 
 
 def acquire_fields(opts: RequestOptions) -> dict[str, Any]:

@@ -27,8 +27,9 @@ from .._protoconv import lost_reason_from_name
 from .._runtime.clock import Clock
 from .._runtime.engine import Engine, Job, Latch, with_timeout
 from .._runtime.threads import native_rlock
+from .._transport.call import CallPolicy, Timing
 from .._transport.endpoint import Stubs
-from .._transport.transport import CallPolicy, Timing, Transport
+from .._transport.transport import Transport
 from .batch import Batcher
 from .downgrade import DowngradeTracker
 from .events import EventListener

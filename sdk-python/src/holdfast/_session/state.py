@@ -108,7 +108,7 @@ class OpKind(enum.Enum):
 
 @dataclass(eq=False)
 class Op:
-    """One operation of a batch. `request` must not change once `id` is assigned."""
+    """One operation of a batch. `request` must not change once it may have been applied."""
 
     kind: OpKind
     owner: OwnerState | None
@@ -127,6 +127,7 @@ class Op:
     nested: bool = False  # acquire: it has a held block, parent or owner, so it survives a close
     # acquire: when it began or was last checked for a slow wait, ns; None in the background
     unchecked_since: int | None = None
+    wait_ends_at: int | None = None  # acquire: when its wait limit expires, if that is positive, ns
 
     size: int = 0  # upper bound of the encoded size in bytes
     done: Latch = field(default_factory=Latch)  # set when the caller may stop waiting

@@ -9,10 +9,11 @@ import math
 from .._errors import Reason, error
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._runtime.engine import with_timeout
+from .call import ATTEMPT_TIMEOUT
 from .credentials import Credentials
 from .endpoint import Stubs
 from .errors import unwrap_cancellation
-from .transport import ATTEMPT_TIMEOUT
+from .transport import Transport
 
 PROBE_NAME = "holdfast/cluster-id"
 GRACE = 0.25  # seconds that acquires wait for more responses after the first
@@ -30,7 +31,7 @@ class ClusterCheck:
         self._next_at = -math.inf
         self._mismatch = ""
 
-    async def verify(self) -> None:
+    async def verify(self, transport: Transport) -> None:
         """Fail with FORKED if the endpoints are known to differ.
 
         Starts a check if one is due, and waits briefly for it.
@@ -38,18 +39,23 @@ class ClusterCheck:
         loop = asyncio.get_running_loop()
         if not self.passed and loop.time() >= self._next_at:
             self._next_at, self._ready = math.inf, asyncio.Event()
-            self._task = loop.create_task(self._run())
+            self._task = loop.create_task(self._run(transport))
         await self._ready.wait()
         if self._mismatch:
             hint = "correct the endpoints or stop the foreign node"
             raise error(Reason.FORKED, self._mismatch, hint=hint)
 
-    async def _run(self) -> None:
+    async def _run(self, transport: Transport) -> None:
         loop = asyncio.get_running_loop()
         ids: dict[str, str] = {}
 
         async def record(base: str) -> None:
-            if cluster_id := await self._probe(base):
+            endpoint = transport.endpoint(base)
+            if cluster_id := await self._probe(endpoint.control):
+                if not ids or base == self._bases[0]:
+                    transport.start_at(endpoint)  # The session will reuse the connection.
+                else:
+                    endpoint.control.http.redial()  # Closes the idle connection.
                 loop.call_later(GRACE, self._ready.set)
                 ids[base] = cluster_id
             if len(set(ids.values())) > 1:
@@ -64,20 +70,17 @@ class ClusterCheck:
         else:
             self._mismatch, self.passed = "", True
 
-    async def _probe(self, base: str) -> str:
+    async def _probe(self, stubs: Stubs) -> str:
         """Return the cluster ID of an endpoint, or "" if it does not respond.
 
-        A temporary connection keeps routing and circuit breakers unaffected.
+        A failure affects neither routing nor circuit breakers.
         """
-        stubs = Stubs(base, self._credentials)
         try:
             await self._credentials.get(ATTEMPT_TIMEOUT)
             call = stubs.lock.get_lock(GetLockRequest(name=PROBE_NAME, stale=True))
             cluster = (await with_timeout(unwrap_cancellation(call), ATTEMPT_TIMEOUT)).cluster
         except Exception:
             return ""
-        finally:
-            stubs.http.close()
         if cluster is None:
             return ""
         self._credentials.incarnation.observe(cluster)

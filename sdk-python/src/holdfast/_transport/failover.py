@@ -17,6 +17,7 @@ from .._gen.holdfast.v1.types_pb import ClusterRef
 from .._runtime.engine import with_timeout
 from .endpoint import Endpoint
 from .errors import unwrap_cancellation
+from .overload import Throttle
 
 # All in seconds.
 STALL_THRESHOLD = 0.25  # age of a call at which polling starts
@@ -38,8 +39,9 @@ class Failover:
         self,
         endpoints: list[Endpoint],
         redirect: Callable[[Endpoint, str], None],
+        throttle: Throttle,
     ) -> None:
-        self._endpoints, self._redirect = endpoints, redirect
+        self._endpoints, self._redirect, self._throttle = endpoints, redirect, throttle
         self._calls: dict[Endpoint, dict[asyncio.Future[None], _Call]] = {}
         self._monitors: dict[Endpoint, asyncio.Task[None]] = {}
         self._closed = False
@@ -86,6 +88,9 @@ class Failover:
                 del self._monitors[endpoint]
                 return
             if asyncio.get_running_loop().time() - oldest.started < STALL_THRESHOLD:
+                continue
+            # A node that has never responded may just be slow to accept the connection.
+            if endpoint.term == 0 or self._throttle.busy():
                 continue
             if await self._consult(endpoint, witnesses[index]):
                 failures = 0

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from .._errors import HoldfastError
 from .._runtime.clock import Clock
 from .endpoint import Endpoint
+from .overload import Throttle
 
 PROBE_INTERVAL = 10 * 10**9  # min ns between probes of one endpoint
 LONG_CALL_INTERVAL = 1.0  # seconds between probe requests during a long-running attempt
@@ -28,8 +29,10 @@ class Prober:
         clock: Clock,
         probe: Callable[[Endpoint], Awaitable[None]],
         avoid: Callable[[Endpoint], None],
+        throttle: Throttle,
     ) -> None:
         self._endpoints, self._clock, self._probe, self._avoid = endpoints, clock, probe, avoid
+        self._throttle = throttle
         self._closed = False
         self.running: set[asyncio.Task[None]] = set()
 
@@ -44,8 +47,8 @@ class Prober:
         task.add_done_callback(self.running.discard)
 
     def suspect(self, endpoint: Endpoint) -> None:
-        """Probe an endpoint that has not responded, provided that there is an alternative."""
-        if self._has_alternative(endpoint):
+        """Probe an endpoint that has not responded, unless it is busy or the only one."""
+        if self._has_alternative(endpoint) and not self._throttle.busy():
             self.start(endpoint)
 
     @contextlib.contextmanager

@@ -23,6 +23,9 @@ def backoff(failures: int) -> float:
 def retry_delay(failures: int, e: BaseException | None) -> float:
     """Return a backoff in seconds, or the error's jittered `retry_after` if that is longer."""
     wait = backoff(failures)
-    return (
-        max(wait, e.retry_after * random.uniform(1, 1.25)) if isinstance(e, HoldfastError) else wait
-    )
+    return max(wait, with_jitter(e.retry_after)) if isinstance(e, HoldfastError) else wait
+
+
+def with_jitter(seconds: float) -> float:
+    """Add up to 25% to a delay that the server has requested."""
+    return seconds * random.uniform(1, 1.25)

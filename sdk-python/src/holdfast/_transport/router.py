@@ -8,9 +8,10 @@ from .._errors import HoldfastError, Reason, error, retryable
 from .._gen.holdfast.v1.errors_pb import NamespaceHome
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._gen.holdfast.v1.types_pb import ClusterRef
+from .call import READ, Call, CallPolicy, T, Timing
 from .endpoint import Stubs, parse_endpoint
 from .errors import may_be_proxy_error
-from .transport import READ, Call, CallPolicy, T, Timing, Transport
+from .transport import Transport
 from .trust import RedirectPolicy
 
 LOOKUP_INTERVAL = 1.0  # seconds between lookups at the configured cluster

@@ -9,9 +9,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
-from dataclasses import dataclass, replace
-from typing import Protocol, TypeVar
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from dataclasses import dataclass
+from typing import Protocol
 
 from .._errors import HoldfastError, InvalidArgumentError, Reason, error, retryable
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
@@ -20,61 +20,22 @@ from .._runtime.clock import Clock
 from .._runtime.engine import with_timeout
 from .adaptive_timeout import AdaptiveTimeout
 from .breaker import Attempt, Breaker, Verdict, classify
+from .call import ATTEMPT_TIMEOUT, MAX_ATTEMPT_TIMEOUT, PROBE, Call, CallPolicy, T, Timing
 from .credentials import Credentials
 from .endpoint import Endpoint, Stubs, parse_endpoint
 from .errors import may_be_proxy_error, translate_error, unwrap_cancellation
 from .failover import Failover
 from .limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter, LimitGroup
+from .overload import RetryBudget, Throttle
 from .probe import Prober
 from .retry import retry_delay
 
-ATTEMPT_TIMEOUT = 3.0  # seconds; a node reports a missing quorum within 2 s
-MAX_ATTEMPT_TIMEOUT = 12.0  # upper bound of the adaptive timeout
-MAX_READ_TIMEOUT = 5.0  # half of the default call timeout, leaving time for another node
-ADMIN_TIMEOUT = 30.0
 MAX_REDIRECTS = 3  # consecutive redirects followed without a backoff
 # Min ns between moves of the event stream to one endpoint, which may be rejecting streams.
 STREAM_MOVE_INTERVAL = 10 * 10**9
 PROBE_LOCK_NAME = "holdfast"  # the server lets every principal probe this name
 STREAM_OPEN_TIMEOUT = 5.0  # keeps a hung stream from occupying a half-open breaker
 STREAM_IDLE_TIMEOUT = 20.0  # the server sends a message at least every 10 s
-
-
-class Response(Protocol):
-    """A response that identifies its cluster."""
-
-    cluster: ClusterRef | None
-
-
-T = TypeVar("T", bound=Response)
-Call = Callable[[Stubs], Awaitable[T]]
-
-
-@dataclass(frozen=True)
-class CallPolicy:
-    """The connection pool, timeout and limits for one kind of call."""
-
-    control: bool = False  # use the control pool, which data calls cannot block
-    bypass_breaker: bool = False  # neither blocked nor counted by the circuit breakers
-    timeout: float = ATTEMPT_TIMEOUT  # seconds per attempt; 0 means no limit
-    max_timeout: float = MAX_ATTEMPT_TIMEOUT  # upper bound of the adaptive timeout
-    long_running: bool = False  # use probes to detect a frozen node
-    limit_group: LimitGroup | None = None  # the concurrency limit that `call_with_retry` applies
-    namespaced: bool = True  # otherwise it goes to the configured cluster (HF-11.30)
-
-
-READ = CallPolicy(max_timeout=MAX_READ_TIMEOUT, limit_group=LimitGroup.READS)
-ADMIN = CallPolicy(timeout=ADMIN_TIMEOUT, max_timeout=ADMIN_TIMEOUT, long_running=True)
-CLUSTER = replace(ADMIN, namespaced=False)
-PROBE = CallPolicy(control=True, max_timeout=MAX_READ_TIMEOUT)
-
-
-@dataclass(frozen=True)
-class Timing:
-    """The start time and duration of a successful attempt, in nanoseconds."""
-
-    sent: int
-    elapsed: int
 
 
 @dataclass(frozen=True)
@@ -112,9 +73,13 @@ class Transport:
         self._endpoints = list(dict.fromkeys(self.endpoint(base) for base in endpoints))
         for endpoint in self._endpoints:
             endpoint.reachable = True
-        self.prober = Prober(self._endpoints, clock, self._probe, self._avoid)
-        self._failover = Failover(self._endpoints, self._redirect)
+        self.throttle, self._budget = Throttle(), RetryBudget()
+        self.prober = Prober(self._endpoints, clock, self._probe, self._avoid, self.throttle)
+        self._failover = Failover(self._endpoints, self._redirect, self.throttle)
         self._leader: Endpoint | None = None
+        # It last served a sticky call or the event stream, and has not failed since. Following the
+        # leader instead would make all clients connect to it after each election.
+        self._sticky: Endpoint | None = None
         self._last_responder: Endpoint | None = None
         self._events: OpenStream | None = None
         self._next = 0
@@ -148,13 +113,20 @@ class Transport:
             self._known[base] = Endpoint(base, Breaker(base, changed), self.credentials)
         return self._known[base]
 
-    def _pick(self, bypass_breaker: bool) -> tuple[Endpoint, Attempt | None]:
+    def start_at(self, endpoint: Endpoint) -> None:
+        """Route calls to a configured endpoint, unless a call has already succeeded."""
+        if self._last_responder is None:
+            self._next = self._endpoints.index(endpoint)
+
+    def _pick(self, bypass_breaker: bool, sticky: bool) -> tuple[Endpoint, Attempt | None]:
         candidates = [
             self._endpoints[(self._next + i) % len(self._endpoints)]
             for i in range(len(self._endpoints))
         ]
         if self._leader is not None and self._leader.trusted(self._clock()):
             candidates.insert(0, self._leader)
+        if sticky and self._sticky is not None:
+            candidates.insert(0, self._sticky)
         for endpoint in candidates:
             if bypass_breaker:
                 if endpoint.breaker.state() == "closed":
@@ -179,12 +151,14 @@ class Transport:
     def _avoid(self, endpoint: Endpoint) -> None:
         if self._leader is endpoint:
             self._leader = None
+        if self._sticky is endpoint:
+            self._sticky = None
         if self._endpoints[self._next % len(self._endpoints)] is endpoint:
             self._next = (self._next + 1) % len(self._endpoints)
 
     def _redirect(self, witness: Endpoint, leader: str) -> None:
         """Send the next attempts to the leader if it may be followed, and otherwise to the witness."""
-        self._leader, self._next = None, self._endpoints.index(witness)
+        self._leader, self._sticky, self._next = None, None, self._endpoints.index(witness)
         self._observe_leader(leader, witness)
 
     def _resolve_leader_hint(self, leader: str, source: Endpoint) -> Endpoint | None:
@@ -206,20 +180,22 @@ class Transport:
         if endpoint is None:
             return False
         self._leader = endpoint
+        if self._sticky is source:
+            self._sticky = None
         return endpoint is not source
 
-    def _observe_leader(self, leader: str, source: Endpoint) -> None:
+    def _observe_leader(self, leader: str, source: Endpoint, *, probe: bool = True) -> None:
         """Apply the leader hint of a successful response.
 
         An unverified address is probed first, because it may be unreachable from here, for example
-        behind a load balancer (HF-11.7).
+        behind a load balancer (HF-11.7). Without `probe`, it is ignored.
         """
         endpoint = self._resolve_leader_hint(leader, source)
         if endpoint is None:
             return
         if endpoint.reachable:
             self._leader = endpoint
-        else:
+        elif probe:
             self.prober.start(endpoint)
 
     async def _probe(self, endpoint: Endpoint) -> None:
@@ -286,9 +262,9 @@ class Transport:
     async def _route(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
         redirects = 0
         while True:
-            endpoint, attempt = self._pick(policy.bypass_breaker)
+            endpoint, attempt = self._pick(policy.bypass_breaker, policy.sticky)
             failure: BaseException | None = None
-            aborted = self._failover.track(endpoint)
+            aborted = self._failover.track(endpoint, lambda: policy.awaited)
             try:
                 return await self._attempt(endpoint, policy, call, aborted)
             except HoldfastError as e:
@@ -297,6 +273,8 @@ class Transport:
                     raise
                 if e.reason is Reason.RATE_LIMITED:
                     self.last_error = e  # Keep the cause for timeouts, but stay on this endpoint.
+                    if policy.starts_work:
+                        self.throttle.extend(e.retry_after)
                     raise
                 if e.reason is Reason.NOT_LEADER and self._follow_redirect(e._leader, endpoint):
                     redirects += 1
@@ -336,22 +314,24 @@ class Transport:
                 endpoint.record_failure(self._clock(), policy.control)
             elif not failure._unsent:
                 endpoint.record_response()
-            if (
-                isinstance(e, asyncio.TimeoutError)
-                and policy is not PROBE
-                and not any(future.done() for future in aborts)
-            ):
+            timed_out = isinstance(e, asyncio.TimeoutError) and not any(f.done() for f in aborts)
+            if timed_out and policy is not PROBE:
                 self._timeout.record_timeout(scale)
+            if timed_out or failure.reason in (Reason.NO_QUORUM, Reason.OUTCOME_UNKNOWN):
+                self._budget.record_failure(failure)
             raise failure from failure.__cause__
         timing = Timing(sent, self._clock() - sent)
         endpoint.record_response()
+        self._budget.record_success()
         if limit and policy is not PROBE:  # Probes do not measure the endpoint that serves calls.
             self._timeout.record_response(scale, timing.elapsed, limit)
         ref = getattr(response, "cluster", None)  # Some admin responses have no such field.
         self._validate_cluster(endpoint, ref)
+        if policy.sticky:
+            self._sticky = endpoint
         if ref is not None:
             endpoint.reachable = True
-            self._observe_leader(ref.leader, endpoint)
+            self._observe_leader(ref.leader, endpoint, probe=not policy.sticky)
             self._last_responder = endpoint
             endpoint.observe(ref.term)
         return response, timing
@@ -380,7 +360,8 @@ class Transport:
                     redirects += 1
                     continue
                 failures += 1
-                wait = retry_delay(failures, e)
+                pause = at.throttle.remaining() if policy.starts_work else 0
+                wait = pause or retry_delay(failures, e)
             await asyncio.sleep(wait)
 
     async def stream(
@@ -416,7 +397,8 @@ class Transport:
     ) -> AsyncGenerator[T, None]:
         if not events:
             await self._start_limiter.stagger()
-        endpoint, attempt = self._pick(False)
+        sticky = events and awaited is not None and not awaited()
+        endpoint, attempt = self._pick(False, sticky)
         stream = OpenStream(endpoint, asyncio.get_running_loop().create_future())
         if events:
             self._events = stream
@@ -424,6 +406,7 @@ class Transport:
         failure: BaseException | None = None
         timeout = min(self._idle_timeout, STREAM_OPEN_TIMEOUT * self._timeout.scale)
         aborted = self._failover.track(endpoint, awaited)
+        opening = True
         try:
             messages = rpc(endpoint.data)
             while True:
@@ -438,8 +421,10 @@ class Transport:
                     endpoint.breaker.report(attempt, Verdict.SUCCESS)
                     attempt = None
                 self._validate_cluster(endpoint, message.cluster)
+                if events and opening:
+                    self._sticky, opening = endpoint, False
                 if message.cluster is not None:
-                    self._observe_leader(message.cluster.leader, endpoint)
+                    self._observe_leader(message.cluster.leader, endpoint, probe=not sticky)
                     endpoint.observe(message.cluster.term)
                 yield message
         except Exception as e:
