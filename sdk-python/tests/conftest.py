@@ -135,3 +135,10 @@ async def env() -> AsyncIterator[TransportHarness]:
     for node in nodes:
         await node.stop()
     await asyncio.sleep(0)
+
+
+@pytest.fixture
+async def node() -> AsyncIterator[tuple[FakeNode, str]]:
+    result = FakeNode()
+    yield result, await result.start()
+    await result.stop()

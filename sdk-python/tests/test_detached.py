@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
 
 import pytest
 
@@ -93,13 +93,6 @@ def test_busy_lock_timeout_and_cancellation(url: str, name: str) -> None:
         cancel.cancel()
         with fails_with(Reason.CANCELLED):
             client.acquire_detached(name, cancel=cancel)
-
-
-@pytest.fixture
-async def node() -> AsyncIterator[tuple[FakeNode, str]]:
-    result = FakeNode()
-    yield result, await result.start()
-    await result.stop()
 
 
 def in_sequence(*handlers: Handler) -> Handler:

@@ -8,8 +8,8 @@ import sys
 
 import pytest
 
-from holdfast._gen.holdfast.v1 import lock_pb, types_pb
-from nodes import FakeNode, hang, proto
+from holdfast._gen.holdfast.v1 import cluster_pb, lock_pb, types_pb
+from nodes import TransportHarness, hang, proto
 
 PROGRAM = """
 import os, sys
@@ -32,11 +32,14 @@ print("parent")
 
 @pytest.mark.parametrize("prelude", ["", "from gevent import monkey; monkey.patch_all()"])
 async def test_parent_and_child_leave_a_frozen_endpoint(
-    node: tuple[FakeNode, str], url: str, prelude: str
+    env: TransportHarness, prelude: str
 ) -> None:
     answer = proto(lock_pb.GetLockResponse(cluster=types_pb.ClusterRef(term=1)))
-    node[0].handler = lambda body: (answer if b"answered" in body else hang)(body)
-    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", prelude + PROGRAM, node[1], url]
+    elected = proto(cluster_pb.AwaitLeaderResponse(cluster=types_pb.ClusterRef(term=2)))
+    frozen, leader = env.nodes[:2]
+    frozen.handler = lambda body: (answer if b"answered" in body else hang)(body)
+    leader.handler = lambda body: (elected if b"AwaitLeader" in leader.last_header else answer)(body)
+    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", prelude + PROGRAM, *env.urls[:2]]
     done = await asyncio.to_thread(
         subprocess.run, command, capture_output=True, text=True, timeout=60, check=False
     )
