@@ -7,6 +7,7 @@ import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.EndReason;
+import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Labels;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.common.TraceContext;
@@ -15,6 +16,8 @@ import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.Outcomes;
 import dev.holdfast.internal.session.OwnerState;
 import dev.holdfast.internal.session.Session;
+import dev.holdfast.internal.transport.Backoff;
+import dev.holdfast.internal.transport.Throttle;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -24,8 +27,9 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.stream.Stream;
 
 /**
- * An acquire in progress: tries local re-entry, waits for a session, then submits an {@link Op} to the batcher.
- * Aborting cancels the wait, and a grant that races with the cancellation is released (HF-7.5). Thread-safe.
+ * An acquire in progress: tries local re-entry, waits for a session and for any pause, then submits an {@link Op} to
+ * the batcher. Aborting cancels the wait, and a grant that races with the cancellation is released (HF-7.5).
+ * Thread-safe.
  */
 public final class AcquireCall implements PendingCall<Hold> {
   /** The server's maximum wait. An acquire without a wait limit is resubmitted after this time. */
@@ -45,7 +49,9 @@ public final class AcquireCall implements PendingCall<Hold> {
   private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private final long startedAt;
   private volatile boolean moved; // the namespace has left the cluster of an earlier request
+  private volatile boolean throttled; // the cluster was overloaded, so delays count against the wait limit
   private PendingCall<Session> sessionWait;
+  private volatile Throttle pausedBy; // null unless the call is waiting for a pause to end
   private Op op;
   private HoldfastException abortError; // null while the caller is waiting
 
@@ -137,6 +143,9 @@ public final class AcquireCall implements PendingCall<Hold> {
     } finally {
       lock.unlock();
     }
+    if (hasWaitLimit()) {
+      failIfRefused(wait, untilWaitLimit());
+    }
     wait.outcome().whenComplete((session, e) -> {
       if (e != null) {
         fail(e);
@@ -146,7 +155,50 @@ public final class AcquireCall implements PendingCall<Hold> {
     });
   }
 
+  /** Ends the wait for a session as soon as the delay has passed and the client is paused (HF-11.18). */
+  private void failIfRefused(PendingCall<Session> wait, long delay) {
+    Cancellable timer = core.timers.schedule(delay, () -> {
+      Throttle throttle = core.router.throttle();
+      if (throttle.remaining() > 0) {
+        wait.abort(throttle.error("open session"));
+      } else if (!wait.outcome().isDone()) {
+        failIfRefused(wait, Backoff.INITIAL); // the attempt in flight may still be refused
+      }
+    });
+    wait.outcome().whenComplete((session, e) -> timer.cancel());
+  }
+
+  /** Submits the request after the pause that an overloaded cluster has asked for, if any (HF-11.18). */
   private void submit(Session session) {
+    Throttle throttle = session.rpc.throttle();
+    if (throttle.isBusy()) {
+      throttled = true;
+    }
+    long rest = throttle.remaining();
+    if (rest == 0) {
+      send(session);
+      return;
+    }
+    long limit = hasWaitLimit() ? untilWaitLimit() : Long.MAX_VALUE;
+    pausedBy = throttle;
+    Pause pause = Pause.start(core, Math.min(rest, limit));
+    outcome.whenComplete((hold, e) -> pause.outcome().complete(null));
+    pause.outcome().thenRun(() -> {
+      pausedBy = null;
+      if (core.refuses(this)) {
+        abort(ClientCore.closedError());
+      } else if (hasWaitLimit() && rest >= limit && !core.refuses(pause)) {
+        abort(throttle.error(Labels.of(claims)));
+      } else {
+        send(session); // a closing client still accepts an acquire under a held lock
+      }
+    }).exceptionally(e -> {
+      outcome.completeExceptionally(e.getCause());
+      return null;
+    });
+  }
+
+  private void send(Session session) {
     core.lock.lock();
     OwnerState ownerState;
     try {
@@ -210,12 +262,25 @@ public final class AcquireCall implements PendingCall<Hold> {
         && known.ended().orElse(null) == EndReason.MOVED;
   }
 
+  private boolean hasWaitLimit() {
+    return options.waitLimit().isPresent() && !serverWait(options).isZero();
+  }
+
+  private long untilWaitLimit() {
+    return Await.saturatedNanos(remainingWait(options, core.config.clock.now() - startedAt));
+  }
+
   private Duration remainingWait() {
+    return moved || throttled ? remainingWait(options, core.config.clock.now() - startedAt) : serverWait(options);
+  }
+
+  /** Returns the wait to request after the given nanoseconds. A positive limit never shrinks below 1 ms. */
+  static Duration remainingWait(AcquireOptions options, long elapsed) {
     Duration wait = serverWait(options);
-    if (!moved || options.waitLimit().isEmpty() || wait.isZero()) {
+    if (options.waitLimit().isEmpty() || wait.isZero()) {
       return wait;
     }
-    return Collections.max(List.of(MIN_WAIT, wait.minusNanos(core.config.clock.now() - startedAt)));
+    return Collections.max(List.of(MIN_WAIT, wait.minusNanos(elapsed)));
   }
 
   /** Fails the call, unless its namespace is moving. It then continues at the new home (HF-11.31). */
@@ -278,6 +343,10 @@ public final class AcquireCall implements PendingCall<Hold> {
     if (submitted == null) {
       if (sessionWait != null) {
         sessionWait.abort(error);
+      }
+      Throttle throttle = pausedBy;
+      if (throttle != null && error.reason() == Reason.UNAVAILABLE) { // the call timeout of a try-acquire
+        detailed = throttle.error(Labels.of(claims));
       }
     } else {
       Session session = submitted.ownerState.session;

@@ -79,7 +79,7 @@ public final class ClientCore {
         live.checkEpoch(ref);
       }
     });
-    clusterCheck = new ClusterCheck(config, router.seed.credentials, timers);
+    clusterCheck = new ClusterCheck(config, router.seed, timers);
     if (config.ttl.compareTo(Config.MIN_FAILOVER_TTL) < 0) {
       Log.LOGGER.log(System.Logger.Level.WARNING, "a session with a TTL of {0} may not survive a leader "
           + "failover; use at least {1}", config.ttl, Config.MIN_FAILOVER_TTL);

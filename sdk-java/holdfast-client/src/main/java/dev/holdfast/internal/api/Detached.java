@@ -122,7 +122,7 @@ final class Detached {
           .setNonce(detached.nonce().isEmpty() ? UUID.randomUUID().toString() : detached.nonce());
       detached.ttl().ifPresent(ttl -> request.setTtl(ProtoConv.toProto(ttl)));
       RetryingCall<AcquireRequest, AcquireResponse> call = RetryingCall.start(core.router, core.timers,
-          CallKind.WAIT, Method.ACQUIRE, request.build(), label, 0);
+          CallKind.WAIT, Method.ACQUIRE, request.build(), label, 0, this::chargeBackoff);
       unsettled = call;
       setCurrentStep(() -> call.abort(Reason.CANCELLED.exception(label)));
       call.outcome().whenComplete((response, e) -> {
@@ -134,6 +134,15 @@ final class Detached {
           onResponse(response.message());
         }
       });
+    }
+
+    /** Counts backoffs against the wait limit, unless the caller's nonce must identify the same request (HF-7.1). */
+    private AcquireRequest chargeBackoff(AcquireRequest request) {
+      if (!detached.nonce().isEmpty()) {
+        return request;
+      }
+      Duration rest = AcquireCall.remainingWait(options, core.config.clock.now() - startedAt);
+      return request.toBuilder().setWait(ProtoConv.toProto(rest)).build();
     }
 
     private void onResponse(AcquireResponse response) {

@@ -4,11 +4,14 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.transport.Backoff;
 import dev.holdfast.internal.transport.Failure;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
 /** Decides whether operations are retried, failed or cancelled after an error. Guarded by the session lock. */
 final class BatchErrors {
+  private static final Duration MIN_WAIT = Duration.ofMillis(1);
+
   private final Session session;
   private final Batcher batcher;
 
@@ -79,24 +82,49 @@ final class BatchErrors {
     if (ops.isEmpty()) {
       return;
     }
+    long delay = Backoff.after(ops.get(0).rejections + 1, cause);
+    List<Op> retries = new ArrayList<>();
     for (Op op : ops) {
       op.lastFailure = cause.error();
       op.rejections++;
       op.parked = op.acquires() && !op.mayBeApplied();
       if (op.parked && op.abandoned) {
         batcher.finish(op, cause.error());
+      } else if (!op.parked || !op.hasWaitLimit() || chargeWait(op, delay, cause)) {
+        retries.add(op);
       }
     }
-    session.timers.schedule(Backoff.after(ops.get(0).rejections, cause), () -> {
+    session.timers.schedule(delay, () -> {
       session.lock();
       try {
-        ops.forEach(op -> op.parked = false);
-        ops.stream().filter(op -> !op.isObsolete()).forEach(batcher::enqueue);
+        retries.forEach(op -> op.parked = false);
+        retries.stream().filter(op -> !op.isObsolete()).forEach(batcher::enqueue);
         batcher.maybeSend();
       } finally {
         session.unlock();
       }
     });
+  }
+
+  /**
+   * Counts the backoff of a parked acquire against its wait limit, and reports whether any of the limit remains. If
+   * not, the acquire fails when the limit expires (HF-11.18).
+   */
+  private boolean chargeWait(Op op, long delay, Failure cause) {
+    Duration rest = op.wait.minusNanos(session.clock.now() - op.submittedAt).minusNanos(delay);
+    if (rest.compareTo(MIN_WAIT) >= 0) {
+      op.resendWith(rest);
+      return true;
+    }
+    session.timers.schedule(Math.max(0, delay + rest.toNanos()), () -> {
+      session.lock();
+      try {
+        batcher.finish(op, cause.error());
+      } finally {
+        session.unlock();
+      }
+    });
+    return false;
   }
 
   /**

@@ -2,6 +2,7 @@ package dev.holdfast.internal.session;
 
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.gen.LockProto.ExecuteRequest;
 import dev.holdfast.internal.gen.LockProto.ExecuteResponse;
 import dev.holdfast.internal.gen.LockProto.OperationResult;
@@ -67,6 +68,9 @@ public final class Batcher {
     try {
       if (session.ended != null) {
         throw session.ended;
+      }
+      if (op.hasWaitLimit()) {
+        op.submittedAt = session.clock.now();
       }
       enqueue(op);
       maybeSend();
@@ -227,6 +231,7 @@ public final class Batcher {
       session.onCallFailure(cause);
     } else {
       session.checkEpoch(response.message().getCluster());
+      session.rpc.throttle().extend(ProtoConv.toDuration(response.message().getThrottleTime()));
     }
     session.lock();
     try {
@@ -236,7 +241,7 @@ public final class Batcher {
       }
       if (cause == null) {
         settle(ops, response);
-        session.events.relocateIfWaiting();
+        session.events.onResponse();
       } else {
         errors.onBatchError(ops, cause);
       }

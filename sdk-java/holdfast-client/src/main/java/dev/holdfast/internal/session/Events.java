@@ -28,11 +28,15 @@ import java.util.Deque;
  */
 final class Events {
   private static final int MAX_STALE_RESPONSES = 10; // after this many, stop expecting the stream to recover
+  private static final int MAX_IDLE_DIALS = 2; // unanswered attempts, after which an idle session stops dialing
 
   private final Session session;
   private boolean started; // a stream has delivered a message, so startIndex is valid
   private long startIndex; // every event after this log index will be delivered
   private String cursor = "";
+  private int unanswered; // consecutive attempts that ended without a message or an error from a node
+  private boolean responded; // a batch or renewal has been answered since the latest attempt started
+  private Runnable suspended; // the attempt that waits for such a response, or null
   private final Deque<Hold> unverified = new ArrayDeque<>(0); // verifyLeases is active while non-empty
   private volatile Cancellable currentStep = Cancellable.NOOP;
 
@@ -65,10 +69,16 @@ final class Events {
   }
 
   /**
-   * Moves the stream to the node that just responded, but only if requests are waiting. Thousands of idle sessions
-   * reconnecting would add needless load to a new leader.
+   * Handles the response to a batch or renewal. It resumes a suspended stream, and moves an open one to the node that
+   * responded, but only if requests are waiting. Thousands of idle sessions reconnecting would add needless load to a
+   * new leader.
    */
-  void relocateIfWaiting() {
+  void onResponse() {
+    responded = true;
+    if (suspended != null) {
+      session.timers.execute(suspended);
+      suspended = null;
+    }
     if (hasWaiters()) {
       session.afterUnlock(session.rpc::relocateEventStream);
     }
@@ -78,6 +88,11 @@ final class Events {
     return session.batcher.unfinished.values().stream().anyMatch(op -> op.waiting);
   }
 
+  /**
+   * Opens a stream. An idle session that cannot reach a node waits for its next response first, so that clients
+   * reconnect in the order of their deadlines instead of all at once (HF-11.7). A request is only ever queued by a
+   * response, so a waiter always has a stream.
+   */
   private void openStream(int failures) {
     EventsRequest request;
     session.lock();
@@ -85,6 +100,12 @@ final class Events {
       if (session.ended != null) {
         return;
       }
+      if (unanswered >= MAX_IDLE_DIALS && !responded && !hasWaiters()
+          && session.batcher.staleOps.values().stream().noneMatch(this::willDeliver)) {
+        suspended = () -> openStream(failures);
+        return;
+      }
+      responded = false;
       request = EventsRequest.newBuilder().setSessionId(session.id).setCursor(cursor).build();
     } finally {
       session.unlock();
@@ -132,9 +153,14 @@ final class Events {
 
     @Override
     public void onEnd(Failure failure) {
-      if (failure != null && failure.reason() == Reason.COMPACTED) {
-        session.lock();
-        cursor = "";
+      boolean answered = !silent || failure == null || !failure.networkError() && failure.error().getCause() == null;
+      session.lock();
+      try {
+        unanswered = answered ? 0 : unanswered + 1;
+        if (failure != null && failure.reason() == Reason.COMPACTED) {
+          cursor = "";
+        }
+      } finally {
         session.unlock();
       }
       if (failure != null) {

@@ -21,8 +21,8 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * One operation in an {@code Execute} batch. The request is immutable once it has an ID. Mutable fields are guarded
- * by the session lock, and the outcome may be read without it after {@code done} completes.
+ * One operation in an {@code Execute} batch. The request is immutable once it may have been applied. Mutable fields
+ * are guarded by the session lock, and the outcome may be read without it after {@code done} completes.
  */
 public final class Op {
   enum Kind { ACQUIRE, RELEASE, CONVERT, RENEW, CANCEL }
@@ -54,6 +54,8 @@ public final class Op {
   public Op finalStep; // the downgrade to finalMode; once set, the conversion cannot be cancelled
   Op target; // cancel only
   private AcquireRequest acquireRequest;
+  Duration wait = Duration.ZERO; // acquire only: the wait limit at submission
+  long submittedAt; // set only if hasWaitLimit
   AcquireOptions options = AcquireOptions.defaults(); // acquire only
   private RenewOptions renewal = RenewOptions.defaults(); // renewal only
   public boolean unused; // release only: the application never received the grant (HF-11.26)
@@ -97,6 +99,7 @@ public final class Op {
     Op op = new Op(Kind.ACQUIRE, ownerState, Labels.of(claims));
     op.claims = claims;
     op.options = o;
+    op.wait = wait;
     op.parents = outer.parents.stream().map(parent -> new Parent(parent, parent.token)).toList();
     AcquireRequest.Builder request = request(claims, o, wait).setOwner(ownerState.key);
     outer.parents.forEach(parent -> request.addParentsBuilder().setGrantId(parent.id));
@@ -170,6 +173,17 @@ public final class Op {
     op.target = target;
     op.trace = target.trace;
     return op;
+  }
+
+  /** Reports whether this is an acquire whose caller has set a positive wait limit. */
+  boolean hasWaitLimit() {
+    return options.waitLimit().isPresent() && !wait.isZero();
+  }
+
+  /** Changes the wait limit that a parked acquire is resent with. */
+  void resendWith(Duration rest) {
+    acquireRequest = acquireRequest.toBuilder().setWait(ProtoConv.toProto(rest)).buildPartial();
+    message = null;
   }
 
   boolean requestsLease() {

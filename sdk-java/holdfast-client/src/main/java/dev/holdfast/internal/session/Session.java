@@ -59,7 +59,7 @@ public final class Session {
       long safetyMargin, Consumer<Runnable> executor, Consumer<LostReason> onLoss) {}
 
   final Setup setup;
-  final RpcClient rpc;
+  public final RpcClient rpc;
   final Timers timers;
   public final Clock clock;
   public final long id;
@@ -318,7 +318,7 @@ public final class Session {
       try {
         updateAnchor(response.sentAt(), response.elapsed(), response.message().getStamp(),
             response.message().getDeadlines());
-        events.relocateIfWaiting();
+        events.onResponse();
       } finally {
         unlock();
       }

@@ -22,6 +22,11 @@ public final class Backoff {
   public static long after(int failures, Failure failure) {
     long wait = after(failures);
     long hint = failure == null ? 0 : failure.error().retryAfter().toNanos();
-    return Math.max(wait, hint + (long) (ThreadLocalRandom.current().nextDouble() * hint / 4));
+    return Math.max(wait, withJitter(hint));
+  }
+
+  /** Adds up to 25% to a delay. */
+  static long withJitter(long delay) {
+    return delay + (long) (ThreadLocalRandom.current().nextDouble() * delay / 4);
   }
 }

@@ -9,6 +9,7 @@ import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
 import java.util.List;
@@ -32,6 +33,7 @@ public final class ClusterCheck {
   private static final long INTERVAL = TimeUnit.SECONDS.toNanos(1);
 
   private final Config config;
+  private final Transport transport;
   private final Credentials credentials;
   private final Timers timers;
   private final List<Endpoint> endpoints;
@@ -42,8 +44,9 @@ public final class ClusterCheck {
   private volatile boolean passed;
   private volatile boolean closed;
 
-  public ClusterCheck(Config config, Credentials credentials, Timers timers) {
-    this.credentials = credentials;
+  public ClusterCheck(Config config, Transport transport, Timers timers) {
+    this.transport = transport;
+    credentials = transport.credentials;
     this.config = config;
     this.timers = timers;
     endpoints = config.endpoints.stream().map(Endpoint::parse).distinct().toList();
@@ -84,6 +87,7 @@ public final class ClusterCheck {
     Map<String, String> ids = new ConcurrentSkipListMap<>();
     CompletableFuture<?>[] probes = endpoints.stream().map(endpoint -> probe(endpoint).thenAccept(id -> {
       if (!id.isEmpty()) {
+        transport.onIdentified(endpoint);
         ids.put(endpoint.toString(), id);
         String found = describeMismatch(ids);
         if (found != null) {
@@ -111,16 +115,26 @@ public final class ClusterCheck {
         .collect(Collectors.joining(", ", "endpoints belong to different clusters: ", ""));
   }
 
-  /** The cluster ID of an endpoint, or "". A temporary connection keeps routing and circuit breakers unaffected. */
+  /**
+   * Returns the cluster ID of an endpoint, or "", without affecting circuit breakers. The connection is temporary,
+   * except at the first endpoint, where the session is likely to need it.
+   */
   private CompletableFuture<String> probe(Endpoint endpoint) {
     CompletableFuture<String> id = new CompletableFuture<>();
-    Node node = new Node(endpoint, null, credentials);
+    boolean temporary = !endpoint.equals(endpoints.get(0));
+    Node node = temporary ? new Node(endpoint, null, credentials) : transport.node(endpoint);
+    ManagedChannel channel = node.channel(true, config.clock.now());
+    if (channel == null) { // the client is closed
+      return CompletableFuture.completedFuture("");
+    }
     long timeout = Math.min(PROBE_TIMEOUT, config.callTimeout.toNanos());
-    ClientCall<GetLockRequest, GetLockResponse> call = node.channel(true, config.clock.now())
+    ClientCall<GetLockRequest, GetLockResponse> call = channel
         .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadlineAfter(timeout, TimeUnit.NANOSECONDS));
-    probing.add(node);
-    if (closed) { // close() may have missed it
-      node.close();
+    if (temporary) {
+      probing.add(node);
+      if (closed) { // close() may have missed it
+        node.close();
+      }
     }
     call.start(new ClientCall.Listener<>() {
       @Override
@@ -132,8 +146,9 @@ public final class ClusterCheck {
       @Override
       public void onClose(Status status, Metadata trailers) {
         id.complete("");
-        node.close();
-        probing.remove(node);
+        if (probing.remove(node)) {
+          node.close();
+        }
       }
     }, credentials.headers());
     call.request(1);

@@ -81,7 +81,9 @@ final class FailoverMonitor {
 
   private void scan() {
     long now = transport.clock.now();
-    if (calls.values().stream().anyMatch(c -> now - c.started >= STALL_THRESHOLD && c.awaited.getAsBoolean())) {
+    // The first call to a node may just be waiting for its connection, and polls would add to an overload.
+    if (term.get() > 0 && !transport.throttle().isBusy()
+        && calls.values().stream().anyMatch(c -> now - c.started >= STALL_THRESHOLD && c.awaited.getAsBoolean())) {
       Node witness = witnesses.get(index);
       long after = term.get();
       poll(witness, after, POLL_TIMEOUT, ref -> onWitnessResponse(witness, after, ref));

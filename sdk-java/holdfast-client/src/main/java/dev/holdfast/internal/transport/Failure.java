@@ -4,6 +4,7 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.internal.gen.ErrorsProto.NamespaceHome;
+import java.time.Duration;
 
 /**
  * A failed attempt, with the information needed for retries and routing.
@@ -35,6 +36,14 @@ public record Failure(HoldfastException error, String leader, boolean permanent,
 
   Failure asUnsent() {
     return new Failure(error, leader, permanent, networkError, home, true);
+  }
+
+  Failure withMinRetryAfter(Duration delay) {
+    if (error.retryAfter().compareTo(delay) >= 0) {
+      return this;
+    }
+    HoldfastException delayed = reason().exception(error.details().retryAfter(delay));
+    return new Failure(delayed, leader, permanent, networkError, home, unsent);
   }
 
   public Reason reason() {

@@ -138,6 +138,11 @@ public record Method<Q, A>(MethodDescriptor<Q, A> descriptor, Function<A, Cluste
         THAW).anyMatch(this::equals);
   }
 
+  /** Reports whether the RPC stays at its node instead of following the leader (HF-11.7). */
+  boolean isSticky() {
+    return this == OPEN_SESSION || this == RENEW_SESSION;
+  }
+
   /** A protobuf marshaller that avoids a dependency on grpc-protobuf. */
   private static final class ProtoMarshaller<T extends Message> implements MethodDescriptor.Marshaller<T> {
     private final Parser<? extends Message> parser;

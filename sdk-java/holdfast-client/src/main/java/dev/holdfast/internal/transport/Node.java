@@ -21,6 +21,7 @@ public final class Node {
   private static final long FAILURE_COOLDOWN = 10_000_000_000L;
   private static final long MIN_REDIAL_INTERVAL = 1_000_000_000;
   private static final long MAX_REDIAL_INTERVAL = 30 * MIN_REDIAL_INTERVAL;
+  private static final int TOLERATED_TIMEOUTS = 2; // before a connection is replaced
   private static final int KEEPALIVE_SECONDS = 12; // longer than the 10 s between messages on a healthy stream
   private static final int MAX_RESPONSE_BYTES = 64 << 20;
   private static final int MAX_METADATA_BYTES = 64 << 10;
@@ -36,6 +37,7 @@ public final class Node {
   private final Connection control = new Connection();
   private final Connection data = new Connection();
   private volatile boolean silent; // no response since the last redial
+  private volatile int timeouts; // tolerated since the last response; written under the lock
   private long redialInterval = MIN_REDIAL_INTERVAL;
   private volatile long cooldownUntil = Long.MIN_VALUE;
   private boolean closed;
@@ -123,11 +125,31 @@ public final class Node {
         .build();
   }
 
-  /** Records a network failure or timeout. */
+  /** Records a network failure, and replaces the connection. */
   void onFailure(boolean forControl, long now) {
+    markFailed(now);
+    redial(forControl, now);
+  }
+
+  /** Records a timeout. An open connection survives two, because a busy node would only have to accept another. */
+  void onTimeout(boolean forControl, long now) {
+    markFailed(now);
+    lock.lock();
+    try {
+      ManagedChannel channel = (forControl ? control : data).channel;
+      if (timeouts < TOLERATED_TIMEOUTS && channel != null && channel.getState(false) == ConnectivityState.READY) {
+        timeouts = timeouts + 1;
+        return;
+      }
+    } finally {
+      lock.unlock();
+    }
+    redial(forControl, now);
+  }
+
+  private void markFailed(long now) {
     cooldownUntil = now + FAILURE_COOLDOWN;
     reachable = false;
-    redial(forControl, now);
   }
 
   /**
@@ -164,14 +186,15 @@ public final class Node {
     }
   }
 
-  /** Resets the redial backoff. */
+  /** Resets the redial backoff and the count of timeouts. */
   void onResponse() {
-    if (!silent) {
+    if (!silent && timeouts == 0) {
       return;
     }
     lock.lock();
     try {
       silent = false;
+      timeouts = 0;
       redialInterval = MIN_REDIAL_INTERVAL;
     } finally {
       lock.unlock();

@@ -39,6 +39,13 @@ public final class Prober {
   /** Probes a node after a caller cancelled an outstanding attempt, provided that another endpoint exists. */
   void onAttemptCancelled(Node node) {
     if (transport.hasAlternativeTo(node)) {
+      probeUnlessBusy(node);
+    }
+  }
+
+  /** Probes a slow node, unless the cluster has said that it is overloaded (HF-11.18). */
+  private void probeUnlessBusy(Node node) {
+    if (!transport.throttle().isBusy()) {
       probe(node);
     }
   }
@@ -82,7 +89,7 @@ public final class Prober {
       timer = transport.timers.schedule(TICK_INTERVAL, () -> {
         if (periodicProbes.contains(this)) {
           scheduleTick();
-          probe(node);
+          probeUnlessBusy(node);
         }
       });
     }

@@ -7,6 +7,7 @@ import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.common.Timers;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.UnaryOperator;
 
 /**
  * A unary RPC that is retried with backoff until it succeeds, fails permanently or times out (HF-11.7).
@@ -17,10 +18,11 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
   private final Timers timers;
   private final CallKind kind;
   private final Method<Q, A> method;
-  private final Q request;
+  private final UnaryOperator<Q> revise;
   private final Limiter limiter; // null if concurrency is unlimited
   private final Runnable attempt = this::attempt; // a stable identity for the limiter
   private final CompletableFuture<RpcClient.Response<A>> outcome = new CompletableFuture<>();
+  private volatile Q request;
   private volatile Cancellable currentStep = Cancellable.NOOP;
   private volatile int failures;
   private volatile int redirects;
@@ -29,25 +31,38 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
   private volatile boolean stopped;
   private volatile Throwable rateLimitError; // kept here because any successful call clears lastError
 
-  private RetryingCall(RpcClient rpc, Timers timers, CallKind kind, Method<Q, A> method, Q request) {
+  private RetryingCall(RpcClient rpc, Timers timers, CallKind kind, Method<Q, A> method, Q request,
+      UnaryOperator<Q> revise) {
     this.rpc = rpc;
     this.timers = timers;
     this.kind = kind;
     this.method = method;
     this.request = request;
+    this.revise = revise;
     limiter = rpc.limiter(kind);
   }
 
   /** Starts a call. The timeout is in nanoseconds, or 0 for none. */
   public static <Q, A> RetryingCall<Q, A> start(RpcClient rpc, Timers timers, CallKind kind, Method<Q, A> method,
       Q request, String label, long timeout) {
-    RetryingCall<Q, A> call = new RetryingCall<>(rpc, timers, kind, method, request);
+    return start(rpc, timers, kind, method, request, label, timeout, UnaryOperator.identity());
+  }
+
+  /** Starts a call whose request is revised before each retry, as long as no attempt may have taken effect. */
+  public static <Q, A> RetryingCall<Q, A> start(RpcClient rpc, Timers timers, CallKind kind, Method<Q, A> method,
+      Q request, String label, long timeout, UnaryOperator<Q> revise) {
+    RetryingCall<Q, A> call = new RetryingCall<>(rpc, timers, kind, method, request, revise);
     if (timeout > 0) {
       Cancellable timeoutTimer = timers.schedule(timeout, () -> call.abort(
           CallErrors.timeout(label + ": timed out", call.cause())));
       call.outcome.whenComplete((response, e) -> timeoutTimer.cancel());
     }
-    call.scheduleAttempt();
+    long pause = method == Method.OPEN_SESSION ? rpc.throttle().remaining() : 0;
+    if (pause > 0) {
+      call.setCurrentStep(timers.schedule(pause, call::scheduleAttempt));
+    } else {
+      call.scheduleAttempt();
+    }
     return call;
   }
 
@@ -81,6 +96,9 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
       releasePermit();
       return;
     }
+    if (failures > 0 && !mayHaveTakenEffect) {
+      request = revise.apply(request);
+    }
     setCurrentStep(rpc.attempt(kind, method, request, this::onAttemptDone));
   }
 
@@ -100,6 +118,9 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
     } else if (failure.retryable()) {
       failures = failures + 1;
       rateLimitError = failure.reason() == Reason.RATE_LIMITED ? failure.error() : null;
+      if (failure.reason() == Reason.RATE_LIMITED && method == Method.OPEN_SESSION) {
+        rpc.throttle().extend(failure.error().retryAfter());
+      }
       setCurrentStep(timers.schedule(Backoff.after(failures, failure), this::scheduleAttempt));
     } else {
       outcome.completeExceptionally(failure.error());

@@ -168,6 +168,11 @@ public final class Router implements RpcClient {
   }
 
   @Override
+  public Throttle throttle() {
+    return current.throttle();
+  }
+
+  @Override
   public void relocateEventStream() {
     current.relocateEventStream();
   }

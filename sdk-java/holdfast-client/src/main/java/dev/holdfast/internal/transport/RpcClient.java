@@ -37,6 +37,9 @@ public interface RpcClient {
   /** Returns the concurrency limiter for a kind of call, or null if it is unlimited. */
   Limiter limiter(CallKind kind);
 
+  /** Returns the pause that the cluster has requested. */
+  Throttle throttle();
+
   /** Reads a stream from the preferred node until it fails, goes silent or is cancelled. */
   <Q, A> Cancellable stream(Method<Q, A> method, Q request, StreamListener<A> reader);
 

@@ -23,6 +23,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
   private final RpcClient.StreamListener<A> listener;
   private final Consumer<Failure> onFailure; // replaces listener.onEnd for failures
   private final boolean control; // session events keep the control connection from going idle
+  private final boolean sticky; // the event stream of an idle session does not follow the leader
   private Transport.Picked picked;
   private ClientCall<Q, A> call;
   private boolean breakerNotified; // accessed only by gRPC callbacks, which are serialized
@@ -42,11 +43,12 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     this.request = request;
     this.listener = listener;
     control = method.equals(Method.EVENTS);
+    sticky = control && !listener.isAwaited();
   }
 
   void start() {
     try {
-      picked = transport.pick(false);
+      picked = transport.pick(false, sticky);
     } catch (HoldfastException e) {
       onFailure.accept(Failure.of(e));
       return;
@@ -110,7 +112,8 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
   public void onMessage(A message) {
     awaitingMessage = false;
     idleTimeout = transport.streamIdleTimeout;
-    if (!breakerNotified) {
+    boolean first = !breakerNotified;
+    if (first) {
       breakerNotified = true;
       picked.report(Verdict.SUCCESS);
       picked.node().onResponse();
@@ -120,7 +123,10 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
       call.cancel("message is from another cluster or an older epoch", null);
       return;
     }
-    transport.onLeaderHint(method.cluster().apply(message).getLeader(), picked.node());
+    transport.onLeaderHint(method.cluster().apply(message).getLeader(), picked.node(), !sticky);
+    if (first && control) {
+      transport.controlNode.set(picked.node());
+    }
     transport.monitor(node()).observe(method.cluster().apply(message).getTerm());
     listener.onMessage(message, this::requestNext);
   }
@@ -138,7 +144,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     transport.events.compareAndSet(this, null);
     Failure failure = toFailure(status, trailers);
     if (failure != null && failure.networkError() && !cancelled) {
-      picked.node().onFailure(control, transport.clock.now());
+      transport.onNetworkFailure(picked.node(), control, stalled);
     } else if (failure != null && failure.reason() == Reason.NO_QUORUM) {
       picked.node().redial(control, transport.clock.now()); // the DNS name may also resolve to a healthy node
     }

@@ -36,9 +36,16 @@ public final class Transport implements RpcClient {
   final Timers timers;
   final long streamIdleTimeout;
   final AdaptiveTimeout adaptiveTimeout = new AdaptiveTimeout();
+  final RetryBudget retryBudget = new RetryBudget();
   public final Prober prober = new Prober(this);
   final AtomicReference<StreamAttempt<?, ?>> events = new AtomicReference<>(); // null while disconnected
   volatile Node lastResponder;
+  /**
+   * The node that last served a sticky call or the event stream, or null if it has failed since. Its connection is
+   * open, whereas following the leader would make all clients connect to it after each election.
+   */
+  final AtomicReference<Node> controlNode = new AtomicReference<>();
+  private final Throttle throttle;
   private final Config config;
   private final Predicate<String> permitsLeader;
   private final Map<CallKind, Limiter> limiters = new IdentityHashMap<>(); // by identity: distinct kinds can be equal
@@ -48,6 +55,7 @@ public final class Transport implements RpcClient {
   private final Map<Node, FailoverMonitor> monitors = new ConcurrentHashMap<>();
   private Node leader; // the last known leader, or null
   private int next;
+  private boolean identified; // an endpoint has responded to the cluster check
   private Throwable lastError;
 
   public Transport(Config config, Timers timers) {
@@ -63,6 +71,7 @@ public final class Transport implements RpcClient {
     limiters.put(CallKind.READ, new Limiter(timers));
     limiters.put(CallKind.DETACHED, new Limiter(timers));
     clock = config.clock;
+    throttle = new Throttle(clock);
     streamIdleTimeout = config.streamIdleTimeout;
     LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
     urls.forEach(e -> endpoints.add(Endpoint.parse(e)));
@@ -98,6 +107,29 @@ public final class Transport implements RpcClient {
     return nodes.size() > 1 || nodes.get(0) != n;
   }
 
+  /** Starts at an endpoint that has responded to the cluster check, unless a call has succeeded (HF-11.13). */
+  void onIdentified(Endpoint endpoint) {
+    int index = nodes.indexOf(node(endpoint));
+    lock.lock();
+    try {
+      if (lastResponder == null && (!identified || index == 0)) {
+        next = index;
+      }
+      identified = true;
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Records a network failure. A timeout may only mean that the node is busy. */
+  void onNetworkFailure(Node n, boolean forControl, boolean timedOut) {
+    if (timedOut && nodes.size() > 1) {
+      n.onTimeout(forControl, clock.now());
+    } else {
+      n.onFailure(forControl, clock.now());
+    }
+  }
+
   /** The node chosen for an attempt, and its breaker permit, which is null if the attempt bypasses the breaker. */
   record Picked(Node node, Breaker.Permit permit) {
     void report(Verdict verdict) {
@@ -109,14 +141,18 @@ public final class Transport implements RpcClient {
 
   /**
    * Chooses the node for the next attempt. Calls that bypass the breakers still prefer a node whose breaker is
-   * closed.
+   * closed. Sticky calls prefer {@link #controlNode} to the leader.
    *
    * @throws HoldfastException if all breakers are open
    */
-  Picked pick(boolean bypassBreaker) {
+  Picked pick(boolean bypassBreaker, boolean sticky) {
     lock.lock();
     try {
-      List<Node> candidates = new ArrayList<>(nodes.size() + 1);
+      List<Node> candidates = new ArrayList<>(nodes.size() + 2);
+      Node control = controlNode.get();
+      if (sticky && control != null) {
+        candidates.add(control);
+      }
       if (leader != null && leader.isEligible(clock.now())) {
         candidates.add(leader);
       }
@@ -163,6 +199,7 @@ public final class Transport implements RpcClient {
       if (!failure.retryable()) {
         n.reachable = false; // otherwise the next leader hint would route back to it
       }
+      controlNode.compareAndSet(n, null);
       if (leader == n) {
         leader = null;
       }
@@ -184,10 +221,11 @@ public final class Transport implements RpcClient {
     try {
       leader = null;
       next = nodes.indexOf(witness);
+      controlNode.set(null);
     } finally {
       lock.unlock();
     }
-    onLeaderHint(leaderAddress, witness);
+    onLeaderHint(leaderAddress, witness, true);
   }
 
   /** Returns the node for a leader hint, or null if the hint must not be followed. */
@@ -216,6 +254,7 @@ public final class Transport implements RpcClient {
     lock.lock();
     try {
       leader = n;
+      controlNode.compareAndSet(from, null);
     } finally {
       lock.unlock();
     }
@@ -224,9 +263,10 @@ public final class Transport implements RpcClient {
 
   /**
    * Records the leader hint of a successful response. An unverified address is probed in the background first,
-   * because it may be unreachable, for example behind a load balancer (HF-11.7).
+   * because it may be unreachable, for example behind a load balancer (HF-11.7). Without {@code mayProbe}, it is
+   * ignored.
    */
-  void onLeaderHint(String address, Node from) {
+  void onLeaderHint(String address, Node from, boolean mayProbe) {
     Node n = resolveLeaderHint(address, from);
     if (n == null) {
       return;
@@ -240,7 +280,9 @@ public final class Transport implements RpcClient {
     } finally {
       lock.unlock();
     }
-    prober.probe(n);
+    if (mayProbe) {
+      prober.probe(n);
+    }
   }
 
   @Override
@@ -321,6 +363,11 @@ public final class Transport implements RpcClient {
   @Override
   public Limiter limiter(CallKind kind) {
     return limiters.get(kind);
+  }
+
+  @Override
+  public Throttle throttle() {
+    return throttle;
   }
 
   /** Makes one attempt on a specific node, ignoring its breaker. */

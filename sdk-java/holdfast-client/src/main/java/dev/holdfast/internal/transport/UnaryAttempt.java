@@ -45,7 +45,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
   void start() {
     Transport.Picked picked;
     try {
-      picked = transport.pick(kind.bypassBreaker());
+      picked = transport.pick(kind.bypassBreaker(), method.isSticky());
     } catch (HoldfastException e) {
       callback.accept(null, Failure.of(e));
       return;
@@ -66,7 +66,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
     Hop hop = new Hop(channel, picked);
     currentHop = hop;
     if (monitored) {
-      transport.monitor(picked.node()).track(hop, hop::forceTimeout, () -> !cancelled);
+      transport.monitor(picked.node()).track(hop, hop::forceTimeout, () -> !cancelled && method != Method.RENEW_SESSION);
     }
     hop.run();
   }
@@ -219,7 +219,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       Status status = timedOut && closed.getCode() == Status.Code.CANCELLED ? FORCED_TIMEOUT : closed;
       long elapsed = transport.clock.now() - sentAt;
       Node node = picked.node();
-      Failure failure = classify(status, trailers, node, elapsed);
+      Failure failure = updateRetryBudget(status, classify(status, trailers, node, elapsed));
       picked.report(Verdict.of(failure, cancelled));
       if (failure == null) {
         callback.accept(new RpcClient.Response<>(message, sentAt, elapsed, transport), null);
@@ -246,6 +246,17 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       callback.accept(null, failure);
     }
 
+    /** Returns the failure to report, which delays its retry if the budget is exhausted. */
+    private Failure updateRetryBudget(Status status, Failure failure) {
+      if (failure == null) {
+        transport.retryBudget.onSuccess();
+        return null;
+      }
+      boolean expired = !timedOut && failure.networkError() && status.getCode() == Status.Code.DEADLINE_EXCEEDED;
+      boolean costs = expired || failure.reason() == Reason.NO_QUORUM || failure.reason() == Reason.OUTCOME_UNKNOWN;
+      return costs && !cancelled ? transport.retryBudget.charge(failure) : failure;
+    }
+
     private void updateNodeHealth(Status status, Failure failure, Node node, long elapsed) {
       boolean measuresLoad = kind != CallKind.PROBE; // probe latency does not reflect server load
       if (failure == null || !failure.networkError()) {
@@ -259,7 +270,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
         }
         return;
       }
-      node.onFailure(kind.control(), transport.clock.now());
+      transport.onNetworkFailure(node, kind.control(), status.getCode() == Status.Code.DEADLINE_EXCEEDED);
       if (measuresLoad && !timedOut && status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
         transport.adaptiveTimeout.onTimeout(budget);
       }
@@ -279,7 +290,10 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       Failure mismatch = transport.checkCluster(node, method.cluster().apply(message));
       if (mismatch == null) {
         node.reachable = true;
-        transport.onLeaderHint(method.cluster().apply(message).getLeader(), node);
+        transport.onLeaderHint(method.cluster().apply(message).getLeader(), node, !method.isSticky());
+        if (method.isSticky()) {
+          transport.controlNode.set(node);
+        }
         transport.lastResponder = node;
         transport.monitor(node).observe(method.cluster().apply(message).getTerm());
       }

@@ -79,6 +79,21 @@ class DetachedRetryTest {
     assertTrue(requests.get(2).getWait().getSeconds() < 60, "only the rest of the wait is left");
   }
 
+  /** HF-11.18. A request that may have taken effect must be repeated unchanged. */
+  @Test
+  void backoffCountsAgainstWaitLimit() {
+    Object limited = FakeNode.rejection(ErrorReason.ERROR_REASON_RATE_LIMITED, "");
+    respond(Method.ACQUIRE, limited, BROKEN, outcome(Outcome.OUTCOME_GRANTED));
+    DetachedOptions options = DetachedOptions.defaults().waitLimit(Duration.ofMinutes(1));
+    client.acquireDetached(client.lock("a"), options);
+    assertTrue(acquires().get(1).getWait().getSeconds() < 60, "only the rest of the wait is left");
+    assertEquals(acquires().get(1), acquires().get(2));
+
+    respond(Method.ACQUIRE, limited, outcome(Outcome.OUTCOME_GRANTED));
+    client.acquireDetached(client.lock("a"), options.nonce("n-1"));
+    assertEquals(acquires().get(3), acquires().get(4));
+  }
+
   @Test
   void waitLimitBoundsResubmissions() {
     respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_WAIT_LIMIT_REACHED));

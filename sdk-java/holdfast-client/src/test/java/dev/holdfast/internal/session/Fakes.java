@@ -30,6 +30,7 @@ import dev.holdfast.internal.transport.Failure;
 import dev.holdfast.internal.transport.Limiter;
 import dev.holdfast.internal.transport.Method;
 import dev.holdfast.internal.transport.RpcClient;
+import dev.holdfast.internal.transport.Throttle;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -127,12 +128,14 @@ public final class Fakes {
     public final List<ExecuteRequest> batches = new ArrayList<>();
     public final List<Object> requests = new ArrayList<>();
     final Limiter reads;
+    private final Throttle throttle;
     RpcClient.StreamListener<EventsResponse> events;
     int streams;
 
     public FakeRpcClient(VirtualTime time) {
       this.time = time;
       reads = new Limiter(time);
+      throttle = new Throttle(time);
     }
 
     @Override
@@ -159,6 +162,11 @@ public final class Fakes {
     @Override
     public Limiter limiter(CallKind kind) {
       return kind == CallKind.READ ? reads : null;
+    }
+
+    @Override
+    public Throttle throttle() {
+      return throttle;
     }
 
     @Override

@@ -160,6 +160,31 @@ class AdaptiveTimeoutTest {
     return elapsed;
   }
 
+  /** HF-11.7. */
+  @Test
+  void connectionSurvivesTwoTimeouts() throws IOException, InterruptedException {
+    try (FakeNode fake = new FakeNode()) {
+      Config config = new Config();
+      config.endpoints.addAll(List.of(fake.url(), "127.0.0.1:1"));
+      try (ClientImpl client = new ClientImpl(config)) {
+        Transport transport = client.core().router.seed;
+        Node node = transport.node(Endpoint.parse(fake.url()));
+        ManagedChannel channel = node.channel(false, config.clock.now());
+        List<Boolean> kept = new ArrayList<>();
+        for (boolean responds : new boolean[] {true, false, false, true, false, false, false}) {
+          fake.on(Method.GET_LOCK, r -> responds ? GetLockResponse.getDefaultInstance() : FakeNode.NO_RESPONSE);
+          long timeout = responds ? 20 * SECOND : 50 * Fakes.MS;
+          BlockingQueue<Boolean> succeeded = new LinkedBlockingQueue<>();
+          transport.attemptAt(node, new CallKind(false, true, timeout, timeout), Method.GET_LOCK,
+              GetLockRequest.getDefaultInstance(), (response, failure) -> succeeded.add(failure == null));
+          assertEquals(responds, succeeded.take());
+          kept.add(node.channel(false, config.clock.now()) == channel);
+        }
+        assertEquals(List.of(true, true, true, true, true, true, false), kept);
+      }
+    }
+  }
+
   @Test
   void timeoutAdaptsToHungNodeAndRecovers() throws IOException, InterruptedException {
     Config config = new Config();

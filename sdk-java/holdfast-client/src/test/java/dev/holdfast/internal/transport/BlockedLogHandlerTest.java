@@ -68,7 +68,7 @@ class BlockedLogHandlerTest {
     Transport transport = new Transport(config, new Fakes.VirtualTime());
     assertNotBlocked("circuit breaker", () -> {
       for (int i = 0; i < Breaker.FAILURE_THRESHOLD; i++) {
-        transport.pick(false).report(Verdict.FAILURE);
+        transport.pick(false, false).report(Verdict.FAILURE);
       }
     });
   }

@@ -75,7 +75,7 @@ class CredentialsTest {
     Map<String, String> env = Map.of("HOLDFAST_AUTH_TOKEN", "s3cret", "HOLDFAST_CACERT", "missing.pem");
     Transport transport = transport("localhost:1", env);
     assertEquals("s3cret", transport.credentials.token(false));
-    Node local = transport.pick(true).node();
+    Node local = transport.pick(true, false).node();
     assertFalse(transport.followRedirect("http://node.invalid:1", local));
     assertTrue(transport.followRedirect("http://localhost:2", local));
     assertEquals("tls", assertThrows(InvalidArgumentException.class, () -> transport("https://n1", env)).field());

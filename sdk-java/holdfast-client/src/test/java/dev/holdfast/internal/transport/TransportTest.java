@@ -216,8 +216,8 @@ class TransportTest {
     assertEquals("one", c.getLock("x").name()); // retries until the breaker is half-open
     assertTrue(System.nanoTime() - started > TimeUnit.MILLISECONDS.toNanos(1500));
     // Calls that bypass the breaker, such as renewals, are not counted.
-    assertEquals("closed", c.core().router.seed.pick(true).node().breaker.state());
-    assertNull(c.core().router.seed.pick(true).permit());
+    assertEquals("closed", c.core().router.seed.pick(true, false).node().breaker.state());
+    assertNull(c.core().router.seed.pick(true, false).permit());
   }
 
   @Test
@@ -286,7 +286,7 @@ class TransportTest {
       Config config = new Config();
       config.endpoints.add("127.0.0.1:" + mute.getLocalPort());
       Transport transport = client(config).core().router.seed;
-      Node node = transport.pick(true).node();
+      Node node = transport.pick(true, false).node();
       for (Runnable end : List.<Runnable>of(() -> node.onFailure(false, config.clock.now()), node::close)) {
         CompletableFuture<Boolean> free = new CompletableFuture<>();
         transport.attemptAt(node, CallKind.READ, Method.GET_LOCK, GetLockRequest.getDefaultInstance(),
