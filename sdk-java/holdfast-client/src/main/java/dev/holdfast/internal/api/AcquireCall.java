@@ -187,6 +187,8 @@ public final class AcquireCall implements PendingCall<Hold> {
       pausedBy = null;
       if (core.refuses(this)) {
         abort(ClientCore.closedError());
+      } else if (session.hasEnded()) {
+        fail(session.ended); // the owner may already have state in the next session, which send would replace
       } else if (hasWaitLimit() && rest >= limit && !core.refuses(pause)) {
         abort(throttle.error(Labels.of(claims)));
       } else {
