@@ -66,7 +66,8 @@ final class UnaryAttempt<Q, A> implements Cancellable {
     Hop hop = new Hop(channel, picked);
     currentHop = hop;
     if (monitored) {
-      transport.monitor(picked.node()).track(hop, hop::forceTimeout, () -> !cancelled && method != Method.RENEW_SESSION);
+      boolean causesPolls = method != Method.RENEW_SESSION;
+      transport.monitor(picked.node()).track(hop, hop::forceTimeout, () -> causesPolls && !cancelled);
     }
     hop.run();
   }
