@@ -125,7 +125,7 @@ describe("deadlines", () => {
       f.now += 0.4 * ttlMs;
       t.mock.timers.tick(0.4 * ttlMs);
       await settle();
-      assert.deepEqual(f.policies.at(-1), { ...CONTROL, timeoutMs, maxTimeoutMs });
+      assert.deepEqual(f.policies.at(-1), { ...CONTROL, sticky: true, background: true, timeoutMs, maxTimeoutMs });
       assert.deepEqual(f.server.acked, [1n]); // renewals acknowledge finished requests too
     }
   });
