@@ -168,11 +168,16 @@ func (c *Client) awaitSession(ctx context.Context, future *sessionFuture, waitLi
 		case <-ctx.Done():
 			return contextError(ctx, "open session", c.lastError())
 		case <-timeout.C:
+			if waitLimit > 0 && reasonOf(c.lastError()) == ErrRateLimited {
+				timeout.Reset(c.cfg.callTimeout)
+				continue
+			}
 			return &Error{Reason: ErrUnavailable, Message: "timed out opening a session", cause: c.lastError()}
 		case <-limit.C:
 			if pause := c.router.Current().Throttle.Remaining(); pause > 0 {
 				return pausedError("open session", pause)
 			}
+			limit.Reset(transport.InitialBackoff) // the attempt in flight may still be refused
 		}
 	}
 }

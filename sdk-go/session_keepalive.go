@@ -23,8 +23,8 @@ const (
 // retries sooner after a failure (HF-11.1). Every batch also counts as a renewal.
 func (s *session) keepAlive() {
 	maxAttempt := max(100*time.Millisecond, s.ttl/6)
-	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true, Sticky: true, Awaited: s.hasWaiters,
-		Timeout: min(transport.AttemptTimeout, maxAttempt), MaxTimeout: maxAttempt}
+	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true, Sticky: true,
+		Awaited: func() bool { return false }, Timeout: min(transport.AttemptTimeout, maxAttempt), MaxTimeout: maxAttempt}
 	for failures := 0; ; {
 		if !s.sleepUntilRenewal(failures) {
 			return

@@ -264,6 +264,7 @@ func (t *Transport) followRedirect(leader string, from *Endpoint) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leader = ep
+	t.control.CompareAndSwap(from, nil)
 	return ep != from
 }
 
