@@ -3,11 +3,11 @@
 BENCH := GOWORK=off go -C conformance/bench
 COUNT ?= 6
 
-SECTIONS ?= callers clients contended saturation latency failover durability memory sessions sdks shards $(if $(AGAINST),revision)
+SECTIONS ?= callers clients contended saturation latency failover durability memory sessions overload sdks shards $(if $(AGAINST),revision)
 
 # Only what the selected sections need is built or installed.
 BENCH_NEEDS := .bin/bench $(if $(SECTIONS),build) \
-	$(if $(filter callers clients contended failover memory,$(SECTIONS)),bench-programs) \
+	$(if $(filter callers clients contended failover memory overload,$(SECTIONS)),bench-programs) \
 	$(if $(filter sdks,$(SECTIONS)),python-setup java-driver ts-setup) \
 	$(if $(filter revision,$(SECTIONS)),.bin/holdfast-against)
 

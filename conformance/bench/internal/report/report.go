@@ -157,6 +157,25 @@ func ratioCell(s results.Section, series string, x int) string {
 	return number(rate/s.At(series, x, results.Throughput).Median) + "×"
 }
 
+// Overload returns the table of throughput and lost locks by the size of the crowd.
+func (p page) Overload() string {
+	s := p.sections["overload"]
+	header := []string{"Clients"}
+	for _, x := range s.Xs() {
+		header = append(header, exact(x))
+	}
+	var rows [][]string
+	for _, series := range s.Series() {
+		rates, losses := []string{series + " (ops/s)"}, []string{"Bystanders that lost their lock"}
+		for _, x := range s.Xs() {
+			rates = append(rates, number(s.At(series, x, results.Throughput).Median))
+			losses = append(losses, exact(s.At(series, x, results.LostLocks).Median))
+		}
+		rows = append(rows, rates, losses)
+	}
+	return table(rows, header...)
+}
+
 // Revision returns the table that compares two builds.
 func (p page) Revision() string {
 	s := p.sections["revision"]
@@ -164,9 +183,14 @@ func (p page) Revision() string {
 	var rows [][]string
 	for _, x := range s.Xs() {
 		ours, theirs := s.At(results.Holdfast, x, results.Throughput), s.At(other, x, results.Throughput)
-		rows = append(rows, []string{exact(x), withRange(ours), withRange(theirs), number(ours.Median / theirs.Median)})
+		label := "Ops/s with " + exact(x) + " callers"
+		if x == results.PacedRate {
+			ours, theirs = s.At(results.Holdfast, x, results.AcquireP95), s.At(other, x, results.AcquireP95)
+			label = "Acquire P95 (ms) at " + exact(x) + " ops/s"
+		}
+		rows = append(rows, []string{label, withRange(ours), withRange(theirs), number(ours.Median / theirs.Median)})
 	}
-	return table(rows, "Callers", "`"+s.Commit+"` (ops/s)", "`"+other+"` (ops/s)", "Ratio")
+	return table(rows, "", "`"+s.Commit+"`", "`"+other+"`", "Ratio")
 }
 
 func table(rows [][]string, header ...string) string {

@@ -39,8 +39,11 @@ func TestPageDerivesRatiosModelAndVerdicts(t *testing.T) {
 		failover.Add(results.Holdfast, 0, results.Values{results.AfterKill: 90, results.AfterSilence: silence})
 	}
 	failover.Busy = 0.5
+	var overload results.Section
+	overload.Add(results.Etcd, 100, results.Values{results.Throughput: 500, results.LostLocks: 0})
+	overload.Add(results.Etcd, 4000, results.Values{results.Throughput: 5, results.LostLocks: 49})
 	for name, s := range map[string]results.Section{
-		"callers": callers, "saturation": saturation, "shards": shards, "latency": latency, "failover": failover,
+		"callers": callers, "saturation": saturation, "shards": shards, "latency": latency, "failover": failover, "overload": overload,
 	} {
 		if err := s.Save(dir, name); err != nil {
 			t.Fatal(err)
@@ -57,6 +60,7 @@ func TestPageDerivesRatiosModelAndVerdicts(t *testing.T) {
 		"10 ms (P99) | Met up to 1,000 ops/s,", "5 ms (P95) | **Missed** |",
 		"leader killed | Met |", "leader silent | **Missed** |", "| Durability | Not measured |",
 		"busy with other work (failover)", "2 operations failed",
+		"| etcd (ops/s) | 500 | 5 |\n| Bystanders that lost their lock | 0 | 49 |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Fatalf("the page lacks %q:\n%s", want, text)

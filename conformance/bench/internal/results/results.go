@@ -32,7 +32,9 @@ const (
 	SaturationClients = 4
 	SaturationCallers = 1024 // per client
 	Saturation        = SaturationClients * SaturationCallers
-	ManyClients       = 256 // with one caller each
+	ManyClients       = 256  // with one caller each
+	PacedRate         = 1000 // operations per second at which revisions compare their latency
+	Bystanders        = 50   // clients that only hold a lock during an overload
 )
 
 // Metric names a measured quantity and its unit.
@@ -56,6 +58,7 @@ const (
 	AfterKill    Metric = "after_kill_ms"
 	AfterSilence Metric = "after_silence_ms"
 	Surviving    Metric = "surviving_locks"
+	LostLocks    Metric = "lost_locks"
 	PeakRSS      Metric = "peak_rss_mib"
 	Cycles       Metric = "cycles_per_second"
 	ResolveP50   Metric = "resolve_p50_ms"

@@ -100,7 +100,7 @@ func (s *Suite) sessions(ctx context.Context) error {
 	})
 }
 
-// revision compares this build with another one at X callers in total. Each build uses its own
+// revision compares this build with another one at X callers in total, and at results.PacedRate. Each build uses its own
 // `holdfast dev` and `holdfast bench`, so their protocols and flags need not be compatible.
 func (s *Suite) revision(ctx context.Context) error {
 	if s.Against == "" {
@@ -127,16 +127,22 @@ func (s *Suite) measureBuild(ctx context.Context, series, binary, dir string) er
 	if !bufio.NewScanner(dev.Stdout).Scan() { // The first line announces that the cluster is ready.
 		return errors.New(dev.ExitSummary())
 	}
-	for _, w := range []workload{
-		{clients: 1, callers: 1, window: s.Window}, {clients: results.ManyClients, callers: 1, window: s.Window}, s.saturatingLoad(),
+	endpoints := fmt.Sprintf(" --endpoints %s,%s,%s", proc.Address(port), proc.Address(port+portStep), proc.Address(port+2*portStep))
+	for _, point := range []struct {
+		x      int
+		args   string
+		window time.Duration
+	}{
+		{1, "--clients 1 --outstanding 1", s.Window},
+		{results.PacedRate, fmt.Sprintf("--clients %d --rate %d", results.SaturationClients, results.PacedRate), s.Window},
+		{results.ManyClients, fmt.Sprintf("--clients %d --outstanding 1", results.ManyClients), s.Window},
+		{results.Saturation, fmt.Sprintf("--clients %d --outstanding %d", results.SaturationClients, results.SaturationCallers), s.saturatingLoad().window},
 	} {
-		args := fmt.Sprintf("--clients %d --outstanding %d --endpoints %s,%s,%s", w.clients, w.callers,
-			proc.Address(port), proc.Address(port+portStep), proc.Address(port+2*portStep))
-		values, err := runCLI(ctx, binary, nil, w.window, args)
+		values, err := runCLI(ctx, binary, nil, point.window, point.args+endpoints)
 		if err != nil {
 			return err
 		}
-		s.record(series, w.clients*w.callers, values)
+		s.record(series, point.x, values)
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ var sections = map[string]func(*Suite, context.Context) error{
 	"durability": (*Suite).durability,
 	"memory":     (*Suite).memory,
 	"sessions":   (*Suite).sessions,
+	"overload":   (*Suite).overload,
 	"sdks":       (*Suite).sdks,
 	"shards":     (*Suite).shards,
 	"revision":   (*Suite).revision,

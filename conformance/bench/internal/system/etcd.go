@@ -153,8 +153,15 @@ func (e *Etcd) Connect(ctx context.Context, node, callers int) (Client, error) {
 	for _, session := range sessions {
 		client.Callers = append(client.Callers, func(ctx context.Context, name string) (load.Release, error) {
 			mutex := concurrency.NewMutex(session, name)
-			return mutex.Unlock, mutex.Lock(ctx)
+			err := mutex.Lock(ctx)
+			if errors.Is(err, rpctypes.ErrLeaseNotFound) || errors.Is(err, concurrency.ErrSessionExpired) {
+				err = errors.Join(ErrSessionLost, err)
+			}
+			return mutex.Unlock, err
 		})
+	}
+	client.Hold = func(ctx context.Context, name string) (<-chan struct{}, error) {
+		return sessions[0].Done(), concurrency.NewMutex(sessions[0], name).Lock(ctx)
 	}
 	return client, nil
 }

@@ -211,7 +211,15 @@ func (h *Holdfast) Connect(ctx context.Context, _, callers int) (Client, error) 
 		// Release alone would not report a lost lock.
 		return func(ctx context.Context) error { return errors.Join(handle.Check(), handle.Release(ctx)) }, nil
 	}
-	return Client{slices.Repeat([]load.Acquire{acquire}, callers), func() { client.Close(ctx, holdfast.ReleaseLocks()) }}, nil
+	hold := func(ctx context.Context, name string) (<-chan struct{}, error) {
+		handle, err := client.Lock(name).Acquire(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return handle.Context().Done(), nil
+	}
+	return Client{Callers: slices.Repeat([]load.Acquire{acquire}, callers), Hold: hold,
+		Close: func() { client.Close(ctx, holdfast.ReleaseLocks()) }}, nil
 }
 
 // Crash kills all nodes and starts them again.

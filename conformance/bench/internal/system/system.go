@@ -48,7 +48,13 @@ type System interface {
 type Client struct {
 	Callers []load.Acquire
 	Close   func()
+	// Hold acquires a lock for good, and returns a channel that is closed when the client learns of its
+	// loss. Only Holdfast and etcd implement it.
+	Hold func(ctx context.Context, name string) (lost <-chan struct{}, _ error)
 }
+
+// ErrSessionLost is the error of an acquire whose client cannot be used again.
+var ErrSessionLost = errors.New("the session has expired")
 
 // servers implements the parts of System that all systems share.
 type servers struct {

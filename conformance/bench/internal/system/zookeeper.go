@@ -122,5 +122,5 @@ func (z *ZooKeeper) Connect(ctx context.Context, node, callers int) (Client, err
 		lock := zk.NewLock(conn, "/"+name, acl)
 		return func(context.Context) error { return lock.Unlock() }, lock.Lock()
 	}
-	return Client{slices.Repeat([]load.Acquire{acquire}, callers), conn.Close}, nil
+	return Client{Callers: slices.Repeat([]load.Acquire{acquire}, callers), Close: conn.Close}, nil
 }
