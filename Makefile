@@ -82,7 +82,7 @@ ONLY     ?= .
 COMMANDS ?= 10000000
 MINUTES  ?= 60
 
-RELEASE_STEPS := ci race conformance mutants model fuzz chaos chaos-moves drill deploy-test
+RELEASE_STEPS := ci race conformance mutants model fuzz chaos chaos-moves overload drill deploy-test
 
 .PHONY: release-check
 release-check: ## Run CI and the longer tests in sequence (hours). A second run at the same commit skips what has passed.
@@ -125,6 +125,11 @@ chaos: chaos-build ## Inject process, network and disk faults into real clusters
 chaos-moves: MOVES = 200
 chaos-moves: ## Move namespaces between real clusters under kills, partitions and restores. MOVES=200.
 	$(LONG_TEST) ./test/sharding -run TestChaos -args -moves $(MOVES) $(if $(SEED),-seed $(SEED))
+
+.PHONY: overload
+overload: CLIENTS = 10000
+overload: ## Run crowds of clients against secured clusters. Requires an idle machine and 20,000 open files. CLIENTS=10000.
+	$(LONG_TEST) ./test/overload -run '$(ONLY)' -args -clients $(CLIENTS)
 
 .PHONY: drill
 drill: LOCKS = 0

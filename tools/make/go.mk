@@ -5,11 +5,12 @@ GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runner
 # go-lint runs vet.
 GO_TEST       := go test -vet=off
 E2E_PACKAGES  := server/test/(chaos|crash|history|cmd|monitoring|recovery|security|sharding|stats)
-DEPLOY_PACKAGES := server/test/deploy/
+# Only deploy-test and overload run these.
+SEPARATE_PACKAGES := server/test/(deploy/|overload)
 
 .PHONY: server-test
 server-test:
-	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)|$(DEPLOY_PACKAGES)')
+	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)|$(SEPARATE_PACKAGES)')
 
 # Results are not cached, because Go does not know that they depend on the server binary.
 # The 28 floods of TestMemoryStaysBounded take several minutes, so they run apart from the rest of their package.
@@ -44,7 +45,7 @@ go-lint: .bin/golangci-lint
 # because detection relies on happens-before order and not on parallel execution.
 TEST_IMPORTS := go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}'
 RACE_TEST    := CGO_ENABLED=1 xargs -r $(GO_TEST) -race -count=1 -timeout 30m
-race-test     = $(TEST_IMPORTS) $(1) | grep -v '^[^ ]*$(DEPLOY_PACKAGES)' | awk '!/testing\/synctest/ { print $$1 }' | $(RACE_TEST) || status=1; \
+race-test     = $(TEST_IMPORTS) $(1) | grep -Ev '^[^ ]*$(SEPARATE_PACKAGES)' | awk '!/testing\/synctest/ { print $$1 }' | $(RACE_TEST) || status=1; \
                 $(TEST_IMPORTS) $(1) | awk '/testing\/synctest/ { print $$1 }' | $(RACE_TEST) -cpu 1 || status=1
 
 # CI checks the product's packages that share state between goroutines. go-race checks all packages.

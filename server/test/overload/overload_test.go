@@ -26,7 +26,7 @@ const (
 	// ttl is the default. A session that is going to be lost because of an event is lost within this time.
 	ttl = 30 * time.Second
 	// settleTimeout bounds the wait for something that must happen eventually.
-	settleTimeout = 3 * time.Minute
+	settleTimeout = 10 * time.Minute
 )
 
 func TestMain(m *testing.M) {
