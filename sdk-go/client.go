@@ -116,7 +116,7 @@ func (c *Client) onEpoch(ref *v1.ClusterRef) {
 
 // session returns the live session, opening one if necessary. Concurrent callers share one attempt,
 // which is cancelled when the last of them stops waiting. If the cluster refuses sessions, a positive
-// waitLimit bounds the wait (HF-11.18).
+// waitLimit replaces the call timeout (HF-11.18).
 func (c *Client) session(ctx context.Context, waitLimit time.Duration) (*session, error) {
 	if err := c.checkCluster(ctx); err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (c *Client) session(ctx context.Context, waitLimit time.Duration) (*session
 
 // awaitSession returns nil once future is done, or the reason to stop waiting for it.
 func (c *Client) awaitSession(ctx context.Context, future *sessionFuture, waitLimit time.Duration) error {
-	timeout := c.callTimer(ctx)
+	start, timeout := time.Now(), c.callTimer(ctx)
 	defer timeout.Stop()
 	limit := time.NewTimer(cmp.Or(waitLimit, maxTimeout))
 	defer limit.Stop()
@@ -168,7 +168,7 @@ func (c *Client) awaitSession(ctx context.Context, future *sessionFuture, waitLi
 		case <-ctx.Done():
 			return contextError(ctx, "open session", c.lastError())
 		case <-timeout.C:
-			if waitLimit > 0 && reasonOf(c.lastError()) == ErrRateLimited {
+			if time.Since(start) < waitLimit && c.router.Current().Throttle.Busy() {
 				timeout.Reset(c.cfg.callTimeout)
 				continue
 			}

@@ -65,7 +65,11 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 	h, block := &alloc.handle, sc.handle.innermostUnreleased()
 	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
 	h.nesting.external = cfg.parents
-	s, err := r.c.sessionUnder(ctx, h.outer, cfg.waitLimit)
+	waitLimit := maxTimeout
+	if cfg.hasLimit {
+		waitLimit = cfg.waitLimit
+	}
+	s, err := r.c.sessionUnder(ctx, h.outer, waitLimit)
 	if err != nil {
 		return acquirePlan{}, err
 	}

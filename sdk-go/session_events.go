@@ -49,7 +49,7 @@ func (s *session) eventLoop() {
 			return
 		}
 		unanswered++
-		if received || err == nil || apierror.From(err).Cause == nil {
+		if received || err != nil && apierror.From(err).Cause == nil {
 			unanswered = 0
 		}
 		err = publicError(err)

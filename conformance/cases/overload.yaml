@@ -86,6 +86,27 @@ cases:
       - A: acquire orders/1 wait=400ms -> RATE_LIMITED after=400ms within=3s
       - wire A open -> calls n=1
 
+  - name: acquire outwaits a refused session
+    clauses: [HF-11.18]
+    steps:
+      - A: open call-timeout=2s
+      - A: read lock orders/1 -> no holder
+      - B: open call-timeout=2s
+      - B: read lock orders/2 -> no holder
+      - fault A open error=RATE_LIMITED retry-after=2500ms
+      - fault B open error=RATE_LIMITED retry-after=2500ms
+      - A: acquire orders/1 -> pending $w
+      - B: acquire orders/2 wait=20s -> granted after=2500ms
+      - await $w -> granted after=2500ms
+
+  - name: wait limit ends before a slow refusal arrives
+    clauses: [HF-11.18]
+    steps:
+      - A: read lock orders/1 -> no holder
+      - fault A open drop-request times=2
+      - fault A open error=RATE_LIMITED retry-after=1m
+      - A: acquire orders/1 wait=1ms -> RATE_LIMITED within=3s
+
   - name: retry budget spans calls
     clauses: [HF-11.35]
     steps:

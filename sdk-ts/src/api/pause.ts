@@ -6,6 +6,8 @@ import type { Router } from "../transport/router.js";
 import type { Config, WaitParams } from "./options.js";
 import { throwIfCancelled } from "./waiting.js";
 
+const REFUSAL_CHECK_MS = 50;
+
 /** The part of `Core` that pauses use. */
 interface PauseCore {
   readonly config: Config;
@@ -41,25 +43,39 @@ export async function awaitPause(
   return limited ? { ...wait, waitMs: restMs() } : wait;
 }
 
-/** Runs `open`, but aborts it and throws `RATE_LIMITED` if the wait limit expires during a pause. */
+/**
+ * Runs `open`, but aborts it and throws `RATE_LIMITED` if the wait limit expires during a pause. Until then, it runs
+ * `open` again if a pause has made it time out.
+ */
 export async function openWithinLimit(
   router: Router,
   wait: WaitParams | undefined,
   open: (signal: AbortSignal) => Promise<Session>,
 ): Promise<Session> {
   const paused = new AbortController();
-  const limit = new Deadline(wait?.hasWaitLimit && wait.waitMs > 0 ? wait.waitMs : Infinity, []);
-  limit.whenAborted(() => {
+  const mayWait = wait !== undefined && (!wait.hasWaitLimit || wait.waitMs > 0);
+  const limit = new Deadline(mayWait && wait.hasWaitLimit ? wait.waitMs : Infinity, []);
+  let recheck: Deadline | undefined;
+  const check = (): void => {
     const { remainingMs } = router.current.throttle;
-    if (remainingMs > 0) paused.abort(pausedError("open session", remainingMs));
-  });
+    if (remainingMs > 0) return paused.abort(pausedError("open session", remainingMs));
+    recheck = new Deadline(REFUSAL_CHECK_MS, []); // the attempt in flight may still be refused
+    recheck.whenAborted(check);
+  };
+  limit.whenAborted(check);
   try {
-    return await open(paused.signal);
-  } catch (e) {
-    paused.signal.throwIfAborted();
-    throw e;
+    for (;;) {
+      try {
+        return await open(paused.signal);
+      } catch (e) {
+        paused.signal.throwIfAborted();
+        const timedOut = e instanceof HoldfastError && e.reason === "UNAVAILABLE";
+        if (!timedOut || !mayWait || limit.timedOut || !router.current.throttle.busy) throw e;
+      }
+    }
   } finally {
     limit.dispose();
+    recheck?.dispose();
   }
 }
 

@@ -147,12 +147,21 @@ public final class AcquireCall implements PendingCall<Hold> {
       failIfRefused(wait, untilWaitLimit());
     }
     wait.outcome().whenComplete((session, e) -> {
-      if (e != null) {
-        fail(e);
-      } else {
+      if (e == null) {
         submit(session);
+      } else if (outlastsTimeout(e)) {
+        submitInSession();
+      } else {
+        fail(e);
       }
     });
+  }
+
+  /** Returns whether a session has timed out because of a pause, and the caller can wait longer (HF-11.18). */
+  private boolean outlastsTimeout(Throwable failure) {
+    boolean mayWait = options.waitLimit().map(d -> Await.saturatedNanos(d) > core.config.clock.now() - startedAt).orElse(true);
+    return mayWait && !outcome.isDone() && core.router.throttle().isBusy()
+        && failure instanceof HoldfastException e && e.reason() == Reason.UNAVAILABLE;
   }
 
   /** Ends the wait for a session as soon as the delay has passed and the client is paused (HF-11.18). */
