@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/dial"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -34,10 +35,11 @@ func (s *session) keepAlive() {
 		}
 		s.lock()
 		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked()}
+		deadline := time.Now().Add(s.validUntilLocked(s.deadlineMS) - s.clock.Now())
 		s.unlock()
 		resp, timing, err := callOnce(s.ctx, s.transport, opts,
 			func(ctx context.Context, svc *transport.Services) (*v1.RenewSessionResponse, error) {
-				return svc.Session().RenewSession(ctx, req)
+				return svc.Session().RenewSession(dial.Urgent(ctx, deadline), req)
 			})
 		if s.ctx.Err() != nil {
 			return

@@ -9,13 +9,19 @@ import (
 	"time"
 )
 
-func TestPacerStartsTheLatestDialFirst(t *testing.T) {
+func TestPacerOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pacer{running: true} // so that the test decides when a round ends
-		started := make(chan int, 3)
-		for i := range 3 {
+		plain, now := t.Context(), time.Now()
+		abandoned, abandon := context.WithCancel(plain)
+		abandon()
+		started := make(chan int)
+		for i, ctx := range []context.Context{
+			plain, Urgent(plain, now.Add(2)), plain, Urgent(plain, now.Add(1)), Urgent(plain, now.Add(3)), plain,
+			context.WithoutCancel(Urgent(abandoned, now)),
+		} {
 			go func() {
-				if p.wait(t.Context()) == nil {
+				if p.wait(ctx) == nil {
 					started <- i
 				}
 			}()
@@ -30,7 +36,7 @@ func TestPacerStartsTheLatestDialFirst(t *testing.T) {
 		for p.next() {
 			order = append(order, <-started)
 		}
-		if want := []int{2, 1, 0}; !slices.Equal(order, want) {
+		if want := []int{3, 1, 4, 5, 2, 0}; !slices.Equal(order, want) {
 			t.Errorf("started %v, want %v", order, want)
 		}
 		if err := p.wait(t.Context()); err != nil {
