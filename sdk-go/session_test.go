@@ -75,7 +75,7 @@ func TestInvalidOpenSessionIsNotRetried(t *testing.T) {
 func TestOpenSessionTimeoutReportsRateLimit(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		f.inject(func(fakeCall) fault { return rateLimited() })
-		_, err := c.Lock("a").Acquire(t.Context())
+		_, _, err := c.Lock("a").TryAcquire(t.Context())
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrRateLimited)
 		if f.dialCount("n1") > 1 && f.dialCount("n2") > 1 { // one each is the probe of HF-11.13
