@@ -58,9 +58,12 @@ export async function openWithinLimit(
   let recheck: Deadline | undefined;
   const check = (): void => {
     const { remainingMs } = router.current.throttle;
-    if (remainingMs > 0) return paused.abort(pausedError("open session", remainingMs));
-    recheck = new Deadline(REFUSAL_CHECK_MS, []); // the attempt in flight may still be refused
-    recheck.whenAborted(check);
+    if (remainingMs > 0) {
+      paused.abort(pausedError("open session", remainingMs));
+    } else {
+      recheck = new Deadline(REFUSAL_CHECK_MS, []); // the attempt in flight may still be refused
+      recheck.whenAborted(check);
+    }
   };
   limit.whenAborted(check);
   try {

@@ -56,7 +56,7 @@ func (sim *simulation) newCrowdClient() crowdClient {
 func (c crowdClient) open() locktable.SessionID {
 	c.opened++
 	r, _ := c.call(&locktable.OpenSession{Principal: crowdPrincipal, Groups: clientGroups, Namespace: "default",
-		TTL: locktable.Millis(maxTTL.Milliseconds()), Nonce: fmt.Sprint(c.name, "-", c.opened)})
+		TTL: maxTTL.Milliseconds(), Nonce: fmt.Sprint(c.name, "-", c.opened)})
 	return r.Session
 }
 

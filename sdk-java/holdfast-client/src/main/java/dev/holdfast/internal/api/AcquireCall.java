@@ -159,7 +159,8 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   /** Returns whether a session has timed out because of a pause, and the caller can wait longer (HF-11.18). */
   private boolean outlastsTimeout(Throwable failure) {
-    boolean mayWait = options.waitLimit().map(d -> Await.saturatedNanos(d) > core.config.clock.now() - startedAt).orElse(true);
+    long elapsed = core.config.clock.now() - startedAt;
+    boolean mayWait = options.waitLimit().map(d -> Await.saturatedNanos(d) > elapsed).orElse(true);
     return mayWait && !outcome.isDone() && core.router.throttle().isBusy()
         && failure instanceof HoldfastException e && e.reason() == Reason.UNAVAILABLE;
   }
