@@ -148,6 +148,15 @@ cases:
       - wire A keep-alive node=leader -> calls n=0
       - wire A events node=leader -> calls n=0
 
+  - name: slow first call causes no poll
+    clauses: [HF-11.7]
+    nodes: 3
+    steps:
+      - A: open nodes=leader,followers
+      - fault A open delay-response=1s
+      - A: warm-up
+      - wire A await-leader -> calls n=0
+
   - name: slow renewal causes no poll
     clauses: [HF-11.7]
     nodes: 3

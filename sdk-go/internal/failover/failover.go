@@ -35,8 +35,9 @@ type Monitor struct {
 	AwaitLeader func(ctx context.Context, afterTerm uint64) (*v1.ClusterRef, error)
 	// Endpoints returns the monitors of the configured endpoints, which may include this one.
 	Endpoints func() []*Monitor
-	// Busy reports whether the cluster has recently said that it is overloaded. Polls would add to that.
-	Busy func() bool
+	// Busy reports whether a stalled call is more likely due to load, to which polls would add. term is 0 if
+	// the node has not responded yet.
+	Busy func(term uint64) bool
 	// Redirect is called before calls are aborted, with the URLs of the witness and of the leader
 	// that it named. The latter is empty if the witness is the leader.
 	Redirect func(witness, leader string)
@@ -124,7 +125,7 @@ func (m *Monitor) run(ctx context.Context) {
 		switch {
 		case !running:
 			return
-		case !stalled, m.knownTerm() == 0, m.Busy(): // the first call may just be waiting for its connection
+		case !stalled, m.Busy(m.knownTerm()):
 		case m.consult(ctx, witnesses[next]):
 			failures = 0
 		default:

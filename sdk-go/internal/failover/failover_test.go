@@ -45,7 +45,7 @@ func monitorFirst(t *testing.T, nodes ...responder) (*Monitor, *atomic.Int32) {
 				return respond(ctx, after)
 			},
 			Endpoints: func() []*Monitor { return all },
-			Busy:      func() bool { return false },
+			Busy:      func(uint64) bool { return false },
 			Redirect:  func(_, _ string) {},
 			Go:        func(run func(context.Context)) { go run(t.Context()) },
 		}
@@ -60,16 +60,17 @@ func TestOnlyANodeThatMissedAnElectionIsAbandoned(t *testing.T) {
 		aborted  bool
 		maxPolls int32 // until the abort, or in a minute
 	}{
-		"frozen old leader":        {1, []responder{frozen, following("c", 2)}, true, 2},
-		"partitioned old leader":   {1, []responder{leading(1), leading(2)}, true, 2},
-		"no response yet":          {0, []responder{frozen, leading(2)}, false, 0},
-		"one witness is down":      {1, []responder{frozen, refusing, leading(2)}, true, 3},
-		"leadership transfer":      {1, []responder{following("c", 2), following("c", 2)}, false, 8},
-		"slow leader":              {1, []responder{frozen, following("alias", 1)}, false, 6},
-		"slow follower":            {1, []responder{frozen, leading(1), following("b", 1)}, false, 7},
-		"the only witness leads":   {1, []responder{frozen, leading(1)}, false, 12},
-		"the only witness is down": {1, []responder{frozen, refusing}, false, 12},
-		"single endpoint":          {1, []responder{frozen}, false, 0},
+		"frozen old leader":            {1, []responder{frozen, following("c", 2)}, true, 2},
+		"partitioned old leader":       {1, []responder{leading(1), leading(2)}, true, 2},
+		"frozen before the first call": {0, []responder{frozen, leading(2)}, true, 2},
+		"one witness is down":          {1, []responder{frozen, refusing, leading(2)}, true, 3},
+		"leadership transfer":          {1, []responder{following("c", 2), following("c", 2)}, false, 8},
+		"slow leader":                  {1, []responder{frozen, following("alias", 1)}, false, 6},
+		"slow leader, first call":      {0, []responder{frozen, following("a", 1)}, false, 7},
+		"slow follower":                {1, []responder{frozen, leading(1), following("b", 1)}, false, 7},
+		"the only witness leads":       {1, []responder{frozen, leading(1)}, false, 12},
+		"the only witness is down":     {1, []responder{frozen, refusing}, false, 12},
+		"single endpoint":              {1, []responder{frozen}, false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -115,7 +116,7 @@ func TestBusyClusterIsNotPolled(t *testing.T) {
 		m, polls := monitorFirst(t, frozen, leading(2))
 		m.Observe(1)
 		busyUntil := time.Now().Add(time.Minute)
-		m.Busy = func() bool { return time.Now().Before(busyUntil) }
+		m.Busy = func(uint64) bool { return time.Now().Before(busyUntil) }
 		call := m.Track(func() {}, nil)
 		time.Sleep(time.Minute - time.Millisecond)
 		if n := polls.Load(); n != 0 {

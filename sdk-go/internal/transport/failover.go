@@ -22,9 +22,10 @@ func (t *Transport) newMonitor(ep *Endpoint) *failover.Monitor {
 			return t.awaitLeader(ctx, ep, afterTerm)
 		},
 		Endpoints: t.monitors,
-		Busy:      t.Throttle.Busy,
-		Redirect:  t.failOver,
-		Go:        t.spawn,
+		// A first call may just be waiting for its connection. A Generic call has no timeout to fall back on.
+		Busy:     func(term uint64) bool { return t.Throttle.Busy() || term == 0 && t.cfg.Generic == nil },
+		Redirect: t.failOver,
+		Go:       t.spawn,
 	}
 }
 
