@@ -2,18 +2,26 @@ package rpc
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -95,4 +103,65 @@ func TestOverloadRefusesOnlyReadsOfLocks(t *testing.T) {
 			}
 		}
 	})
+}
+
+// HF-10.10: a request is load even if it contains neither a command nor a read.
+func TestEveryRequestCountsAsLoad(t *testing.T) {
+	s := newTestServices(&uncommittingLeader{})
+	if _, err := s.checkPermission(httptest.NewRequest(http.MethodPost, holdfastv1connect.SessionServiceEventsProcedure, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Load().Principals; len(got) != 1 {
+		t.Errorf("got the principals %v, want the sender", got)
+	}
+}
+
+// responseCounter counts the responses that have been written.
+type responseCounter struct {
+	http.ResponseWriter
+	responses *atomic.Int64
+}
+
+func (w responseCounter) WriteHeader(int) { w.responses.Add(1) }
+
+// HF-10.10: no kind of request can fill the run queue, where it would delay Raft.
+func TestBurstsYieldToOtherGoroutines(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const requests, renew = 2000, holdfastv1connect.SessionServiceRenewSessionProcedure
+	for name, change := range map[string]func(*requestFilter, *http.Request){
+		"renewal":        func(*requestFilter, *http.Request) {},
+		"large HTTP/1.1": func(_ *requestFilter, r *http.Request) { r.ProtoMajor, r.ContentLength = 1, 4*bytesPerToken },
+		"malformed":      func(_ *requestFilter, r *http.Request) { r.Method = http.MethodGet },
+		"unauthenticated": func(f *requestFilter, _ *http.Request) {
+			f.checkPermission = func(r *http.Request) (context.Context, *v1.Error) {
+				return r.Context(), apierror.New(apierror.Unauthenticated, "")
+			}
+		},
+	} {
+		f := newTestFilter(admission.NewBudget(0), nil)
+		f.errorWriter = connect.NewErrorWriter()
+		f.methods[renew] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
+		var responses atomic.Int64
+		var wg sync.WaitGroup
+		start := make(chan struct{})
+		for range requests {
+			r := httptest.NewRequest(http.MethodPost, renew, nil)
+			r.ProtoMajor = 2
+			r.Header.Set("Content-Type", "application/json")
+			change(f, r)
+			wg.Go(func() {
+				<-start
+				f.serve(responseCounter{httptest.NewRecorder(), &responses}, r, r.Body)
+			})
+		}
+		close(start)
+		rounds := 0
+		for ; responses.Load() < requests; rounds++ {
+			runtime.Gosched()
+		}
+		wg.Wait()
+		if rounds < requests/64 {
+			t.Errorf("%s: %d requests were served in %d scheduler rounds, want about 32 in each", name, requests, rounds)
+		}
+	}
 }

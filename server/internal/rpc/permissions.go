@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -133,6 +134,9 @@ func (s *Services) checkPermission(r *http.Request) (context.Context, *v1.Error)
 		return r.Context(), nil
 	}
 	ctx, err := s.Guard.Authenticate(r)
+	// Every request counts as load. Otherwise the sender of streams, probes or invalid requests would seem
+	// quieter than its victims.
+	s.router.Load().Begin(guard.Caller(cmp.Or(ctx, r.Context())).Principal, 0, 0)
 	switch {
 	case err != nil:
 		s.delayFailedAuthentication(r, err)

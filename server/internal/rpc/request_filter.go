@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
@@ -25,6 +26,9 @@ const (
 	// Limits on draining the body of a request that was rejected as too large.
 	maxDrainBytes = 4 * maxBodyBytes
 	drainTimeout  = 5 * time.Second
+
+	// bytesPerToken is the size of a body that takes about as long to decode as a small request takes to serve.
+	bytesPerToken = 1 << 10
 
 	// envelopeHeaderBytes is the size of the flags byte and the length that precede each message in
 	// gRPC, gRPC-Web and Connect streams.
@@ -114,18 +118,29 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 	}
 	ctx, denied := f.checkPermission(r)
 	if denied != nil {
+		f.budget.PaceRejection(r)
 		writeError(f.errorWriter, w, r, denied)
 		return
 	}
-	if r.ProtoMajor > 1 && r.URL.Path != holdfastv1connect.SessionServiceRenewSessionProcedure {
-		f.budget.Throttle.Wait() // One socket read can start hundreds of HTTP/2 requests.
-	}
+	f.budget.Throttle.Take(context.Background(), admission.Lane{
+		Principal: guard.Caller(ctx).Principal,
+		Renewals:  r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure,
+	}, requestTokens(r))
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
 	r = r.WithContext(ctx)
 	if f.admitBody(w, r, meteredBody) {
 		handler.ServeHTTP(w, r)
 	}
+}
+
+// requestTokens returns the throttle's charge for receiving r, in addition to that for its socket reads.
+func requestTokens(r *http.Request) int {
+	tokens := int(min(r.ContentLength, maxBodyBytes) / bytesPerToken) // 0 if the length is unknown
+	if r.ProtoMajor > 1 {
+		tokens++ // One socket read can start hundreds of HTTP/2 requests.
+	}
+	return tokens
 }
 
 // admitHeader checks the request line and headers, and returns the handler. If the request is
@@ -186,6 +201,7 @@ func (f *requestFilter) admitBody(w http.ResponseWriter, r *http.Request, metere
 // reject writes an error in the client's protocol. status is ignored for enveloped protocols, which
 // report errors with HTTP status 200.
 func (f *requestFilter) reject(w http.ResponseWriter, r *http.Request, status int, err error) {
+	f.budget.PaceRejection(r)
 	contentType := r.Header.Get("Content-Type")
 	if !isEnveloped(contentType) {
 		w = &statusOverride{ResponseWriter: w, status: status}

@@ -153,13 +153,31 @@ func (b *Budget) Delay(r *http.Request, d time.Duration) {
 			return
 		}
 	}
+	b.hold(r, func(ctx context.Context) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(d):
+		}
+	})
+}
+
+// PaceRejection is like Delay, but waits for a token of the throttle. One socket read can start hundreds
+// of HTTP/2 requests, which need no credential to be rejected.
+func (b *Budget) PaceRejection(r *http.Request) {
+	if r.ProtoMajor > 1 {
+		b.hold(r, func(ctx context.Context) { b.Throttle.Take(ctx, Lane{rejections: true}, 1) })
+	}
+}
+
+// hold counts a rejected request as in flight during wait, whose context ends if the request is evicted.
+func (b *Budget) hold(r *http.Request, wait func(context.Context)) {
 	if r.ProtoMajor > 1 {
 		_ = r.Body.Close() // frees the unread part
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), d)
+	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	delayed := &transfer{interrupt: cancel}
 	b.track(delayed, int(excessHeaderBytes(r)))
-	<-ctx.Done()
+	wait(ctx)
 	b.remove(delayed)
 }

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"net"
@@ -140,26 +141,43 @@ func closeWrite(c net.Conn) error {
 // behind 10,000 runnable goroutines, and the followers replace a leader that is merely busy. The
 // throttle keeps the run queue short by blocking the excess goroutines.
 //
-// It is a FIFO token bucket that is refilled once per scheduler round instead of by a clock. Tokens are not
-// returned, so a slow request does not delay others. The connection and stream limits bound its queue.
+// It is a token bucket that is refilled once per scheduler round instead of by a clock. Tokens are not
+// returned, so a slow request does not delay others. The connection and stream limits bound its queues.
+//
+// Each Lane is a FIFO, and the lanes receive one token each in turn. For example, a principal that has queued
+// 10,000 requests delays another's request by one token.
 type Throttle struct {
-	oldest  atomic.Pointer[waiter] // the first of waiters, or nil
+	oldest  atomic.Pointer[waiter] // see Delay; may be nil
 	refused atomic.Uint64          // connections that were closed because they had waited too long
 
 	mu        sync.Mutex
-	withheld  int // tokens of each round that are not issued, because rounds have been slow
-	taken     int // tokens of this round; all of them whenever waiters is not empty
-	waiters   []*waiter
-	refilling bool          // whether refillLoop is running
-	nextRound chan struct{} // closed by the next refill; nil unless awaitRound needs it
+	withheld  int                // tokens of each round that are not issued, because rounds have been slow
+	taken     int                // tokens of this round; all of them whenever turns is not empty
+	waiters   map[Lane][]*waiter // no element is empty
+	turns     []Lane             // the keys of waiters, in the order of their next token
+	refilling bool               // whether refillLoop is running
+	nextRound chan struct{}      // closed by the next refill; nil unless awaitRound needs it
+}
+
+// Lane selects a queue of a Throttle.
+type Lane struct {
+	Principal string
+	// Renewals keeps session renewals from waiting behind their principal's other requests.
+	Renewals bool
+
+	// The senders of unparsed input and of rejected requests are unknown.
+	sockets, rejections bool
 }
 
 type waiter struct {
 	since    time.Time
+	missing  int             // tokens; guarded by Throttle.mu
+	gone     <-chan struct{} // closed if the waiter has given up
 	admitted chan struct{}
 }
 
-// Delay returns how long the first goroutine in the queue has been waiting, or 0 if there is none.
+// Delay returns the longest time for which a queued goroutine has been waiting, or 0 if there is none.
+// Rejected requests do not count.
 func (t *Throttle) Delay() time.Duration {
 	if w := t.oldest.Load(); w != nil {
 		return time.Since(w.since)
@@ -167,21 +185,76 @@ func (t *Throttle) Delay() time.Duration {
 	return 0
 }
 
-// Wait takes a token, blocking until one is available. It returns how long that took.
+// Wait takes a token for a socket read, blocking until one is available. It returns how long that took.
 func (t *Throttle) Wait() time.Duration {
+	return t.Take(context.Background(), Lane{sockets: true}, 1)
+}
+
+// Take blocks until it has received the given number of tokens or ctx is done, and returns how long that
+// took. A token stands for the CPU time of a small request.
+func (t *Throttle) Take(ctx context.Context, lane Lane, tokens int) time.Duration {
+	if tokens == 0 {
+		return 0
+	}
 	t.mu.Lock()
 	t.startRefillLocked()
-	if t.taken < readsPerRound-t.withheld {
-		t.taken++
+	available := min(tokens, readsPerRound-t.withheld-t.taken)
+	t.taken += available
+	if available == tokens {
 		t.mu.Unlock()
 		return 0
 	}
-	w := &waiter{time.Now(), make(chan struct{})}
-	t.waiters = append(t.waiters, w)
-	t.oldest.Store(t.waiters[0])
+	w := &waiter{time.Now(), tokens - available, ctx.Done(), make(chan struct{})}
+	if t.waiters == nil {
+		t.waiters = map[Lane][]*waiter{}
+	}
+	if t.waiters[lane] == nil {
+		t.turns = append(t.turns, lane)
+	}
+	t.waiters[lane] = append(t.waiters[lane], w)
+	if !lane.rejections {
+		t.oldest.CompareAndSwap(nil, w)
+	}
 	t.mu.Unlock()
-	<-w.admitted
+	select {
+	case <-w.admitted:
+	case <-w.gone:
+	}
 	return time.Since(w.since)
+}
+
+// issueLocked hands out up to limit tokens, and returns their number.
+func (t *Throttle) issueLocked(limit int) (issued int) {
+	for issued < limit && len(t.turns) > 0 {
+		lane := t.turns[0]
+		queue := t.waiters[lane]
+		w := queue[0]
+		select {
+		case <-w.gone:
+			w.missing = 0
+		default:
+			w.missing--
+			issued++
+		}
+		if w.missing == 0 {
+			close(w.admitted)
+			queue = queue[1:]
+		}
+		t.turns = t.turns[1:]
+		if len(queue) == 0 {
+			delete(t.waiters, lane)
+		} else {
+			t.waiters[lane], t.turns = queue, append(t.turns, lane)
+		}
+	}
+	var oldest *waiter
+	for lane, queue := range t.waiters {
+		if !lane.rejections && (oldest == nil || queue[0].since.Before(oldest.since)) {
+			oldest = queue[0]
+		}
+	}
+	t.oldest.Store(oldest)
+	return issued
 }
 
 // awaitRound blocks until the next refill, and returns the number of reads that it allows.
@@ -217,16 +290,7 @@ func (t *Throttle) refillLoop() {
 			tokens = max(tokens/2, minReadsPerRound)
 		}
 		t.withheld = readsPerRound - tokens
-		n := min(len(t.waiters), tokens)
-		for _, w := range t.waiters[:n] {
-			close(w.admitted)
-		}
-		t.waiters = t.waiters[n:]
-		if len(t.waiters) > 0 {
-			t.oldest.Store(t.waiters[0])
-		} else if n > 0 {
-			t.oldest.Store(nil)
-		}
+		n := t.issueLocked(tokens)
 		if t.nextRound != nil {
 			close(t.nextRound)
 			t.nextRound = nil

@@ -101,6 +101,48 @@ func TestThrottleDelay(t *testing.T) {
 	})
 }
 
+// HF-10.10: lanes take turns, so a flood in one lane does not delay the others.
+func TestThrottleLanesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		throttle := stalledThrottle()
+		var flood, others atomic.Int64
+		take := func(admitted *atomic.Int64, lane Lane, tokens int) {
+			go func() {
+				throttle.Take(t.Context(), lane, tokens)
+				admitted.Add(1)
+			}()
+			synctest.Wait()
+		}
+		for range 100 {
+			take(&flood, Lane{Principal: "busy"}, 10)
+		}
+		take(&others, Lane{Principal: "busy", Renewals: true}, 1)
+		take(&others, Lane{Principal: "quiet"}, 1)
+		throttle.mu.Lock()
+		throttle.issueLocked(22)
+		throttle.mu.Unlock()
+		synctest.Wait()
+		if flood.Load() != 2 || others.Load() != 2 {
+			t.Errorf("22 tokens admitted %d large requests and %d of other lanes, want 2 and 2", flood.Load(), others.Load())
+		}
+		throttle.refillLoop()
+	})
+}
+
+// HF-10.10: a rejection waits for a token, but is no reason to refuse the calls of others.
+func TestRejectionsArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := NewBudget(0)
+		budget.Throttle.refilling, budget.Throttle.taken = true, readsPerRound
+		go budget.PaceRejection(&http.Request{ProtoMajor: 2, Body: http.NoBody})
+		time.Sleep(time.Second)
+		if inFlight, delay := budget.Stats().InFlight, budget.Throttle.Delay(); inFlight != 1 || delay != 0 {
+			t.Errorf("got %d requests in flight and a delay of %v, want 1 and 0", inFlight, delay)
+		}
+		budget.Throttle.refillLoop()
+	})
+}
+
 // endlessListener always has another connection in its backlog.
 type endlessListener struct{ net.Listener }
 

@@ -75,6 +75,7 @@ func (r *Router) ServeForward(ctx context.Context, calls []*peerv1.Call) []*peer
 	for i, call := range calls {
 		wg.Go(func() {
 			ctx := r.Tracer.Resume(ctx, call.GetTraces())
+			r.paceBatch(ctx, call)
 			err := r.recoverPanic("forwarded call", func() { replies[i] = r.validateAndExecuteLocal(ctx, call) })
 			if err != nil {
 				replies[i] = protoconv.ErrorReply(err)

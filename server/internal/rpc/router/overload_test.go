@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -345,6 +346,39 @@ func TestAbandonmentOutlastsOverloadRefusal(t *testing.T) {
 		cleanup.Wait()
 		if refused != 1 || outcome != locktable.Granted || l.grants() != 0 {
 			t.Errorf("%d refusals, outcome %v, and %d grants left; want 1, granted and 0", refused, outcome, l.grants())
+		}
+	})
+}
+
+// HF-10.10: slow calls that end together respond a few at a time.
+func TestResponsesToSlowCallsArePaced(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		const calls = 2000
+		l, commit := newLoadedLeader(), make(chan struct{})
+		l.node.OnSubmit = func(_ context.Context, b proposer.Batch) (proposer.Response, error) {
+			<-commit
+			return proposer.Response{Results: l.apply(b.Commands...)}, nil
+		}
+		var responses atomic.Int64
+		for range calls {
+			go func() {
+				defer responses.Add(1)
+				renewal := &peerv1.Call_RenewSession{RenewSession: &v1.RenewSessionRequest{SessionId: l.session}}
+				if _, err := l.RouteToLeader(t.Context(), &peerv1.Call{Call: renewal}); err != nil {
+					t.Error(err)
+				}
+			}()
+		}
+		time.Sleep(overload.PauseDelay)
+		synctest.Wait()
+		close(commit)
+		rounds := 0
+		for ; responses.Load() < calls; rounds++ {
+			runtime.Gosched()
+		}
+		if rounds < calls/64 {
+			t.Errorf("%d calls returned in %d scheduler rounds, want about 32 in each", calls, rounds)
 		}
 	})
 }

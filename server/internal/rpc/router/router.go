@@ -78,6 +78,8 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 	if err := r.reserveResponse(ctx, call); err != nil {
 		return nil, err
 	}
+	r.paceBatch(ctx, call)
+	defer r.paceResponse(ctx, commands, time.Now())
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > RequestTimeout {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, RequestTimeout)
