@@ -59,6 +59,8 @@ func laneOf(commands []locktable.Command) (lane admission.Lane) {
 	return lane
 }
 
+func callTokens(commands []locktable.Command) int { return 1 + len(commands)/operationsPerToken }
+
 // paceBatch delays a large batch in proportion to its size, so that few are processed in one scheduler round.
 // Even refusing a batch costs CPU time for each of its operations.
 func (r *Router) paceBatch(ctx context.Context, call *peerv1.Call) {
@@ -71,7 +73,7 @@ func (r *Router) paceBatch(ctx context.Context, call *peerv1.Call) {
 // one commit, forwarded batch or timeout wakes them all.
 func (r *Router) paceResponse(ctx context.Context, commands []locktable.Command, start time.Time) {
 	if time.Since(start) >= overload.PauseDelay {
-		r.Budget.Throttle.Take(ctx, laneOf(commands), 1+len(commands)/operationsPerToken)
+		r.Budget.Throttle.Take(ctx, laneOf(commands), callTokens(commands))
 	}
 }
 
