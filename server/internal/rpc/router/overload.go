@@ -71,9 +71,9 @@ func (r *Router) paceBatch(ctx context.Context, call *peerv1.Call) {
 
 // paceResponse delays the response to a slow call. Thousands of calls may have accumulated in that time, and
 // one commit, forwarded batch or timeout wakes them all.
-func (r *Router) paceResponse(ctx context.Context, commands []locktable.Command, start time.Time) {
+func (r *Router) paceResponse(ctx context.Context, lane admission.Lane, tokens int, start time.Time) {
 	if time.Since(start) >= overload.PauseDelay {
-		r.Budget.Throttle.Take(ctx, laneOf(commands), callTokens(commands))
+		r.Budget.Throttle.Take(ctx, lane, tokens)
 	}
 }
 

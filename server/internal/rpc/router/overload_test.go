@@ -350,7 +350,7 @@ func TestAbandonmentOutlastsOverloadRefusal(t *testing.T) {
 	})
 }
 
-// HF-10.10: slow calls that end together respond a few at a time.
+// HF-10.10: slow commands and reads that end together respond a few at a time.
 func TestResponsesToSlowCallsArePaced(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
@@ -361,9 +361,13 @@ func TestResponsesToSlowCallsArePaced(t *testing.T) {
 			return proposer.Response{Results: l.apply(b.Commands...)}, nil
 		}
 		var responses atomic.Int64
-		for range calls {
+		for i := range calls {
 			go func() {
 				defer responses.Add(1)
+				if i%2 == 0 {
+					_ = l.WaitLinearizable(t.Context()) // Failures are paced too.
+					return
+				}
 				renewal := &peerv1.Call_RenewSession{RenewSession: &v1.RenewSessionRequest{SessionId: l.session}}
 				if _, err := l.RouteToLeader(t.Context(), &peerv1.Call{Call: renewal}); err != nil {
 					t.Error(err)
@@ -377,7 +381,7 @@ func TestResponsesToSlowCallsArePaced(t *testing.T) {
 		for ; responses.Load() < calls; rounds++ {
 			runtime.Gosched()
 		}
-		if rounds < calls/64 {
+		if rounds < calls/48 {
 			t.Errorf("%d calls returned in %d scheduler rounds, want about 32 in each", calls, rounds)
 		}
 	})

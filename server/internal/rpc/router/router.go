@@ -79,7 +79,7 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 		return nil, err
 	}
 	r.paceBatch(ctx, call)
-	defer r.paceResponse(ctx, commands, time.Now())
+	defer r.paceResponse(ctx, laneOf(commands), callTokens(commands), time.Now())
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > RequestTimeout {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, RequestTimeout)
