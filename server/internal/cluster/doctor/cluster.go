@@ -70,7 +70,8 @@ func (e *exam) members() bool {
 				e.report(Note, "the leader promotes it when it is stable and needed; see --autopilot-max-voters and --zone", "%s does not vote", id)
 			}
 		case votes(m):
-			e.report(Warning, "restart it; if its data is lost and the others have a quorum, start a new node with --join",
+			e.report(Warning, "if it is running, check its CPU load and network, and otherwise restart it; "+
+				"if its data is lost and the others have a quorum, start a new node with --join",
 				"voter %s is unreachable at %s", id, m.GetPeerAddress())
 		case m.GetKind() == v1.MemberKind_MEMBER_KIND_GATEWAY:
 			e.report(Note, "the leader removes it after --autopilot-failure-timeout", "gateway %s is unreachable", id)

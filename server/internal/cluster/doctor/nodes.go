@@ -39,7 +39,7 @@ func (e *exam) disks() bool {
 			}
 		}
 		if latency := m.GetHealth().GetDiskWriteLatency().AsDuration(); latency > maxWriteLatency {
-			e.report(Warning, "give the data directory an SSD of its own, or more IOPS",
+			e.report(Warning, "unless the node is short of CPU time, give the data directory an SSD of its own, or more IOPS",
 				"the disk of %s takes %s for a typical write", m.GetNodeId(), latency.Round(time.Millisecond))
 		}
 	}
