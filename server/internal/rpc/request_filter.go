@@ -122,10 +122,11 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 		writeError(f.errorWriter, w, r, denied)
 		return
 	}
-	f.budget.Throttle.Take(context.Background(), admission.Lane{
-		Principal: guard.Caller(ctx).Principal,
-		Renewals:  r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure,
-	}, requestTokens(r))
+	lane := admission.Lane{Principal: guard.Caller(ctx).Principal,
+		Renewals: r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure}
+	f.budget.Throttle.Take(context.Background(), lane, requestTokens(r))
+	lane.Renewals = lane.Renewals || r.URL.Path == holdfastv1connect.SessionServiceEventsProcedure // they share a connection
+	admission.Expect(r, lane)
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
 	r = r.WithContext(ctx)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"net/http"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -87,6 +88,7 @@ type throttledConn struct {
 	throttle *Throttle
 	onRead   func(n int) error // may be nil; an error fails the read
 	closed   atomic.Bool
+	lane     atomic.Pointer[Lane] // of its latest request; nil before the first
 }
 
 // findThrottled returns the throttledConn that conn is or wraps, or nil.
@@ -110,7 +112,11 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	if c.throttle.Wait() >= staleDelay && hasHungUp(c.Conn) {
+	lane := Lane{sockets: true}
+	if latest := c.lane.Load(); latest != nil {
+		lane = *latest
+	}
+	if c.throttle.Take(context.Background(), lane, 1) >= staleDelay && hasHungUp(c.Conn) {
 		return 0, io.EOF
 	}
 	if c.closed.Load() {
@@ -165,7 +171,7 @@ type Lane struct {
 	// Renewals keeps session renewals from waiting behind their principal's other requests.
 	Renewals bool
 
-	// The senders of unparsed input and of rejected requests are unknown.
+	// The senders of a connection's first input and of rejected requests are unknown.
 	sockets, rejections bool
 }
 
@@ -185,9 +191,14 @@ func (t *Throttle) Delay() time.Duration {
 	return 0
 }
 
-// Wait takes a token for a socket read, blocking until one is available. It returns how long that took.
-func (t *Throttle) Wait() time.Duration {
-	return t.Take(context.Background(), Lane{sockets: true}, 1)
+// Expect makes the further input of the request's connection wait in a lane. It has to be queued before it is
+// parsed, but is probably of the same principal and kind.
+func Expect(r *http.Request, lane Lane) {
+	if e := exchangeFrom(r.Context()); e != nil {
+		if c := findThrottled(e.conn.socket); c != nil {
+			c.lane.Store(&lane)
+		}
+	}
 }
 
 // Take blocks until it has received the given number of tokens or ctx is done, and returns how long that

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -25,7 +26,7 @@ func TestReadThrottleYieldsToOtherGoroutines(t *testing.T) {
 	for range readers {
 		wg.Go(func() {
 			<-start
-			throttle.Wait()
+			throttle.Take(t.Context(), Lane{}, 1)
 			admitted.Add(1)
 		})
 	}
@@ -83,7 +84,7 @@ func TestThrottleDelay(t *testing.T) {
 		var waited [2 * readsPerRound]time.Duration
 		var wg sync.WaitGroup
 		for i := range waited {
-			wg.Go(func() { waited[i] = throttle.Wait() })
+			wg.Go(func() { waited[i] = throttle.Take(t.Context(), Lane{}, 1) })
 			time.Sleep(time.Second)
 		}
 		want := time.Duration(len(waited)) * time.Second
@@ -93,7 +94,7 @@ func TestThrottleDelay(t *testing.T) {
 		throttle.refillLoop()
 		wg.Wait()
 		if first, last := waited[0], waited[len(waited)-1]; first != want || last != time.Second {
-			t.Errorf("Wait() returned %v to the first and %v to the last, want %v and 1s", first, last, want)
+			t.Errorf("Take() returned %v to the first and %v to the last, want %v and 1s", first, last, want)
 		}
 		if got := throttle.Delay(); got != 0 {
 			t.Errorf("Delay() = %v after the queue has drained, want 0", got)
@@ -129,6 +130,40 @@ func TestThrottleLanesTakeTurns(t *testing.T) {
 	})
 }
 
+// HF-10.10: a holder's next renewal does not wait behind the input of a crowd.
+func TestInputWaitsInTheLaneOfThePreviousRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		throttle := stalledThrottle()
+		read := func(lane Lane) <-chan struct{} {
+			server, client := net.Pipe()
+			socket, done := &throttledConn{Conn: server, throttle: throttle}, make(chan struct{})
+			ctx := context.WithValue(t.Context(), exchangeKey{}, &exchange{conn: &conn{socket: socket}})
+			Expect(new(http.Request).WithContext(ctx), lane)
+			go func() {
+				defer close(done)
+				_, _ = socket.Read(make([]byte, 1))
+			}()
+			_, _ = client.Write([]byte{0})
+			synctest.Wait()
+			return done
+		}
+		for range 100 {
+			read(Lane{})
+		}
+		renewal := read(Lane{Renewals: true})
+		throttle.mu.Lock()
+		throttle.issueLocked(2)
+		throttle.mu.Unlock()
+		synctest.Wait()
+		select {
+		case <-renewal:
+		default:
+			t.Error("the renewal is still waiting after two tokens")
+		}
+		throttle.refillLoop()
+	})
+}
+
 // HF-10.10: a rejection waits for a token, but is no reason to refuse the calls of others.
 func TestRejectionsArePaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -155,7 +190,7 @@ func TestAcceptsArePaced(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			throttle := stalledThrottle()
 			var wg sync.WaitGroup
-			wg.Go(func() { throttle.Wait() })
+			wg.Go(func() { throttle.Take(t.Context(), Lane{}, 1) })
 			time.Sleep(delay)
 			var accepted atomic.Int64
 			wg.Go(func() {
