@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
 const (
@@ -120,7 +122,17 @@ func (s *Services) PeerHandler() http.Handler {
 		handler.Handle(peerv1connect.NewPromotionServiceHandler(s.Standby, options))
 	}
 	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		handler.ServeHTTP(w, r.WithContext(guard.WithRequest(r)))
+		r = r.WithContext(guard.WithRequest(r))
+		if lane := r.Header.Get(router.LaneHeader); lane != "" {
+			var body bytes.Buffer // An unread body would use up the flow-control window of all RPCs.
+			fillBuffer(&body, r.Body, maxPeerBodyBytes)
+			prependToBody(r, body.Bytes())
+			s.Budget.Throttle.Take(r.Context(), admission.Lane{Principal: lane}, body.Len()/bytesPerToken)
+			if r.Context().Err() != nil {
+				return
+			}
+		}
+		handler.ServeHTTP(w, r)
 	}), 2*maxPeerBodyBytes)
 }
 

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -25,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
 // severeDelay is far above the queueing delay from which a node refuses all new work.
@@ -163,5 +165,27 @@ func TestBurstsYieldToOtherGoroutines(t *testing.T) {
 		if rounds < requests/64 {
 			t.Errorf("%s: %d requests were served in %d scheduler rounds, want about 32 in each", name, requests, rounds)
 		}
+	}
+}
+
+// HF-10.10: a follower forwards any number of large calls at once, and even decoding them takes long.
+func TestLargeForwardedCallsArePaced(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const requests, tokens = 100, 64
+	handler := newTestServices(&uncommittingLeader{}).PeerHandler()
+	var responses atomic.Int64
+	var wg sync.WaitGroup
+	for range requests {
+		r := httptest.NewRequest(http.MethodPost, "/unknown", bytes.NewReader(make([]byte, tokens*bytesPerToken)))
+		r.Header.Set(router.LaneHeader, "tenant/")
+		wg.Go(func() { handler.ServeHTTP(responseCounter{httptest.NewRecorder(), &responses}, r) })
+	}
+	rounds := 0
+	for ; responses.Load() < requests; rounds++ {
+		runtime.Gosched()
+	}
+	wg.Wait()
+	if rounds < requests {
+		t.Errorf("%d calls were served in %d scheduler rounds, want two rounds for each", requests, rounds)
 	}
 }

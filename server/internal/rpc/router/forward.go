@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"runtime"
 	"slices"
 	"sync"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
@@ -36,6 +38,10 @@ const (
 	// forwardTimeout exceeds the leader's own timeout so that its more precise error can arrive.
 	forwardTimeout = RequestTimeout + RequestTimeout/4
 )
+
+// LaneHeader marks the Forward RPC of a large call. Its value is not empty, and differs between principals.
+// Any number of these RPCs may be in flight, so the leader has to pace them before it decodes them.
+const LaneHeader = "Holdfast-Lane"
 
 // forwardBatcher combines small calls into Forward RPCs without waiting for a batch to fill. For
 // example, if 100 calls arrive within one round trip, the first two are sent individually and the
@@ -68,7 +74,7 @@ func (b *forwardBatcher) forward(ctx context.Context, call *peerv1.Call) (reply 
 		call.Traces = spans.Contexts()
 	}
 	pending := &pendingCall{call: call, spans: spans, queuedAt: time.Now(), reply: make(chan *peerv1.Reply, 1)}
-	if len(call.GetExecute().GetOperations()) > maxBatchedOperations || proto.Size(call) >= largeCallBytes {
+	if isLarge(call) {
 		pending.sent = true
 		go b.send([]*pendingCall{pending})
 	} else {
@@ -83,6 +89,10 @@ func (b *forwardBatcher) forward(ctx context.Context, call *peerv1.Call) (reply 
 		return protoconv.ErrorReply(b.router.forwardTimeoutError())
 	}
 	return protoconv.ErrorReply(OutcomeUnknownError(context.Cause(ctx)))
+}
+
+func isLarge(call *peerv1.Call) bool {
+	return len(call.GetExecute().GetOperations()) > maxBatchedOperations || proto.Size(call) >= largeCallBytes
 }
 
 func (b *forwardBatcher) enqueue(pending *pendingCall) {
@@ -202,6 +212,11 @@ func (r *Router) callForward(batch []*pendingCall) ([]*peerv1.Reply, *v1.Error) 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
+	if len(batch) == 1 && isLarge(batch[0].call) {
+		var call connect.CallInfo
+		ctx, call = connect.NewClientContext(ctx)
+		call.RequestHeader().Set(LaneHeader, url.QueryEscape(batch[0].call.GetIdentity().GetPrincipal())+"/")
+	}
 	failpoint.Reach("before-forward")
 	resp, err := r.Peers.Client(addr).Forward(r.cancelOnLeaderChange(ctx, addr), req)
 	if err == nil && len(resp.GetReplies()) != len(batch) {
