@@ -18,13 +18,11 @@ builds:
     env: [CGO_ENABLED=0]
     goos: [linux, darwin]
     goarch: [amd64, arm64]
-    flags: ["-pgo={{ .Env.PGO_PROFILE }}"]
     ldflags: ["{{ .Env.RELEASE_LDFLAGS }}"]
   - <<: *build
     id: conformance
     binary: holdfast-conformance
     dir: conformance
-    flags: []
     main: ./cmd/holdfast-conformance
 
 archives:

@@ -28,7 +28,7 @@ include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.m
 .PHONY: build
 build: console-build ## Build bin/holdfast: the server, the CLI and, if Node is installed, the web console.
 	@mkdir -p bin
-	GOGC=400 go -C server build $(if $(PGO),-pgo=$(PGO) )-ldflags "-s -w -X main.version=$(VERSION)" -o $(ROOT)/bin/holdfast ./cmd/holdfast
+	GOGC=400 go -C server build -ldflags "-s -w -X main.version=$(VERSION)" -o $(ROOT)/bin/holdfast ./cmd/holdfast
 
 .PHONY: run
 run: build ## Start a single node on 127.0.0.1:7480, with data in ./holdfast-data.

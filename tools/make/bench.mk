@@ -6,29 +6,10 @@ COUNT ?= 6
 SECTIONS ?= callers clients contended saturation latency failover durability memory sessions overload sdks shards $(if $(AGAINST),revision)
 
 # Only what the selected sections need is built or installed.
-BENCH_NEEDS := .bin/bench $(if $(SECTIONS),optimized-build) \
+BENCH_NEEDS := .bin/bench $(if $(SECTIONS),build) \
 	$(if $(filter callers clients contended failover memory overload,$(SECTIONS)),bench-programs) \
 	$(if $(filter sdks,$(SECTIONS)),python-setup java-driver ts-setup) \
 	$(if $(filter revision,$(SECTIONS)),.bin/holdfast-against)
-
-# Releases and benchmarks use profile-guided optimization. Other builds do not, because it recompiles every package.
-PGO_EDGES          := $(ROOT)/server/cmd/holdfast/pgo.txt
-export PGO_PROFILE := $(ROOT)/.cache/default.pgo
-
-$(PGO_PROFILE): $(PGO_EDGES)
-	@mkdir -p $(@D)
-	$(PROJECT_TOOL) ./pgo profile $< > $@
-
-.PHONY: optimized-build
-optimized-build: $(PGO_PROFILE)
-	$(MAKE) build PGO=$(PGO_PROFILE)
-
-# Record the call edges for profile-guided optimization. Run this before a release.
-.PHONY: pgo-edges
-pgo-edges: .bin/bench build
-	rm -f .cache/bench/*.prof
-	.bin/bench -out .cache/bench/profile profile
-	$(PROJECT_TOOL) ./pgo extract $(ROOT)/.cache/bench/*.prof > $(PGO_EDGES)
 
 .PHONY: bench-programs
 bench-programs: .bin/etcd

@@ -3,7 +3,6 @@ module github.com/holdfast-dev/holdfast/tools/project
 go 1.26.0
 
 require (
-	github.com/google/pprof v0.0.0-20261213200306-ca7c90aa472b
 	go.yaml.in/yaml/v3 v3.0.5
 	golang.org/x/tools v0.52.0
 )

@@ -25,7 +25,7 @@ release-go:
 	fi
 
 .PHONY: release-build
-release-build: release-go $(PGO_PROFILE) release-tools release-notices release-manuals release-python release-ts release-java
+release-build: release-go release-tools release-notices release-manuals release-python release-ts release-java
 	RELEASE_DATE=$$(git log -1 --format=%cI) GOGC=400 goreleaser release --snapshot --clean --timeout 2h
 	cp $(RELEASE_SDKS)/* dist/
 
@@ -84,7 +84,7 @@ $(CERTIFI)/ready: | $(RELEASE_PIP)
 	@touch $@
 
 .PHONY: image-context
-image-context: release-go $(PGO_PROFILE) release-notices $(CERTIFI)/ready
+image-context: release-go release-notices $(CERTIFI)/ready
 	rm -rf $(IMAGE_CONTEXT)/{root,state}
 	mkdir -p $(IMAGE_CONTEXT)/root/{etc/ssl/certs,tmp,usr/bin,usr/share/licenses/{holdfast,certifi},var/lib} $(IMAGE_CONTEXT)/state/holdfast
 	cp server/deploy/container/{passwd,group} $(IMAGE_CONTEXT)/root/etc/
@@ -93,7 +93,7 @@ image-context: release-go $(PGO_PROFILE) release-notices $(CERTIFI)/ready
 	cp LICENSE $(NOTICES) $(IMAGE_CONTEXT)/root/usr/share/licenses/holdfast/
 	for arch in $(IMAGE_ARCH); do \
 		GOGC=400 CGO_ENABLED=0 GOOS=linux GOARCH=$$arch \
-			go build -pgo=$(PGO_PROFILE) -ldflags '$(RELEASE_LDFLAGS)' -o $(IMAGE_CONTEXT)/$$arch/holdfast ./server/cmd/holdfast; \
+			go build -ldflags '$(RELEASE_LDFLAGS)' -o $(IMAGE_CONTEXT)/$$arch/holdfast ./server/cmd/holdfast; \
 	done
 	chmod -R u=rwX,go=rX $(IMAGE_CONTEXT) && chmod 1777 $(IMAGE_CONTEXT)/root/tmp
 

@@ -183,7 +183,7 @@ func (p page) Revision() string {
 	var rows [][]string
 	for _, x := range s.Xs() {
 		ours, theirs := s.At(results.Holdfast, x, results.Throughput), s.At(other, x, results.Throughput)
-		label := "Ops/s with " + exact(x) + " callers"
+		label := "Ops/s, callers: " + exact(x)
 		if x == results.PacedRate {
 			ours, theirs = s.At(results.Holdfast, x, results.AcquireP95), s.At(other, x, results.AcquireP95)
 			label = "Acquire P95 (ms) at " + exact(x) + " ops/s"

@@ -3,7 +3,6 @@ package suite
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"log"
 	"os"
 	"path/filepath"
@@ -82,42 +81,37 @@ func (s *Suite) measureShards(ctx context.Context, dir string, n int) error {
 	return nil
 }
 
-// profile writes CPU profiles of secured clusters under three loads. It records no sample, because profiling
+// profile writes CPU profiles of the secured many-clients load. It records no sample, because profiling
 // costs throughput.
 func (s *Suite) profile(ctx context.Context) error {
-	return alternate(1, []workload{{clients: 1, callers: 1}, {clients: results.ManyClients, callers: 1}, s.saturatingLoad()},
-		func(w workload) error {
-			h := &system.Holdfast{Secured: true, Env: []string{"HOLDFAST_PPROF=true"}}
-			return s.with(ctx, h, func() error { return s.profileLoad(ctx, h, w) })
-		})
-}
-
-func (s *Suite) profileLoad(ctx context.Context, h *system.Holdfast, w workload) error {
-	leader, err := h.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	var profiles [3]bytes.Buffer
-	w.window = 10 * s.Window
-	w.during = func() error {
-		if err := pprof.StartCPUProfile(&profiles[2]); err != nil {
+	h := &system.Holdfast{Secured: true, Env: []string{"HOLDFAST_PPROF=true"}}
+	return s.with(ctx, h, func() error {
+		leader, err := h.Leader(ctx)
+		if err != nil {
 			return err
 		}
-		defer pprof.StopCPUProfile()
-		return load.Each(2, func(i int) error { return h.Profile(ctx, (leader+i)%len(h.Nodes()), w.window, &profiles[i]) })
-	}
-	values, err := s.measure(ctx, w, h)
-	if err != nil {
-		return err
-	}
-	log.Printf("%.0f ops/s; CPU per operation: leader %.1f µs, follower %.1f µs, client %.1f µs",
-		values[results.Throughput], values[results.LeaderCPU], values[results.FollowerCPU], values[results.ClientCPU])
-	for i, role := range []string{"leader", "follower", "client"} {
-		file := filepath.Join(CacheDir, fmt.Sprintf("%s-%dx%d.prof", role, w.clients, w.callers))
-		if err := os.WriteFile(file, profiles[i].Bytes(), 0o644); err != nil {
+		var profiles [3]bytes.Buffer
+		w := workload{clients: results.ManyClients, callers: 1, window: 10 * s.Window}
+		w.during = func() error {
+			if err := pprof.StartCPUProfile(&profiles[2]); err != nil {
+				return err
+			}
+			defer pprof.StopCPUProfile()
+			return load.Each(2, func(i int) error { return h.Profile(ctx, (leader+i)%len(h.Nodes()), w.window, &profiles[i]) })
+		}
+		values, err := s.measure(ctx, w, h)
+		if err != nil {
 			return err
 		}
-		log.Print("go tool pprof -top -cum ", file)
-	}
-	return nil
+		log.Printf("%.0f ops/s; CPU per operation: leader %.1f µs, follower %.1f µs, client %.1f µs",
+			values[results.Throughput], values[results.LeaderCPU], values[results.FollowerCPU], values[results.ClientCPU])
+		for i, role := range []string{"leader", "follower", "client"} {
+			file := filepath.Join(CacheDir, role+".prof")
+			if err := os.WriteFile(file, profiles[i].Bytes(), 0o644); err != nil {
+				return err
+			}
+			log.Print("go tool pprof -top -cum ", file)
+		}
+		return nil
+	})
 }
