@@ -102,8 +102,8 @@ func TestThrottleDelay(t *testing.T) {
 	})
 }
 
-// HF-10.10: lanes take turns, so a flood in one lane does not delay the others.
-func TestThrottleLanesTakeTurns(t *testing.T) {
+// HF-10.10: lanes are served round-robin, so a flood in one lane does not delay the others.
+func TestThrottleLanesAreServedRoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		throttle := stalledThrottle()
 		var flood, others atomic.Int64
