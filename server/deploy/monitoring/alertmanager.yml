@@ -19,7 +19,7 @@ route:
 inhibit_rules:
   # Report an outage once, without its symptoms.
   - source_matchers: ['alertname=~"Holdfast(QuorumLost|ClusterDown)"']
-    target_matchers: ['alertname=~"Holdfast(ErrorBudget.*|NodeDown|NodeNotReady|PeerUnreachable)"']
+    target_matchers: ['alertname=~"Holdfast(ErrorBudget.*|NodeDown|NodeNotReady|PeerUnreachable|RedisProxyFailing)"']
     equal: [cluster]
   - source_matchers: [alertname="HoldfastErrorBudgetFastBurn"]
     target_matchers: [alertname="HoldfastErrorBudgetSlowBurn"]

@@ -25,3 +25,10 @@ scrape_configs:
       # List the admin port of every node, and not a load balancer.
       - targets: ["10.0.0.1:7482", "10.0.0.2:7482", "10.0.0.3:7482"]
         labels: {job: holdfast, cluster: production}
+
+  # List the --admin-listen address of every Redis proxy, or remove this job if you run none. It must not
+  # have the label job="holdfast", because the rules would take a proxy for a node.
+  - job_name: holdfast-redis-proxy
+    static_configs:
+      - targets: ["10.0.0.4:7482"]
+        labels: {cluster: production}

@@ -30,7 +30,10 @@ quotas:
   - {namespace: throttled, rate: 1, burst: 1, max_sessions: 100}
 `
 
-type cluster struct{ *devcluster.Cluster }
+type cluster struct {
+	*devcluster.Cluster
+	proxy redisProxy
+}
 
 // startCluster starts three secured nodes with every feature that has metrics of its own.
 func startCluster(t *testing.T) cluster {
@@ -54,7 +57,7 @@ auth:
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	check(t, nodes.Start(ctx))
-	c := cluster{nodes}
+	c := cluster{nodes, startRedisProxy(t)}
 	c.cli(t, "policy", "apply", "-f", writeFile(t, dir, "policy.yaml", policy))
 	c.cli(t, "auth", "token", "create", canary)
 	return c
@@ -76,6 +79,7 @@ func (c cluster) exercise(t *testing.T) {
 	c.cli(t, "cluster", "transfer")
 	c.cli(t, "encryption", "rotate") // causes snapshots
 	c.cli(t, "lock", "released", "--", "/bin/sh", "-c", ":")
+	c.proxy.exercise(t)
 
 	// Some series are created by their first event, so repeated calls must go to the same node.
 	url := c.Nodes[0].ClientURL

@@ -33,6 +33,9 @@ func TestSecuredCluster(t *testing.T) {
 			`holdfast_disk_available_bytes > 0 <= holdfast_disk_size_bytes`,
 			`max(holdfast_state_hash_mismatches_total) == 0`)
 	})
+	t.Run("a failing Redis proxy is noticed, and is not a node", func(t *testing.T) {
+		s.waitForData(t, `ALERTS{alertname="HoldfastRedisProxyFailing", cluster="production"}`, `count(up{job="holdfast"}) == 3`)
+	})
 	t.Run("lost quorum pages", func(t *testing.T) { testLostQuorum(t, c, s) })
 }
 
@@ -81,9 +84,13 @@ func testRules(t *testing.T, s *stack) {
 }
 
 func testReference(t *testing.T, c cluster) {
-	exported := map[string]string{} // type by name
+	exported := map[string]string{}                                                   // type by name
+	clients := map[string]*http.Client{"http://" + c.proxy.admin: http.DefaultClient} // by admin URL
 	for _, n := range c.Nodes {
-		body, err := get(c.AdminClient(), n.AdminURL+"/metrics")
+		clients[n.AdminURL] = c.AdminClient()
+	}
+	for url, client := range clients {
+		body, err := get(client, url+"/metrics")
 		check(t, err)
 		promlint := exec.Command(program(t, "promtool"), "check", "metrics")
 		promlint.Stdin = bytes.NewReader(body)

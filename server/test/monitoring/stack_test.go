@@ -41,7 +41,7 @@ func startStack(t *testing.T, c cluster) *stack {
 
 	c.cli(t, "cert", "client", "prometheus", "--ca-dir", c.Credentials.CADir, "--out", filepath.Join(dir, "holdfast-tls"))
 	check(t, os.CopyFS(filepath.Join(dir, "rules"), os.DirFS(deployDir+"rules")))
-	changes := map[string]string{"127.0.0.1:9093": s.alertmanager, "_interval: 10s": "_interval: 2s"}
+	changes := map[string]string{"127.0.0.1:9093": s.alertmanager, "_interval: 10s": "_interval: 2s", "10.0.0.4:7482": c.proxy.admin}
 	for i, n := range c.Nodes {
 		changes[fmt.Sprintf("10.0.0.%d:7482", i+1)] = strings.TrimPrefix(n.AdminURL, "https://")
 	}
@@ -62,9 +62,14 @@ func adapt(t *testing.T, dir, name string, replacements map[string]string) strin
 	return writeFile(t, dir, name, text)
 }
 
-// startDaemon runs a server until the test ends.
+// startDaemon runs Prometheus or Alertmanager until the test ends.
 func startDaemon(t *testing.T, path, address string, args ...string) {
-	cmd := exec.CommandContext(t.Context(), path, append(args, "--web.listen-address="+address, "--log.level=warn")...)
+	startServer(t, "http://"+address+"/-/ready", path, append(args, "--web.listen-address="+address, "--log.level=warn")...)
+}
+
+// startServer runs a program until the test ends, and waits until readyURL responds.
+func startServer(t *testing.T, readyURL, path string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	devcluster.DieWithParent(cmd.SysProcAttr)
 	var running sync.WaitGroup
@@ -76,7 +81,7 @@ func startDaemon(t *testing.T, path, address string, args ...string) {
 		t.Logf("%s: %v\n%s", path, err, out)
 	})
 	eventually(t, func() error {
-		_, err := get(http.DefaultClient, "http://"+address+"/-/ready")
+		_, err := get(http.DefaultClient, readyURL)
 		return err
 	})
 }
