@@ -59,6 +59,15 @@ services:
     ports: ["127.0.0.1:7680:7680"]
     volumes: ["n3:/var/lib/holdfast"]
 
+  # For Redis lock clients. Start it with `docker compose --profile redis up`.
+  redis-proxy:
+    <<: *node
+    profiles: [redis]
+    command: [redis-proxy, --listen=0.0.0.0:7483, --admin-listen=0.0.0.0:7484, --insecure]
+    environment:
+      HOLDFAST_ENDPOINTS: http://n1:7480,http://n2:7580,http://n3:7680 # also for the health check
+    ports: ["127.0.0.1:7483:7483"]
+
   prometheus:
     image: prom/prometheus:v3.5.0
     command: [--config.file=/etc/prometheus/prometheus.yml, --storage.tsdb.path=/prometheus]

@@ -129,6 +129,7 @@ release-test: sandbox-tools .cache/debian-root.tar release
 image-test: sandbox-tools
 	@$(REQUIRE) buildah debian buildah
 	@$(REQUIRE) prometheus debian prometheus
+	@$(REQUIRE) redis-cli debian redis-tools
 	@$(REQUIRE) docker-compose conda docker-compose=5.5.1
 	$(MAKE) image-context IMAGE_ARCH="amd64 arm64"
 	$(call deploy-go-test,image)

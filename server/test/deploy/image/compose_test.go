@@ -21,6 +21,7 @@ import (
 // service is a service in the output of `docker-compose config`.
 type service struct {
 	Image       string
+	Profiles    []string
 	Command     []string
 	Environment map[string]string
 	ReadOnly    bool     `json:"read_only"`
@@ -41,7 +42,8 @@ type service struct {
 func loadServices(t *testing.T) map[string]service {
 	t.Helper()
 	var config struct{ Services map[string]service }
-	out := host.Run(t, "docker-compose", "-f", sandbox.Repository(t, "server/deploy/compose/compose.yaml"), "config", "--format=json")
+	out := host.Run(t, "docker-compose", "-f", sandbox.Repository(t, "server/deploy/compose/compose.yaml"),
+		"--profile=*", "config", "--format=json")
 	if err := json.Unmarshal([]byte(out), &config); err != nil {
 		t.Fatal(err)
 	}
@@ -181,6 +183,42 @@ func TestComposeCluster(t *testing.T) {
 	cli("n1").Run(t, "release", first.Ref, "--timeout=2m")
 	if second := sandbox.Acquire(t, cli("n3"), "job"); second.Token <= first.Token {
 		t.Errorf("got token %d after %d, want a greater one", second.Token, first.Token)
+	}
+}
+
+// As under Docker, the proxy has its own network, so it cannot reach the addresses that the nodes advertise.
+func TestComposeRedisProxy(t *testing.T) {
+	s := newStack(t)
+	svc := s.services["redis-proxy"]
+	if !slices.Equal(svc.Profiles, []string{"redis"}) || !slices.Equal(svc.CapDrop, []string{"ALL"}) || !svc.ReadOnly {
+		t.Errorf("got %+v, want the profile redis, no capabilities and a read-only root", svc)
+	}
+	const nodesIP, proxyIP = "192.0.2.1", "192.0.2.2"
+	apart := *s
+	apart.network = sandbox.NewNetwork(t)
+	s.network.Connect(t, nodesIP, apart.network, proxyIP)
+	if err := os.WriteFile(s.dir+"/hosts", []byte(nodesIP+" n1 n2 n3\n"+proxyIP+" redis-proxy\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	proxy := apart.start(t, "redis-proxy", s.image) // Compose starts the services in any order.
+	s.start(t, "n3", s.image)
+	s.start(t, "n2", s.image)
+	cli := s.start(t, "n1", s.image).With("holdfast")
+	proxy.Await(t, "", svc.Healthcheck.Test[1:]...)
+	s.startPrometheus(t)
+
+	redis := s.network.With("redis-cli", "-e", "-h", proxyIP, "-p", strconv.Itoa(svc.Ports[0].Target))
+	redis.Await(t, "PONG", "ping")
+	redis.Expect(t, "OK", "set", "demo", "mine", "nx", "px", "3600000")
+	sandbox.ExpectHeld(t, cli, "demo")
+	cli.Expect(t, "Redis client "+nodesIP, "get", "demo")
+	redis.Expect(t, "1", "eval", `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end return 0`, "1", "demo", "mine")
+	sandbox.Acquire(t, cli, "demo")
+
+	query := s.network.Curl().With("http://127.0.0.1:"+s.services["prometheus"].Ports[0].Published+"/api/v1/query", "--data-urlencode")
+	query.Await(t, `"1"]`, `query=holdfast_redis_proxy_commands_total{job!="holdfast",cluster="compose",command="set",result="ok"}`)
+	if err := proxy.Stop(t, "TERM"); err != nil {
+		t.Errorf("the proxy did not stop gracefully: %v", err)
 	}
 }
 

@@ -3,14 +3,15 @@ package sandbox
 import (
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 )
 
-// Network is a network namespace that has only a loopback interface. Its shell runs this machine's
-// programs in the namespace.
+// Network is a network namespace that starts with only a loopback interface. Its shell runs this
+// machine's programs in the namespace.
 type Network struct {
 	Shell
 	path string
@@ -27,6 +28,15 @@ func NewNetwork(t *testing.T) Network {
 	ip.Run(t, "-n", name, "link", "set", "lo", "up")
 	path := "/run/netns/" + name
 	return Network{Shell: Shell{"nsenter", "--net=" + path}, path: path}
+}
+
+// Connect links two networks, and gives each end an IPv4 address. The addresses must be in the same /24.
+func (n Network) Connect(t *testing.T, address string, other Network, otherAddress string) {
+	t.Helper()
+	n.Run(t, "ip", "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", filepath.Base(other.path))
+	const configure = "ip address add %s/24 dev eth0; ip link set eth0 up"
+	n.Script(t, fmt.Sprintf(configure, address))
+	other.Script(t, fmt.Sprintf(configure, otherAddress))
 }
 
 // Curl returns a shell whose commands are arguments of curl.
