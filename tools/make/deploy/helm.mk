@@ -19,6 +19,7 @@ helm-programs:
 	done
 	@for program in containerd runc iptables openssl; do $(REQUIRE) $$program debian $$program; done
 	@$(REQUIRE) ip debian iproute2
+	@$(REQUIRE) redis-cli debian redis-tools
 	@$(REQUIRE) /usr/lib/cni/ptp debian containernetworking-plugins
 
 # A chart can read only its own files, so it has a copy of the alert rules.

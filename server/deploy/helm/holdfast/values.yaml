@@ -121,10 +121,26 @@ gateways:
     maxReplicas: 6
     targetCPUUtilizationPercentage: 70
 
+# Proxies for Redis lock clients, behind the Service NAME-redis-proxy. See docs/guides/redis-proxy.md.
+redisProxy:
+  enabled: false
+  replicas: 2
+  # The Holdfast namespace of their locks.
+  namespace: default
+  # The TTL of locks whose client sets none, from 1s to 24h. By default, such locks are refused.
+  defaultTTL: ""
+  # A Secret with tls.crt and tls.key, which must not be a node certificate. With cert-manager, the chart
+  # issues one by default.
+  tlsSecret: ""
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 512Mi}
+
 # Each list has NetworkPolicy peers. An empty list allows only the release's own pods.
 networkPolicy:
   enabled: true
-  # The client port, and config.admin.health_listen if set. By default, all pods in the release's namespace.
+  # The client port, the Redis proxy, and config.admin.health_listen if set. By default, all pods in the
+  # release's namespace.
   clients:
     - podSelector: {}
   # The admin port, for Prometheus.

@@ -16,11 +16,25 @@ var eksFlags = []string{
 	"--values=" + chart + "/values-eks.yaml",
 	"--set=image.repository=localhost/holdfast,auth.serviceAccounts.issuer=https://oidc.example.com/id/1",
 	"--set=gateways.enabled=true,gateways.autoscaling.enabled=true,metrics.serviceMonitor.enabled=true,metrics.rules.enabled=true",
+	"--set=redisProxy.enabled=true",
 	"--set=networkPolicy.monitoring[0].ipBlock.cidr=10.0.1.0/24",
 }
 
 func render(flags ...string) (string, error) {
 	return run("", "helm", append([]string{"template", "holdfast", chart}, flags...)...)
+}
+
+// renderAll decodes the objects of one template.
+func renderAll[T any](t *testing.T, template string, flags ...string) (objects []T) {
+	t.Helper()
+	out, err := render(append([]string{"--show-only=templates/" + template}, flags...)...)
+	check(t, err)
+	for document := range strings.SplitSeq(out, "\n---\n") {
+		var object T
+		check(t, yaml.Unmarshal([]byte(document), &object))
+		objects = append(objects, object)
+	}
+	return objects
 }
 
 func TestInvalidValuesAreRejected(t *testing.T) {
@@ -49,6 +63,12 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"gateways.resources.limits.cpu=0.001":                      "gateways.resources.requests.cpu must not exceed",
 		"gateways.autoscaling.minReplicas=7":                       "must not exceed maxReplicas",
 		"gateways.autoscaling.enabled=true":                        "requires gateways.enabled",
+		"redisProxy.enabled=true":                                  "redisProxy.tlsSecret is required",
+		"redisProxy.tlsSecret=holdfast-tls":                        "must not be the nodes' Secret",
+		"redisProxy.namespace=system":                              "/redisProxy/namespace",
+		"redisProxy.defaultTTL=25h":                                "from 1s to 24h",
+		"redisProxy.defaultTTL=0s":                                 "from 1s to 24h",
+		"redisProxy.resources.requests.memory=1Gi":                 "redisProxy.resources.requests.memory must not exceed",
 		"metrics.serviceMonitor.clientCertSecret=":                 "Prometheus has no credential",
 		"image.repository=/holdfast":                               "/image/repository",
 		"resources.limits.memory=128Mi":                            "at least 256Mi",
@@ -97,9 +117,7 @@ func TestRenderingIsDeterministic(t *testing.T) {
 
 // A rule without ports or sources would allow all of them.
 func TestDefaultNetworkPolicyIsClosed(t *testing.T) {
-	out, err := render("--set=image.repository=holdfast,tls.existingSecret=tls", "--show-only=templates/network-policy.yaml")
-	check(t, err)
-	var policy struct {
+	type policy struct {
 		Spec struct {
 			Ingress []struct {
 				Ports []struct{ Port int }
@@ -107,13 +125,20 @@ func TestDefaultNetworkPolicyIsClosed(t *testing.T) {
 			}
 		}
 	}
-	check(t, yaml.Unmarshal([]byte(out), &policy))
-	var got []string
-	for _, rule := range policy.Spec.Ingress {
-		got = append(got, fmt.Sprintf("%v from %d", rule.Ports, len(rule.From)))
-	}
-	if want := []string{"[{7480}] from 2", "[{7481}] from 1"}; !slices.Equal(got, want) {
-		t.Errorf("ports and numbers of sources = %q, want %q", got, want)
+	for values, want := range map[string][]string{
+		"redisProxy.enabled=false": {"[{7480}] from 2", "[{7481}] from 1"},
+		"redisProxy.enabled=true":  {"[{7480}] from 2", "[{7481}] from 1", "[{6379}] from 2"},
+	} {
+		var got []string
+		for _, p := range renderAll[policy](t, "network-policy.yaml",
+			"--set=image.repository=holdfast,tls.existingSecret=tls,redisProxy.tlsSecret=proxy,"+values) {
+			for _, rule := range p.Spec.Ingress {
+				got = append(got, fmt.Sprintf("%v from %d", rule.Ports, len(rule.From)))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: ports and numbers of sources = %q, want %q", values, got, want)
+		}
 	}
 }
 
@@ -166,6 +191,13 @@ func TestEKSValues(t *testing.T) {
 				t.Errorf("the %s settings lack %q:\n%s", kind, want, effective)
 			}
 		}
+	}
+
+	// The Redis proxy must mount a certificate of its own, which is valid only for a server.
+	secret := r.kubectl("get", "deployment", "holdfast-redis-proxy", "--output=jsonpath={..projected.sources[1].secret.name}")
+	issued := r.kubectl("get", "certificate", "holdfast-redis-proxy", "--output=jsonpath={.spec.secretName} {.spec.usages} {.spec.dnsNames[-1]}")
+	if want := secret + ` ["digital signature","server auth"] ` + r.host("holdfast-redis-proxy"); issued != want {
+		t.Errorf("the proxy's certificate has the Secret, usages and name %s, want %s", issued, want)
 	}
 
 	files, err := filepath.Glob("../../../deploy/monitoring/rules/*.yml")

@@ -50,7 +50,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
-{{/* Selects servers and gateways, but not the pods of Jobs. */}}
+{{/* Selects servers and gateways, but not Redis proxies or the pods of Jobs. */}}
 {{- define "holdfast.nodeSelector" -}}
 matchLabels: {{- include "holdfast.releaseLabels" . | nindent 2 }}
 matchExpressions:

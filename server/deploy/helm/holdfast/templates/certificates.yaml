@@ -38,6 +38,26 @@ spec:
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
   usages: [digital signature, client auth]
 {{- end }}
+{{- if and .Values.redisProxy.enabled (not .Values.redisProxy.tlsSecret) }}
+{{- $proxy := print $name "-redis-proxy" }}
+---
+# Without client auth, this certificate can act neither as a node nor as a principal.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {{- include "holdfast.metadata" (list . "-redis-proxy") | nindent 2 }}
+spec:
+  secretName: {{ $proxy }}-tls
+  issuerRef: {{ toJson $issuer }}
+  commonName: {{ $proxy }}
+  duration: {{ $settings.duration }}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  usages: [digital signature, server auth]
+  dnsNames:
+    - {{ $proxy }}
+    - {{ $proxy }}.{{ .Release.Namespace }}
+    - {{ $proxy }}.{{ .Release.Namespace }}.svc
+    - {{ $proxy }}.{{ include "holdfast.domain" . }}
+{{- end }}
 {{- if not $settings.issuerRef }}
 ---
 apiVersion: cert-manager.io/v1

@@ -1,5 +1,5 @@
 {{- if .Values.podDisruptionBudget.enabled }}
-{{- range .Values.gateways.enabled | ternary (list "server" "gateway") (list "server") }}
+{{- range compact (list "server" (.Values.gateways.enabled | ternary "gateway" "") (.Values.redisProxy.enabled | ternary "redis-proxy" "")) }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

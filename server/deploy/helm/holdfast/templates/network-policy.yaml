@@ -28,4 +28,26 @@ spec:
     - ports: [{port: 7482, protocol: TCP}]
       from: {{- toYaml . | nindent 8 }}
     {{- end }}
+{{- if .Values.redisProxy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- include "holdfast.metadata" (list . "-redis-proxy") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "holdfast.selector" (list . "redis-proxy") | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 6379, protocol: TCP}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "holdfast.releaseLabels" . | nindent 14 }}
+        {{- with .Values.networkPolicy.clients }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports: [{port: 7482, protocol: TCP}]
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}
 {{- end }}

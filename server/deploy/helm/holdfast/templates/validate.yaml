@@ -37,7 +37,7 @@
 {{- fail (printf "backup.restoreCheck.maxAge must exceed config.backup.interval (%v)" $interval) }}
 {{- end }}
 {{- end }}
-{{- range $field, $resources := dict "resources" .resources "gateways.resources" .gateways.resources }}
+{{- range $field, $resources := dict "resources" .resources "gateways.resources" .gateways.resources "redisProxy.resources" .redisProxy.resources }}
 {{- range $resource, $limit := ($resources).limits }}
 {{- $request := dig "requests" $resource 0 $resources }}
 {{- if and $limit (gt (float64 (include "holdfast.quantity" $request)) (float64 (include "holdfast.quantity" $limit))) }}
@@ -53,6 +53,19 @@
 {{- end }}
 {{- if and .gateways.autoscaling.enabled (not (and .gateways.enabled (dig "resources" "requests" "cpu" "" .gateways))) }}
 {{- fail "gateways.autoscaling requires gateways.enabled and gateways.resources.requests.cpu" }}
+{{- end }}
+
+{{- if and .redisProxy.enabled (not (or .redisProxy.tlsSecret .tls.certManager.enabled)) }}
+{{- fail "redisProxy.tlsSecret is required without tls.certManager.enabled" }}
+{{- end }}
+{{- if eq .redisProxy.tlsSecret (include "holdfast.tlsSecret" $) }}
+{{- fail "redisProxy.tlsSecret must not be the nodes' Secret, whose key would let a proxy join the cluster" }}
+{{- end }}
+{{- with .redisProxy.defaultTTL }}
+{{- $seconds := include "holdfast.seconds" . | int }}
+{{- if or (lt $seconds 1) (gt $seconds 86400) }}
+{{- fail "redisProxy.defaultTTL must be from 1s to 24h" }}
+{{- end }}
 {{- end }}
 
 {{- $admitsAddresses := not .networkPolicy.enabled }}
