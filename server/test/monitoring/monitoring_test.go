@@ -18,7 +18,8 @@ func TestSecuredCluster(t *testing.T) {
 	s := startStack(t, c)
 	// The first round creates the series, and the second gives them a rate.
 	c.exercise(t)
-	s.waitForData(t, `sum(holdfast_ready) == 3`, `holdfast_connection_handshake_failures_total == 1`)
+	s.waitForData(t, `sum(holdfast_ready) == 3`, `holdfast_connection_handshake_failures_total == 1`,
+		`holdfast_redis_proxy_commands_total{result="unavailable"} == 1`)
 	c.exercise(t)
 
 	t.Run("dashboards have data", func(t *testing.T) { testDashboards(t, s) })
@@ -34,7 +35,7 @@ func TestSecuredCluster(t *testing.T) {
 			`max(holdfast_state_hash_mismatches_total) == 0`)
 	})
 	t.Run("a failing Redis proxy is noticed, and is not a node", func(t *testing.T) {
-		s.waitForData(t, `ALERTS{alertname="HoldfastRedisProxyFailing", cluster="production"}`, `count(up{job="holdfast"}) == 3`)
+		s.waitForData(t, `last_over_time(ALERTS{alertname="HoldfastRedisProxyFailing", cluster="production"}[1h])`, `count(up{job="holdfast"}) == 3`)
 	})
 	t.Run("lost quorum pages", func(t *testing.T) { testLostQuorum(t, c, s) })
 }

@@ -17,7 +17,7 @@ type redisProxy struct{ redis, admin string }
 func startRedisProxy(t *testing.T) redisProxy {
 	p := redisProxy{redis: ports.For(t), admin: ports.For(t)}
 	startServer(t, "http://"+p.admin+"/healthz", binary, "redis-proxy", "--listen="+p.redis, "--admin-listen="+p.admin,
-		"--endpoints=http://"+ports.For(t), "--timeout=100ms")
+		"--endpoints=http://"+ports.For(t), "--timeout=1s")
 	return p
 }
 
