@@ -166,7 +166,7 @@ def test_close_races_with_session_open(
     url: str, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """HF-11.9: the new session must be closed, and its acquire must fail."""
-    client, open_session = Client(url), core_module._open_session
+    client, open_session = Client(url), core_module.open_session
     opened: Future[Session] = Future()
 
     async def open_despite_cancellation(*args: Any) -> Session:
@@ -175,7 +175,7 @@ def test_close_races_with_session_open(
             await asyncio.Event().wait()
         return opened.result()
 
-    monkeypatch.setattr(core_module, "_open_session", open_despite_cancellation)
+    monkeypatch.setattr(core_module, "open_session", open_despite_cancellation)
     with ThreadPoolExecutor() as pool:
         acquire = pool.submit(client.lock(name).acquire, wait=1)
         session = opened.result(20)

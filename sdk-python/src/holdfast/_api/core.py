@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-import secrets
 import sys
 import time
 import warnings
@@ -14,8 +13,6 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from typing import Any, NoReturn, TypeVar
 
 from .._errors import InvalidArgumentError, Reason, closed_error, error
-from .._gen.holdfast.v1 import session_pb
-from .._protoconv import duration_to_proto
 from .._runtime.engine import (
     Engine,
     Job,
@@ -23,12 +20,11 @@ from .._runtime.engine import (
     WaitStrategy,
     disable_inherited_engines,
     in_engine,
-    with_timeout,
 )
 from .._runtime.threads import host_forks_unsafely, host_has_forked, native_rlock
-from .._session.session import CLOSE_POLL_INTERVAL, Session
+from .._session.session import Session
 from .._session.state import HandleState, Op, OwnerState
-from .._transport.call import OPEN_SESSION, CallPolicy
+from .._transport.call import CallPolicy
 from .._transport.cluster_check import ClusterCheck
 from .._transport.command import Command
 from .._transport.credentials import Credentials, load_tls, load_token, tls_option
@@ -36,10 +32,9 @@ from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.router import Router
 from .._transport.transport import Transport
 from .._transport.trust import RedirectPolicy
-from .exit import release_at_exit
-from .metadata import client_metadata
 from .options import Config, Seconds, to_seconds
 from .scope import Identity, Owner
+from .sessions import SessionAttempt, Shutdown, open_session
 from .telemetry import Telemetry
 
 MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
@@ -287,9 +282,7 @@ class Core:
             if attempt is None or attempt.is_obsolete():
                 if self.closing.is_set():
                     raise closed_error()
-                coroutine = _open_session(
-                    self.config, engine, router, self.sessions, self.telemetry
-                )
+                coroutine = open_session(self.config, engine, router, self.sessions, self.telemetry)
                 attempt = self._session_attempt = SessionAttempt(engine.job(coroutine))
             attempt.waiters += 1
         try:
@@ -440,19 +433,6 @@ class Core:
             self._start_shutdown(engine, router, 0, False, ())
 
 
-class SessionAttempt:
-    """An attempt to open a session. After it succeeds, the job's result is the session."""
-
-    def __init__(self, job: Job[Session]) -> None:
-        self.job = job
-        self.waiters = 0
-
-    def is_obsolete(self) -> bool:
-        if not self.job.done.is_set():
-            return False
-        return self.job.error is not None or self.job.outcome().ended is not None
-
-
 async def _supervise_master(ref: weakref.ref[Core]) -> None:
     """Stop an engine that became idle outside a call, and warn once if it runs while uWSGI forks."""
     warned = False
@@ -492,126 +472,6 @@ def _validate(config: Config) -> None:
             config.ttl,
             MIN_RECOMMENDED_TTL,
         )
-
-
-async def _open_session(
-    config: Config,
-    engine: Engine,
-    router: Router,
-    sessions: weakref.WeakSet[Session],
-    telemetry: Telemetry,
-) -> Session:
-    """Open a session. Retries reuse the nonce, so a lost response cannot leak a second session."""
-    request = session_pb.OpenSessionRequest(
-        namespace=config.namespace,
-        ttl=duration_to_proto(config.ttl),
-        metadata=client_metadata(config.metadata),
-        nonce=secrets.token_hex(16),
-    )
-    home = router.current
-
-    def rpc(stubs: Stubs) -> Any:
-        nonlocal home
-        home = router.transport_of(stubs)
-        return stubs.session.open_session(request)
-
-    await asyncio.sleep(home.throttle.remaining())  # An earlier attempt may have been refused.
-    response, timing = await router.call_with_retry(OPEN_SESSION, rpc)
-    session = Session(
-        response,
-        timing,
-        engine=engine,
-        transport=home,
-        clock=config.clock,
-        log=config.logger,
-        namespace=config.namespace,
-        ttl=config.ttl,
-        margin=config.safety_margin,
-        on_loss=telemetry.lost,
-    )
-    sessions.add(session)
-    home.on_epoch = session.check_epoch
-    release_at_exit(session)
-    session.start()
-    return session
-
-
-class Shutdown:
-    """A close in progress. It waits for the handles, and then closes the sessions (HF-11.9)."""
-
-    def __init__(
-        self,
-        closing: Latch,
-        sessions: weakref.WeakSet[Session],
-        release: bool,
-        enclosing: Iterable[HandleState],
-    ) -> None:
-        self._closing, self._sessions = closing, sessions
-        self.release = release
-        self.enclosing = set(enclosing)  # handles that are not waited for
-        self.drained = False  # the wait has ended, and the client accepts no more calls
-
-    async def run(
-        self, router: Router, attempt: SessionAttempt | None, timeout: float, call_timeout: float
-    ) -> None:
-        self._closing.set()  # Before the waits are aborted, so that no new one can follow.
-        await self._drain(timeout)
-        self.drained = True
-        # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
-        router.stop()
-        try:
-            if attempt is not None and not attempt.job.done.is_set():
-                attempt.job.cancel()
-                await _wait_for_job(attempt.job)  # The session may have opened anyway.
-            await with_timeout(self._close_sessions(), call_timeout)
-            for session in list(self._sessions):
-                if session.abandon_job is not None:
-                    await _wait_for_job(session.abandon_job)
-        except asyncio.TimeoutError:
-            raise error(
-                Reason.UNAVAILABLE,
-                "close: timed out; the locks will be released when the session expires",
-                cause=router.last_error,
-            ) from None
-        finally:
-            router.close()
-
-    async def _drain(self, timeout: float) -> None:
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + timeout
-        for session in list(self._sessions):
-            if not self.release:
-                session.abort_waits(keep_nested=True)
-        while not self.release and loop.time() < deadline and self.is_busy():
-            await asyncio.sleep(CLOSE_POLL_INTERVAL)
-
-    def is_busy(self) -> bool:
-        for session in list(self._sessions):
-            with session.lock:
-                if any(state not in self.enclosing for state in session.handles()):
-                    return True
-        return False
-
-    async def _close_sessions(self) -> None:
-        """Close every session. An extra one exists if it opened just as its last waiter gave up."""
-        await asyncio.gather(*(s.close(release=self.release) for s in list(self._sessions)))
-
-
-async def _wait_for_job(job: Job[Any]) -> None:
-    """Wait for another job from the engine thread."""
-    loop = asyncio.get_running_loop()
-    future: asyncio.Future[None] = loop.create_future()
-
-    def wake() -> None:
-        if not future.done():
-            future.set_result(None)
-
-    job.done.add(lambda: _ignore(loop.call_soon_threadsafe(wake)))
-    await future
-
-
-def _ignore(_: object) -> None:
-    pass
 
 
 _cores: weakref.WeakSet[Core] = weakref.WeakSet()
