@@ -94,9 +94,9 @@ type CallOptions struct {
 // is no default timeout.
 //
 // Call tries each endpoint in turn, and pauses for 200ms when all have failed, or for as long as the server
-// asks (HF-11.18). It abandons a node that stops responding (HF-11.7), refreshes a rejected credential
-// (HF-11.16), and follows redirects to other clusters (HF-11.30). It also follows leader hints, but
-// with a token only to configured endpoints (HF-14.9).
+// asks (HF-11.18) or the retry budget requires (HF-11.35). It abandons a node that stops responding
+// (HF-11.7), refreshes a rejected credential (HF-11.16), and follows redirects to other clusters
+// (HF-11.30). It also follows leader hints, but with a token only to configured endpoints (HF-14.9).
 //
 // For a server stream, rpc should receive until the stream ends and return the last message along with
 // any error. It is then responsible for resuming at the right position when it is called again.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -119,6 +120,18 @@ func TestCallWaitsForRetryAfter(t *testing.T) {
 		_, err := callFailing(t, true, []error{limited}, Endpoints("a", "b"))
 		if waited := time.Since(start); waited <= 3*time.Second || waited > 3750*time.Millisecond || err != nil {
 			t.Errorf("retried after %v (error %v), want 3s plus up to 25%%", waited, err)
+		}
+	})
+}
+
+// HF-11.35
+func TestCallKeepsRetryBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		noQuorum := rejection(t, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})
+		start := time.Now()
+		_, err := callFailing(t, true, slices.Repeat([]error{noQuorum}, 6), Endpoints("a"))
+		if waited := time.Since(start); waited < 3*time.Second || waited > 3500*time.Millisecond || err != nil {
+			t.Errorf("succeeded after %v (error %v), want five pauses of 200ms and one of 2s plus up to 25%%", waited, err)
 		}
 	})
 }

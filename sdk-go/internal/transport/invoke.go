@@ -107,6 +107,10 @@ func invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(
 				responded = true
 				break
 			}
+			if e.Reason == apierror.NoQuorum || e.Reason == apierror.OutcomeUnknown {
+				// The round continues, because only this node may be cut off.
+				delay = max(delay, withJitter(t.budget.delay()))
+			}
 			if e.RetryAfter > 0 {
 				delay, responded = withJitter(e.RetryAfter), true
 				break

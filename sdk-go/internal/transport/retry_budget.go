@@ -32,8 +32,15 @@ func (b *retryBudget) succeeded() {
 // before its retry.
 func (b *retryBudget) failed() time.Duration {
 	b.mu.Lock()
-	defer b.mu.Unlock()
 	b.debt = min(b.debt+failureCost, maxDebt)
+	b.mu.Unlock()
+	return b.delay()
+}
+
+// delay returns the least delay before the retry of such an attempt.
+func (b *retryBudget) delay() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if b.debt > debtLimit {
 		return exhaustedRetryDelay
 	}
