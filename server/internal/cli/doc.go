@@ -8,7 +8,7 @@
 //	cluster    manage clusters: cluster, standby, namespace
 //	backups    backup
 //	security   auth, policy, role, quota, cert, audit, encryption
-//	node       run nodes or read their files: server, dev, config, debug
+//	node       run nodes or read their files: server, dev, redis-proxy, config, debug
 //	bench      generate load: bench
 //
 // Groups do not import each other. They share these packages:

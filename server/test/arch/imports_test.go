@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"test"},
 	{"cmd/holdfast", "cmd/gendocs"},
 	{"internal/cli"},
-	{"internal/dev/devcluster", "holdfasttest", "internal/dev/loadgen", "internal/dev/demo"},
+	{"internal/dev/devcluster", "holdfasttest", "internal/dev/loadgen", "internal/dev/demo", "internal/redisproxy"},
 	{"internal/cluster/rehearsal", "internal/cluster/promotion", "internal/policy/policyfile"},
 	{"internal/serve"},
 	{"internal/config", "console"},
@@ -242,6 +242,19 @@ func TestSDKAndCheckersDoNotImportServer(t *testing.T) {
 					!strings.HasPrefix(name, repoPrefix+dir+"/") {
 					t.Errorf("%s imports %s", path.Join(dir, filepath.Base(file)), name)
 				}
+			}
+		}
+	}
+}
+
+// The Redis proxy must be able to do nothing that another client could not.
+func TestRedisProxyUsesOnlyPublicAPI(t *testing.T) {
+	for pkg, names := range imports(t) {
+		for _, name := range names {
+			imported, inServer := strings.CutPrefix(name, module+"/")
+			allowed := within(imported, "internal/redisproxy") || imported == "internal/lockname" || imported == "internal/rpc/apierror"
+			if within(pkg, "internal/redisproxy") && inServer && !allowed {
+				t.Errorf("%s imports %s", pkg, imported)
 			}
 		}
 	}

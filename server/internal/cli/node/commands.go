@@ -1,4 +1,5 @@
-// Package node implements the commands that run nodes or read their local files: server, dev, config and debug.
+// Package node implements the commands that run nodes and proxies or read their local files: server, dev,
+// redis-proxy, config and debug.
 package node
 
 import (
@@ -12,6 +13,7 @@ func Commands(env *cmdutil.Env) []*cobra.Command {
 	return []*cobra.Command{
 		newServerCommand(env),
 		newDevCommand(env),
+		newRedisProxyCommand(env),
 		newConfigCommand(env),
 		newDebugCommand(env),
 	}

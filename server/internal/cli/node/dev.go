@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -23,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/demo"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/redisproxy"
 )
 
 const (
@@ -30,9 +33,13 @@ const (
 	devStopTimeout  = 15 * time.Second // longer than the server's default --drain
 )
 
+// devExtras holds the flags that do not configure the nodes.
+type devExtras struct{ temporary, demo, redis bool }
+
 func newDevCommand(env *cmdutil.Env) *cobra.Command {
 	config := devcluster.GroupConfig{}
-	var verbose, untilStdinEnds, temporary, withDemo bool
+	var verbose, untilStdinEnds bool
+	var extras devExtras
 	var origins []string
 	var configFile string
 	cmd := &cobra.Command{
@@ -50,6 +57,9 @@ certificates, use 'holdfast cert client --ca-dir DIR/ca'.
 The web console is at /ui/ on each client port. --demo gives it something to show: a
 simulated online shop with contention, a slow holder, timeouts, expiries and deadlocks.
 
+--redis adds a proxy for Redis lock clients; see 'holdfast redis-proxy'. With --secure,
+its password is a token.
+
 --clusters runs several clusters, named c1, c2 and so on, to try 'holdfast namespace'.
 c1 is the directory. Each cluster's ports are 10 above those of the previous one.
 
@@ -58,6 +68,7 @@ A node removed with 'cluster remove' stays stopped and is replaced on the next r
 On Linux, killing this command also kills the nodes.`,
 		Example: `  holdfast dev
   holdfast dev --demo
+  holdfast dev --redis
   holdfast dev --nodes 3 --dir /var/tmp/holdfast --client-port 7480
   holdfast dev --clusters 2
   holdfast dev --secure --dir secure-data`,
@@ -71,7 +82,7 @@ On Linux, killing this command also kills the nodes.`,
 			if len(origins) > 0 {
 				config.ServerArgs = append(config.ServerArgs, "--allow-origin", strings.Join(origins, ","))
 			}
-			if temporary {
+			if extras.temporary {
 				if cmd.Flags().Changed("dir") {
 					return exit.Usagef("omit --dir, and set TMPDIR to choose the location", "--temporary cannot be combined with --dir")
 				}
@@ -90,26 +101,27 @@ On Linux, killing this command also kills the nodes.`,
 					stop()
 				}()
 			}
-			return runDev(ctx, env, config, temporary, withDemo)
+			return runDev(ctx, env, config, extras)
 		},
 	}
 	cmd.Flags().IntVar(&config.Nodes, "nodes", 1, "number of nodes: 1, 3 or 5")
 	cmd.Flags().IntVar(&config.Clusters, "clusters", 1, "number of clusters, from 1 to 10, each with --nodes nodes")
 	cmd.Flags().StringVar(&config.Dir, "dir", "holdfast-data", "directory for node data and logs")
 	cmd.Flags().IntVar(&config.ClientPort, "client-port", 7480, "client port of the first node (0 picks free ports)")
-	cmd.Flags().BoolVar(&withDemo, "demo", false, "run a small sample workload")
+	cmd.Flags().BoolVar(&extras.demo, "demo", false, "run a small sample workload")
+	cmd.Flags().BoolVar(&extras.redis, "redis", false, "also run a proxy for Redis lock clients, on port P+3")
 	cmd.Flags().BoolVar(&config.Secure, "secure", false, "enable TLS and authentication, with credentials generated in --dir")
 	cmd.Flags().StringVar(&configFile, "config", "", "configuration `file` for all nodes; it must not set addresses, TLS or bootstrapping")
 	cmd.Flags().BoolVar(&untilStdinEnds, "until-stdin-ends", false,
 		"stop when stdin is closed, so that the cluster cannot outlive a parent test process")
-	cmd.Flags().BoolVar(&temporary, "temporary", false, "store data in a new directory under $TMPDIR and delete it on exit")
+	cmd.Flags().BoolVar(&extras.temporary, "temporary", false, "store data in a new directory under $TMPDIR and delete it on exit")
 	cmd.Flags().StringSliceVar(&origins, "allow-origin", nil,
 		"allowed CORS origins, such as http://localhost:3000, or * for any (default: none)")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "copy node logs to stderr")
 	return cmd
 }
 
-func runDev(ctx context.Context, env *cmdutil.Env, config devcluster.GroupConfig, temporary, withDemo bool) error {
+func runDev(ctx context.Context, env *cmdutil.Env, config devcluster.GroupConfig, extras devExtras) error {
 	exe, err := os.Executable()
 	if err != nil {
 		return err
@@ -134,6 +146,13 @@ func runDev(ctx context.Context, env *cmdutil.Env, config devcluster.GroupConfig
 		stop()
 	}()
 
+	var redis net.Listener
+	if extras.redis {
+		if redis, err = listenForRedis(config.ClientPort); err != nil {
+			return nodeError(err, "choose other ports with --client-port")
+		}
+		defer redis.Close()
+	}
 	startCtx, cancel := context.WithTimeout(ctx, devStartTimeout)
 	defer cancel()
 	if err := group.Start(startCtx); err != nil {
@@ -142,13 +161,22 @@ func runDev(ctx context.Context, env *cmdutil.Env, config devcluster.GroupConfig
 		}
 		return nodeError(err, "choose other ports with --client-port, or another directory")
 	}
+	redisURL := ""
+	if redis != nil {
+		redisURL = "redis://" + redis.Addr().String()
+		go redisproxy.New(redisproxy.Config{
+			Cluster: anonymousOptions(group[0]), Namespace: env.Namespace, Timeout: env.Timeout, Version: env.Version,
+			MaxExtension: redisproxy.DefaultMaxExtension, MaxConnections: redisproxy.DefaultMaxConnections,
+			Logger: slog.New(slog.NewTextHandler(env.Stderr, nil)),
+		}).Serve(ctx, redis)
+	}
 	if env.Format == output.JSON {
-		printNodesJSON(env, group)
+		printNodesJSON(env, group, redisURL)
 	} else {
-		printDevBanner(env, group, config.Dir, temporary)
+		printDevBanner(env, group, config.Dir, redisURL, extras.temporary)
 	}
 	stopDemo := func() {}
-	if withDemo {
+	if extras.demo {
 		stopDemo = startDemo(ctx, env, group[0])
 	}
 	err = group.Supervise(ctx, func(format string, args ...any) { fmt.Fprintf(env.Stderr, format+"\n", args...) })
@@ -173,14 +201,27 @@ func nodeError(err error, hint string) error {
 	return &exit.Error{Code: exit.Failed, Message: err.Error(), Hint: hint, Multiline: true}
 }
 
-// startDemo runs the sample workload. The function that it returns stops it and closes its sessions.
-func startDemo(ctx context.Context, env *cmdutil.Env, cluster *devcluster.Cluster) (stop func()) {
-	// These options override the environment, whose credentials may be meant for another cluster.
+// listenForRedis listens on the port after those of the first node, or on a free one if clientPort is 0.
+func listenForRedis(clientPort int) (net.Listener, error) {
+	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+	if clientPort != 0 {
+		address.Port = clientPort + 3
+	}
+	return net.Listen("tcp", address.String())
+}
+
+// anonymousOptions overrides the environment, whose credentials may be meant for another cluster.
+func anonymousOptions(cluster *devcluster.Cluster) []holdfast.Option {
 	c := cmp.Or(cluster.Credentials, &devcluster.Credentials{})
-	options := []holdfast.Option{
+	return []holdfast.Option{
 		holdfast.Endpoints(cluster.Endpoints()...), holdfast.WithTLSFiles(c.CAFile, "", ""), holdfast.WithAuthTokenSource(nil),
 	}
-	if c.AdminTokenFile != "" {
+}
+
+// startDemo runs the sample workload. The function that it returns stops it and closes its sessions.
+func startDemo(ctx context.Context, env *cmdutil.Env, cluster *devcluster.Cluster) (stop func()) {
+	options := anonymousOptions(cluster)
+	if c := cluster.Credentials; c != nil {
 		options = append(options, holdfast.WithAuthTokenFile(c.AdminTokenFile))
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -209,7 +250,7 @@ func consoleURL(cluster *devcluster.Cluster) string {
 }
 
 // printNodesJSON prints the nodes' PIDs and addresses as one line of JSON.
-func printNodesJSON(env *cmdutil.Env, group devcluster.Group) {
+func printNodesJSON(env *cmdutil.Env, group devcluster.Group, redisURL string) {
 	type node struct {
 		Node        string `json:"node"`
 		PID         int    `json:"pid"`
@@ -232,6 +273,9 @@ func printNodesJSON(env *cmdutil.Env, group devcluster.Group) {
 	if url := consoleURL(group[0]); url != "" {
 		out["consoleUrl"] = url
 	}
+	if redisURL != "" {
+		out["redisUrl"] = redisURL
+	}
 	if c := group[0].Credentials; c != nil {
 		out["caFile"], out["caDir"], out["adminTokenFile"] = c.CAFile, c.CADir, c.AdminTokenFile
 	}
@@ -240,7 +284,7 @@ func printNodesJSON(env *cmdutil.Env, group devcluster.Group) {
 
 // printDevBanner prints the node table and some commands to try. The SDKs' testing helpers parse
 // the first three columns of the table.
-func printDevBanner(env *cmdutil.Env, group devcluster.Group, dir string, temporary bool) {
+func printDevBanner(env *cmdutil.Env, group devcluster.Group, dir, redisURL string, temporary bool) {
 	var b strings.Builder
 	cluster, first := group[0], group[0].Nodes[0]
 	size := fmt.Sprintf("%d node(s)", len(cluster.Nodes))
@@ -257,6 +301,12 @@ func printDevBanner(env *cmdutil.Env, group devcluster.Group, dir string, tempor
 		fmt.Fprintf(&b, "\nWeb console: %s\n", url)
 		if c := cluster.Credentials; c != nil {
 			fmt.Fprintf(&b, "Have your browser trust %s, and sign in with the token in %s\n", c.CAFile, c.AdminTokenFile)
+		}
+	}
+	if redisURL != "" {
+		fmt.Fprintf(&b, "\nRedis proxy, for locks only: %s\n", redisURL)
+		if c := cluster.Credentials; c != nil {
+			fmt.Fprintf(&b, "Its password is a token, such as the one in %s\n", c.AdminTokenFile)
 		}
 	}
 	exports, curl := "", "curl -s"

@@ -63,6 +63,23 @@ func (env *Env) connectionOptions(conn Connection) []holdfast.Option {
 	return opts
 }
 
+// DelegatingOptions returns the connection settings for a command that makes calls with the tokens of others.
+// They have no token or client certificate, even if the environment has one.
+func (env *Env) DelegatingOptions() (opts []holdfast.Option, err error) {
+	env.tls.certFile, env.tls.keyFile = "", ""
+	var conn Connection
+	if conn.Endpoints, err = baseURLs(env.Endpoints); err != nil {
+		return nil, err
+	}
+	if _, err := env.tls.load(conn.Endpoints); err != nil {
+		return nil, err
+	}
+	if err := credentials.ValidateTrustedHosts(env.auth.trustedHosts); err != nil {
+		return nil, exit.Usagef("", "--trusted-hosts: %v", err)
+	}
+	return env.connectionOptions(conn), nil
+}
+
 // ConnectSDK creates an SDK client for the commands that need a session: `lock` and `bench`. opts
 // come last, so that a caller with its own transport can clear the TLS files.
 func (env *Env) ConnectSDK(conn Connection, opts ...holdfast.Option) (*holdfast.Client, error) {

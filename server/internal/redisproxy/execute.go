@@ -1,0 +1,243 @@
+package redisproxy
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	mathrand "math/rand/v2"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+)
+
+// maxRuns allows a read of every key, both before and after a conflict.
+const maxRuns = 2*maxKeys + 4
+
+// The RPC of an effect has found that the view is out of date, and has changed nothing.
+var (
+	errHeld  = errors.New("another client has the lock")
+	errEnded = errors.New("the grant has ended")
+)
+
+type lockService = holdfastv1connect.LockServiceClient
+
+// execute runs a command or script until its view suffices, and applies its effect.
+func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error)) (any, error) {
+	known := view{}
+	for range maxRuns {
+		t := &transaction{view: known, allowOverwrite: c.config.AllowTestCommands}
+		reply, err := run(t)
+		var e effect
+		if err == nil {
+			e, err = t.effect()
+		} else if _, isReply := errors.AsType[wire.Error](err); isReply {
+			err = cmp.Or(t.unverified(), err)
+		}
+		if err == nil {
+			err = c.apply(ctx, e)
+		}
+		switch missing, isMissing := errors.AsType[*missingError](err); {
+		case isMissing:
+			if err := c.read(ctx, known, missing.name); err != nil {
+				return nil, err
+			}
+		case errors.Is(err, errHeld):
+			for _, name := range e.names {
+				known[name] = entry{taken: true, unread: true}
+			}
+		case errors.Is(err, errEnded):
+			clear(known)
+		default:
+			return reply, err
+		}
+	}
+	return nil, wire.Errorf("the command had no effect, because its keys kept changing; try again")
+}
+
+// read adds a name to the view, and with it the other names of its grant.
+func (c *conn) read(ctx context.Context, known view, name string) error {
+	req := &v1.GetLockRequest{Namespace: c.config.Namespace, Name: name}
+	resp, err := callLockService(ctx, c.backend, lockService.GetLock, req)
+	if err != nil {
+		return err
+	}
+	e := entryOf(resp)
+	// An acquire that has been refused stays refused, even if only a waiter was in its way.
+	e.taken = e.taken || known[name].taken
+	known[name] = e
+	if e.grant != nil {
+		for _, other := range e.grant.names {
+			known[other] = e
+		}
+	}
+	return nil
+}
+
+func (c *conn) apply(ctx context.Context, e effect) error {
+	switch e.kind { //exhaustive:enforce
+	case noEffect:
+	case acquires:
+		return c.acquire(ctx, e)
+	case renews:
+		return c.renew(ctx, e)
+	case releases:
+		return c.release(ctx, e.grant, false)
+	case overwrites:
+		if err := c.release(ctx, e.grant, false); err != nil {
+			return err
+		}
+		return c.acquire(ctx, e)
+	}
+	return nil
+}
+
+func (c *conn) lease(e effect) (time.Duration, error) {
+	ttl := cmp.Or(e.ttl, c.config.DefaultTTL)
+	if ttl == 0 {
+		return 0, wire.Errorf("a lock needs a TTL, or a crash of its holder would leave it taken forever. " +
+			"Set one in the client (in redis-py, timeout=), or start the proxy with --default-ttl")
+	}
+	return max(ttl, minLease), nil
+}
+
+func (c *conn) acquire(ctx context.Context, e effect) error {
+	lease, err := c.lease(e)
+	if err != nil {
+		return err
+	}
+	req := &v1.AcquireRequest{
+		Namespace: c.config.Namespace, Nonce: rand.Text(), Owner: c.address, Metadata: encodeMetadata(c.address, e.value, e.ttl != 0),
+		// The TTL of the implicit session cannot change, and is the limit of every later extension.
+		Lease: durationpb.New(lease), Ttl: durationpb.New(min(max(2*lease, c.config.MaxExtension), MaxTTL)),
+	}
+	for _, name := range e.names {
+		req.Claims = append(req.Claims, &v1.Claim{Name: name})
+	}
+	resp, err := callLockService(ctx, c.backend, lockService.Acquire, req)
+	switch {
+	case err != nil:
+		return err
+	case resp.GetOutcome() == v1.Outcome_OUTCOME_HELD:
+		return errHeld
+	case resp.GetOutcome() == v1.Outcome_OUTCOME_SUSPENDED: // nobody else is doing the work (HF-4.14)
+		return wire.Errorf("%q cannot be locked at present: %s (SUSPENDED)", e.names[0], resp.GetDetail())
+	case resp.GetOutcome() != v1.Outcome_OUTCOME_GRANTED || resp.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED:
+		return wire.Errorf("the request for %q ended before the proxy learned its result; try again", e.names[0])
+	case !lasts(resp.GetGrant(), resp.GetStamp(), lease):
+		err := c.release(ctx, &grant{id: resp.GetGrant().GetId(), session: resp.GetSessionId()}, true)
+		if err != nil && !errors.Is(err, errEnded) {
+			return err
+		}
+		return wire.Errorf("%q was not locked, because the max_hold of its lock policy is %s and the TTL is %s",
+			e.names[0], timeLeft(resp.GetGrant(), resp.GetStamp()), lease)
+	}
+	return nil
+}
+
+func (c *conn) renew(ctx context.Context, e effect) error {
+	lease, err := c.lease(e)
+	if err != nil {
+		return err
+	}
+	req := &v1.RenewRequest{Namespace: c.config.Namespace, GrantId: e.grant.id, SessionId: e.grant.session, Lease: durationpb.New(lease)}
+	resp, err := callLockService(ctx, c.backend, lockService.Renew, req)
+	switch {
+	case hasEnded(err):
+		return errEnded
+	case err != nil:
+		return err
+	case lasts(resp.GetGrant(), resp.GetStamp(), lease):
+		return nil
+	}
+	cause := "an operator or a lock policy has limited its hold time"
+	if endOf(resp.GetGrant()) == resp.GetGrant().GetDeadlines().GetSessionMs() {
+		cause = "that exceeds both twice its first TTL and the proxy's --max-extension"
+	}
+	return wire.Errorf("cannot extend %q to %s, because %s; it expires in %s", e.names[0], lease, cause, timeLeft(resp.GetGrant(), resp.GetStamp()))
+}
+
+// release ends a grant. unused means that no client has been told about it.
+func (c *conn) release(ctx context.Context, g *grant, unused bool) error {
+	// An implicit session has no counter of request IDs, because any proxy may use it.
+	req := &v1.ReleaseRequest{Namespace: c.config.Namespace, GrantId: g.id, SessionId: g.session,
+		RequestId: 1<<32 + mathrand.Uint64N(1<<62), WaiveMinHold: unused}
+	repeated := false
+	_, err := callLockService(ctx, c.backend, func(s lockService, ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+		repeated = holdfast.MayHaveExecuted(ctx)
+		return s.Release(ctx, req)
+	}, req)
+	switch {
+	case hasEnded(err) && repeated:
+		return wire.Errorf("the lock has ended, but it is unknown whether this command released it (OUTCOME_UNKNOWN)")
+	case hasEnded(err):
+		return errEnded
+	}
+	return err
+}
+
+// flush releases the locks of all Redis clients in the namespace.
+func (c *conn) flush(ctx context.Context) error {
+	req := &v1.ListLocksRequest{Namespace: c.config.Namespace}
+	for {
+		page, err := callLockService(ctx, c.backend, lockService.ListLocks, req)
+		if err != nil {
+			return err
+		}
+		for _, lock := range page.GetLocks() {
+			if g := entryOf(&v1.GetLockResponse{Lock: lock, Stamp: page.GetStamp()}).grant; g != nil {
+				if err := c.release(ctx, g, false); err != nil && !errors.Is(err, errEnded) {
+					return err
+				}
+			}
+		}
+		req.PageToken = page.GetNextPageToken()
+		if req.GetPageToken() == "" {
+			return nil
+		}
+	}
+}
+
+// callLockService retries an RPC until ctx is done. Each of the proxy's RPCs is safe to repeat.
+func callLockService[Req, Resp any](ctx context.Context, b *backend,
+	method func(lockService, context.Context, *Req) (*Resp, error), req *Req,
+) (*Resp, error) {
+	return holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
+		return method(b.lockService(n), ctx, req)
+	})
+}
+
+func hasEnded(err error) bool {
+	switch apierror.Detail(err).GetReason() {
+	case v1.ErrorReason_ERROR_REASON_NOT_HOLDER, v1.ErrorReason_ERROR_REASON_SESSION_EXPIRED, v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND:
+		return true
+	}
+	return false
+}
+
+// errorReply converts any error to a reply. It never uses a code after which clients retry by themselves, such
+// as TRYAGAIN: the retry of an acquire that had succeeded would report that the lock is taken.
+func errorReply(err error) wire.Error {
+	if reply, ok := errors.AsType[wire.Error](err); ok {
+		return reply
+	}
+	detail := apierror.Detail(err)
+	if detail == nil {
+		return wire.Error("ERR no response from the Holdfast cluster: " + err.Error())
+	}
+	code := "ERR"
+	switch connect.CodeOf(err) {
+	case connect.CodeUnauthenticated:
+		code = "NOAUTH"
+	case connect.CodePermissionDenied:
+		code = "NOPERM"
+	}
+	return wire.Error(code + " " + detail.GetMessage() + " (" + detail.GetReason().String()[len("ERROR_REASON_"):] + ")")
+}

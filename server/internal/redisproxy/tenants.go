@@ -1,0 +1,199 @@
+package redisproxy
+
+import (
+	"container/list"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/script"
+	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
+)
+
+const (
+	maxScripts = 128 // for each principal
+	// maxIdleBackends are kept for clients that connect for every request, as PHP programs do.
+	maxIdleBackends = 64
+	// maxNewCredentials are verified at a time. Each needs a new connection to the cluster.
+	maxNewCredentials = 8
+)
+
+var (
+	errNoAuth    = wire.Error("NOAUTH Authentication required. The password is a Holdfast API token or JWT")
+	errWrongPass = wire.Error("WRONGPASS invalid username-password pair. The password is a Holdfast API token or JWT")
+	// ErrOpenCluster means that the proxy requires authentication, but the cluster does not perform it.
+	ErrOpenCluster = errors.New("the cluster does not authenticate its clients")
+)
+
+// tenant is the state of one principal. Principals share none, so that they cannot displace each other.
+type tenant struct {
+	principal string
+	scripts   *lru.Cache[string, *script.Script] // by SHA-1
+	// interpreters has an element for each script that is being compiled or run, which bounds their memory.
+	interpreters chan struct{}
+
+	// Guarded by Server.mu.
+	conns    list.List // of *conn, oldest first
+	backends int
+}
+
+// backend sends the RPCs of all connections that have presented the same credential.
+type backend struct {
+	id       [sha256.Size]byte // of the credential
+	client   *holdfast.RPCClient
+	services sync.Map // holdfast.Node to lockService
+	tenant   *tenant
+	users    int // guarded by Server.mu
+}
+
+func (b *backend) lockService(n holdfast.Node) lockService {
+	service, ok := b.services.Load(n)
+	if !ok {
+		service, _ = b.services.LoadOrStore(n, holdfastv1connect.NewLockServiceClient(n, n.URL()))
+	}
+	return service.(lockService)
+}
+
+// interpret calls f when the tenant has an interpreter to spare.
+func (t *tenant) interpret(ctx context.Context, f func() error) error {
+	select {
+	case t.interpreters <- struct{}{}:
+		defer func() { <-t.interpreters }()
+		return f()
+	case <-ctx.Done():
+		return wire.Errorf("the script had no effect, because too many others were waiting to run")
+	}
+}
+
+// authenticate has the cluster verify a credential, which may be empty. The caller must release the backend.
+func (s *Server) authenticate(ctx context.Context, credential string) (*backend, error) {
+	id := sha256.Sum256([]byte(credential))
+	if b := s.retain(id); b != nil {
+		if _, err := s.identify(ctx, b.client); err != nil {
+			s.releaseBackend(b)
+			return nil, err
+		}
+		return b, nil
+	}
+	select {
+	case s.newCredentials <- struct{}{}:
+		defer func() { <-s.newCredentials }()
+	case <-ctx.Done():
+		return nil, wire.Errorf("too many clients are waiting to authenticate; try again")
+	}
+	if b := s.retain(id); b != nil { // verified while this call was waiting
+		return b, nil
+	}
+	client, err := s.newClient(credential)
+	if err != nil {
+		return nil, wire.Error("WRONGPASS the password cannot be used as a Holdfast credential: " + err.Error())
+	}
+	principal, err := s.identify(ctx, client)
+	if err != nil {
+		client.Close()
+		return nil, err
+	}
+	return s.register(&backend{id: id, client: client, users: 1}, principal), nil
+}
+
+func (s *Server) newClient(credential string) (*holdfast.RPCClient, error) {
+	return holdfast.NewRPCClient(append(slices.Clone(s.config.Cluster), holdfast.WithAuthToken(credential))...)
+}
+
+// identify returns the principal of a client.
+func (s *Server) identify(ctx context.Context, client *holdfast.RPCClient) (string, error) {
+	resp, err := holdfast.Call(ctx, client, holdfast.CallOptions{Idempotent: true},
+		func(ctx context.Context, n holdfast.Node) (*v1.WhoAmIResponse, error) {
+			return holdfastv1connect.NewAuthServiceClient(n, n.URL()).WhoAmI(ctx, &v1.WhoAmIRequest{})
+		})
+	switch {
+	case connect.CodeOf(err) == connect.CodeUnauthenticated:
+		return "", errWrongPass
+	case err == nil && s.config.RequireAuth && resp.GetPrincipal() == "":
+		return "", ErrOpenCluster
+	}
+	return resp.GetPrincipal(), err
+}
+
+// CheckCluster returns ErrOpenCluster if no client could authenticate as Config.RequireAuth demands, and
+// another error if the cluster does not respond within timeout.
+func (s *Server) CheckCluster(ctx context.Context, timeout time.Duration) error {
+	client, err := s.newClient("")
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if _, err := s.identify(ctx, client); !errors.Is(err, errWrongPass) {
+		return err
+	}
+	return nil
+}
+
+func (s *Server) retain(id [sha256.Size]byte) *backend {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.retainLocked(id)
+}
+
+func (s *Server) retainLocked(id [sha256.Size]byte) *backend {
+	b := s.backends[id]
+	if b != nil {
+		b.users++
+		s.idle = slices.DeleteFunc(s.idle, func(other *backend) bool { return other == b })
+	}
+	return b
+}
+
+// register adds b, unless a concurrent call has added a backend for the same credential.
+func (s *Server) register(b *backend, principal string) *backend {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if existing := s.retainLocked(b.id); existing != nil {
+		b.client.Close()
+		return existing
+	}
+	b.tenant = s.tenants[principal]
+	if b.tenant == nil {
+		scripts, _ := lru.New[string, *script.Script](maxScripts) // fails only if the size is not positive
+		b.tenant = &tenant{principal: principal, scripts: scripts, interpreters: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	}
+	b.tenant.backends++
+	s.backends[b.id], s.tenants[principal] = b, b.tenant
+	return b
+}
+
+func (s *Server) releaseBackend(b *backend) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b.users--
+	if b.users == 0 {
+		s.idle = append(s.idle, b)
+	}
+	s.closeIdleLocked(maxIdleBackends)
+}
+
+// closeIdleLocked closes all but the most recently used idle backends.
+func (s *Server) closeIdleLocked(keep int) {
+	for len(s.idle) > keep {
+		b := s.idle[0]
+		s.idle = slices.Delete(s.idle, 0, 1)
+		b.client.Close()
+		delete(s.backends, b.id)
+		b.tenant.backends--
+		if b.tenant.backends == 0 {
+			delete(s.tenants, b.tenant.principal)
+		}
+	}
+}
