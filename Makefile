@@ -70,7 +70,7 @@ E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e
 
 .PHONY: e2e
 e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.
-	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e)
+	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e redis-proxy-e2e)
 
 .PHONY: race-quick
 race-quick: ## Test the concurrent packages of the server and the Go SDK with the race detector. Requires a C compiler.

@@ -9,7 +9,7 @@ INTEGRATION_PYTEST := PYTHONPATH=$(ROOT)/$(FRAMEWORKS) $(VENV)/bin/python -m pyt
 # Requires `redis-server` on PATH, as Celery's broker and for the fencing script.
 .PHONY: integrations-python
 integrations-python: build python-setup $(FRAMEWORKS)/ready
-	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS) --ignore $(INTEGRATION_TESTS)/test_postgres.py
+	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS) --ignore $(INTEGRATION_TESTS)/test_postgres.py --ignore-glob '*/test_redis_*'
 
 # Requires `postgres` on PATH or in Debian's location. The tests mostly wait for sessions to expire.
 .PHONY: integrations-postgres
@@ -17,6 +17,29 @@ integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/rea
 	go build -o .cache/postgres/account ./$(POSTGRES_EXAMPLE)/go
 	$(INTEGRATION_PYTEST) -n 2 $(INTEGRATION_TESTS)/test_postgres.py
 
+REDIS_CLIENTS := $(INTEGRATION_TESTS)/redis_clients
+REDIS_CACHE   := .cache/redis-clients
+
+# Test the Redis proxy with real lock libraries. Requires `redis-server` on PATH, as the control.
+.PHONY: redis-proxy-e2e
+redis-proxy-e2e: build python-setup $(FRAMEWORKS)/ready $(REDIS_CACHE)/ready
+	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS)/test_redis_proxy.py $(INTEGRATION_TESTS)/test_redis_failover.py
+
+# The tests of bsm/redislock have a fixed address, which an additional file replaces.
+$(REDIS_CACHE)/ready: export GOWORK := off
+$(REDIS_CACHE)/ready: $(REDIS_CLIENTS)/requirements.txt $(wildcard $(REDIS_CLIENTS)/go/*) $(REDIS_CLIENTS)/node/package-lock.json | python-setup
+	rm -rf $(@D) && mkdir -p $(@D)/redis-py
+	$(VENV)/bin/pip download --quiet --disable-pip-version-check --no-deps --dest $(@D) -r $<
+	tar -xzf $(@D)/redis-*.tar.gz -C $(@D)/redis-py --strip-components 1
+	go -C $(REDIS_CLIENTS)/go build -o $(ROOT)/$(@D)/contender .
+	cp -R "$$(go -C $(REDIS_CLIENTS)/go list -m -f '{{.Dir}}' github.com/bsm/redislock)" $(@D)/redislock && chmod -R u+w $(@D)/redislock
+	echo 'package redislock_test; import "os"; func init() { redisOpts.Addr = os.Getenv("REDIS_ADDRESS") }' > $(@D)/redislock/address_test.go
+	go -C $(@D)/redislock test -vet=off -c -o ../redislock.test
+	cd $(REDIS_CLIENTS)/node && npm ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
+
+# The libraries' tests have deadlines of a few milliseconds, so no other step runs beside them.
+step-redis-proxy-e2e: build python-setup $(FRAMEWORKS)/ready | step-conformance-e2e
 step-integrations-python: build python-setup $(FRAMEWORKS)/ready
 step-integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/ready
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
@@ -58,8 +59,32 @@ func (s *Suite) unary(ctx context.Context) error {
 	})
 }
 
+// redisProxy compares X Redis clients behind a proxy with X callers of the HTTP API.
+func (s *Suite) redisProxy(ctx context.Context) error {
+	const proxied = "Redis proxy"
+	callers, protocols := sized(s, 64, 4), scenario.Protocols
+	return alternate(s.Rounds, []string{proxied, protocols[0].Name, protocols[1].Name}, func(series string) error {
+		return s.runScenarioOnce(ctx, series, callers, 0, func(ctx context.Context, c scenarioCluster) (scenario.Scenario, error) {
+			if i := slices.IndexFunc(protocols, func(p scenario.Protocol) bool { return p.Name == series }); i >= 0 {
+				return scenario.Unary(ctx, c.leaderURL, protocols[i], callers)
+			}
+			proxy, err := c.system.StartRedisProxy(ctx)
+			var prepared scenario.Scenario
+			for i := 0; i < callers && err == nil; i++ {
+				var client system.Client
+				client, err = proxy.Connect(ctx, 0, 1)
+				prepared.Callers = append(prepared.Callers, func(ctx context.Context, _ string) (load.Release, error) {
+					return client.Callers[0](ctx, fmt.Sprint(system.Prefix, i))
+				})
+			}
+			return prepared, err
+		})
+	})
+}
+
 // scenarioCluster is how a scenario reaches its cluster.
 type scenarioCluster struct {
+	system    *system.Holdfast
 	clients   []*holdfast.Client
 	leaderURL string
 }
@@ -68,15 +93,17 @@ type prepareScenario func(context.Context, scenarioCluster) (scenario.Scenario, 
 
 // runScenario records one point, with a new open cluster in each round.
 func (s *Suite) runScenario(ctx context.Context, series string, x, clients int, prepare prepareScenario) error {
-	return alternate(s.Rounds, []string{series}, func(string) error {
-		h := &system.Holdfast{}
-		return s.with(ctx, h, func() error {
-			values, err := s.measureScenario(ctx, h, clients, prepare)
-			if err == nil {
-				s.record(series, x, values)
-			}
-			return err
-		})
+	return alternate(s.Rounds, []string{series}, func(string) error { return s.runScenarioOnce(ctx, series, x, clients, prepare) })
+}
+
+func (s *Suite) runScenarioOnce(ctx context.Context, series string, x, clients int, prepare prepareScenario) error {
+	h := &system.Holdfast{}
+	return s.with(ctx, h, func() error {
+		values, err := s.measureScenario(ctx, h, clients, prepare)
+		if err == nil {
+			s.record(series, x, values)
+		}
+		return err
 	})
 }
 
@@ -88,7 +115,7 @@ func (s *Suite) measureScenario(ctx context.Context, h *system.Holdfast, clients
 	if err != nil {
 		return nil, err
 	}
-	cluster := scenarioCluster{leaderURL: h.URL(leader)}
+	cluster := scenarioCluster{system: h, leaderURL: h.URL(leader)}
 	defer func() {
 		for _, client := range cluster.clients {
 			client.Close(ctx, holdfast.ReleaseLocks())

@@ -33,6 +33,7 @@ var sections = map[string]func(*Suite, context.Context) error{
 
 	"deadlock":     (*Suite).deadlock,
 	"depth":        (*Suite).depth,
+	"redis-proxy":  (*Suite).redisProxy,
 	"transactions": (*Suite).transactions,
 	"turnover":     (*Suite).turnover,
 	"unary":        (*Suite).unary,

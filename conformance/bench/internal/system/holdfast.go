@@ -222,6 +222,20 @@ func (h *Holdfast) Connect(ctx context.Context, _, callers int) (Client, error) 
 		Close: func() { client.Close(ctx, holdfast.ReleaseLocks()) }}, nil
 }
 
+// StartRedisProxy starts a proxy for an open cluster. Kill stops it along with the nodes.
+func (h *Holdfast) StartRedisProxy(ctx context.Context) (*Redis, error) {
+	port, err := proc.FreePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	proxy := &Redis{}
+	proxy.add(filepath.Join(filepath.Dir(h.commands[0].LogFile), "proxy"), proc.Address(port),
+		proc.Command{Path: HoldfastBinary, Args: []string{"redis-proxy", "--listen", proc.Address(port)}, Env: h.ClientEnv()})
+	err = proxy.launch(ctx, proxy.Leader)
+	h.nodes = append(h.nodes, proxy.nodes...)
+	return proxy, err
+}
+
 // Crash kills all nodes and starts them again.
 func (h *Holdfast) Crash(ctx context.Context) error {
 	h.Kill()

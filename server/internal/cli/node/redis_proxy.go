@@ -51,8 +51,8 @@ Listening on a non-loopback address requires TLS and a cluster with authenticati
 --insecure. The certificate is reloaded when its files change. --timeout limits each command.
 SIGTERM or SIGINT stops the proxy once it has answered the commands in progress.`,
 		Example: `  holdfast redis-proxy
-  holdfast redis-proxy --listen 0.0.0.0:6379 --tls-cert-file proxy.pem --tls-key-file proxy-key.pem \
-    --endpoints https://10.0.0.1:7480,https://10.0.0.2:7480,https://10.0.0.3:7480 --cacert ca.pem`,
+  holdfast redis-proxy --listen 0.0.0.0:6379 --tls-cert-file tls.crt --tls-key-file tls.key \
+    --endpoints https://10.0.0.1:7480,https://10.0.0.2:7480,https://10.0.0.3:7480 --cacert ca.crt`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.validate(cmd, env); err != nil {
