@@ -1,7 +1,8 @@
-# Tests of the Python integrations, and of the SQL fencing helpers against PostgreSQL.
+# Tests of the Python integrations and the recipes, and of the SQL fencing helpers against PostgreSQL.
 
 INTEGRATION_TESTS  := examples/integrations/tests
 POSTGRES_EXAMPLE   := examples/integrations/postgres
+NESTJS_EXAMPLE     := examples/integrations/nestjs
 # The frameworks stay out of the SDK's environment, so its own tests show that it does not need them.
 FRAMEWORKS         := .cache/python-frameworks
 INTEGRATION_PYTEST := PYTHONPATH=$(ROOT)/$(FRAMEWORKS) $(VENV)/bin/python -m pytest -q
@@ -9,7 +10,12 @@ INTEGRATION_PYTEST := PYTHONPATH=$(ROOT)/$(FRAMEWORKS) $(VENV)/bin/python -m pyt
 # Requires `redis-server` on PATH, as Celery's broker and for the fencing script.
 .PHONY: integrations-python
 integrations-python: build python-setup $(FRAMEWORKS)/ready
-	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS) --ignore $(INTEGRATION_TESTS)/test_postgres.py
+	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS) $(addprefix --ignore $(INTEGRATION_TESTS)/,test_postgres.py test_schedulers.py)
+
+.PHONY: integrations-schedulers
+integrations-schedulers: build python-setup ts-setup $(FRAMEWORKS)/ready $(NESTJS_EXAMPLE)/node_modules/ready
+	cd $(NESTJS_EXAMPLE) && npm run --silent build
+	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS)/test_schedulers.py
 
 # Requires `postgres` on PATH or in Debian's location. The tests mostly wait for sessions to expire.
 .PHONY: integrations-postgres
@@ -18,6 +24,7 @@ integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/rea
 	$(INTEGRATION_PYTEST) -n 2 $(INTEGRATION_TESTS)/test_postgres.py
 
 step-integrations-python: build python-setup $(FRAMEWORKS)/ready
+step-integrations-schedulers: build python-setup ts-setup $(FRAMEWORKS)/ready
 step-integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/ready
 
 $(FRAMEWORKS)/ready: $(INTEGRATION_TESTS)/requirements.txt | python-setup
@@ -30,4 +37,8 @@ $(FRAMEWORKS)/ready: $(INTEGRATION_TESTS)/requirements.txt | python-setup
 	rm -rf $(@D)/java
 	mvn -q -B -C -f $< dependency:copy-dependencies -DoutputDirectory=$(ROOT)/$(@D)/java
 	cd $(POSTGRES_EXAMPLE)/node && npm ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
+
+$(NESTJS_EXAMPLE)/node_modules/ready: $(NESTJS_EXAMPLE)/package-lock.json
+	cd $(NESTJS_EXAMPLE) && npm ci --silent --ignore-scripts --no-audit --no-fund
 	@touch $@

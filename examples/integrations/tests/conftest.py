@@ -1,4 +1,4 @@
-"""Fixtures for `make integrations-python` and `make integrations-postgres`."""
+"""Fixtures for the targets in tools/make/integrations.mk."""
 
 import atexit
 import gc
