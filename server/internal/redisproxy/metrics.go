@@ -44,6 +44,10 @@ func newMetrics() *metrics {
 	}
 	m.registry.MustRegister(m.commands, m.duration, m.connections, m.evictions,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	// An alert misses the first increment of a series that did not exist before.
+	for _, command := range []string{"set", "eval", "evalsha", "auth", "hello"} {
+		m.commands.WithLabelValues(command, resultUnavailable)
+	}
 	return m
 }
 
