@@ -1,0 +1,147 @@
+package gocronlock_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/gocronlock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/adaptertest"
+)
+
+func TestElectorAbsorbsClockSkewAtHandover(t *testing.T) {
+	t.Parallel()
+	for name, test := range skewCases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, name := adaptertest.NewClient(t), adaptertest.Name(t)
+			first := gocronlock.NewElector(c, name, test.minHold)
+			second := gocronlock.NewElector(adaptertest.NewClient(t), name, test.minHold)
+			a := startHost(t, 0, gocron.WithDistributedElector(first), succeed)
+			b := startHost(t, -30*time.Second, gocron.WithDistributedElector(second), succeed)
+
+			// At 12:00 only the leader runs the job.
+			advance(t, time.Minute, a, b)
+			a.want(t, gocron.Success)
+			advance(t, 30*time.Second, a, b)
+			b.want(t, gocron.Skip)
+
+			// At 13:00 it runs the job, and resigns before b's clock shows that time.
+			advance(t, time.Hour-30*time.Second, a, b)
+			a.want(t, gocron.Success)
+			must(t, a.Shutdown())
+			must(t, first.Close(t.Context()))
+			advance(t, 30*time.Second, b)
+			b.want(t, test.want)
+
+			if test.minHold > 0 {
+				endMinHold(t, c, name)
+			}
+			advance(t, time.Hour, b)
+			b.want(t, gocron.Success)
+			if got, old := second.Handle().Token(), first.Handle().Token(); got <= old {
+				t.Errorf("got token %d, want more than %d", got, old)
+			}
+			wantLogged(t, name, false)
+		})
+	}
+}
+
+func TestMinHoldCountsFromLastJob(t *testing.T) {
+	t.Parallel()
+	ctx, c, name := t.Context(), adaptertest.NewClient(t), adaptertest.Name(t)
+	elector := gocronlock.NewElector(c, name, time.Hour)
+	must(t, elector.IsLeader(ctx))
+	must(t, elector.Handle().Renew(ctx, holdfast.WithMinHold(time.Millisecond))) // as if an hour had passed
+	must(t, elector.IsLeader(ctx))
+	must(t, elector.Close(ctx))
+	info, err := c.GetLock(ctx, name)
+	must(t, err)
+	if len(info.Tombstones) != 1 || info.Tombstones[0].ExpiresIn < 50*time.Minute {
+		t.Errorf("got tombstones %+v, want one of about an hour", info.Tombstones)
+	}
+}
+
+func TestJobsThatAreDueTogetherShareTerm(t *testing.T) {
+	t.Parallel()
+	elector := gocronlock.NewElector(adaptertest.NewClient(t), adaptertest.Name(t), time.Hour)
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			if err := elector.IsLeader(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+func TestCutOffElectorStopsBeforeTakeover(t *testing.T) {
+	t.Parallel()
+	name := adaptertest.Name(t)
+	c, proxy := adaptertest.NewProxiedClient(t, holdfast.WithTTL(5*time.Second))
+	a, b := gocronlock.NewElector(c, name, 0), gocronlock.NewElector(adaptertest.NewClient(t), name, 0)
+	must(t, a.IsLeader(t.Context()))
+	first := a.Handle()
+
+	proxy.Cut()
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if a.IsLeader(ctx) == nil {
+		t.Error("IsLeader succeeded without reaching the server")
+	}
+	adaptertest.WaitFor(t, "the takeover", func() bool { return b.IsLeader(t.Context()) == nil })
+	wantError(t, first.Check(), holdfast.ErrLost)
+
+	// The old leader campaigns again, for a new term.
+	proxy.Heal()
+	must(t, b.Close(t.Context()))
+	adaptertest.WaitFor(t, "a new term", func() bool { return a.IsLeader(t.Context()) == nil })
+	if got, old := a.Handle().Token(), b.Handle().Token(); got <= old {
+		t.Errorf("got token %d, want more than %d", got, old)
+	}
+}
+
+func TestFreezeStopsElectionButNotLeader(t *testing.T) {
+	t.Parallel()
+	ctx, c, name := t.Context(), adaptertest.NewClient(t), adaptertest.Name(t)
+	a, b := gocronlock.NewElector(c, name, 0), gocronlock.NewElector(c, name, 0)
+	must(t, a.IsLeader(ctx))
+	must(t, c.Admin().Freeze(ctx, name, "test"))
+	must(t, a.IsLeader(ctx))
+	wantError(t, b.IsLeader(ctx), holdfast.ErrHeld)
+	wantLogged(t, name, false)
+
+	must(t, a.Close(ctx))
+	wantError(t, b.IsLeader(ctx), holdfast.ErrSuspended)
+	wantLogged(t, name, true)
+}
+
+func TestLeaderSkipsJobsNearPolicyLimit(t *testing.T) {
+	t.Parallel()
+	name := "limited/" + adaptertest.Name(t)
+	elector := gocronlock.NewElector(adaptertest.NewClient(t), name, time.Hour-time.Second)
+	var err error
+	adaptertest.WaitFor(t, "the last minimum hold of the term", func() bool {
+		err = elector.IsLeader(t.Context())
+		return err != nil
+	})
+	wantError(t, err, holdfast.ErrInvalidArgument)
+	wantLogged(t, name, true)
+}
+
+func TestClosedElectorDoesNotCampaign(t *testing.T) {
+	t.Parallel()
+	ctx, c, name := t.Context(), adaptertest.NewClient(t), adaptertest.Name(t)
+	elector := gocronlock.NewElector(c, name, 0)
+	must(t, elector.IsLeader(ctx))
+	must(t, elector.Close(ctx))
+	wantError(t, elector.IsLeader(ctx), holdfast.ErrClosed)
+	if holders := adaptertest.Holders(t, c, name); len(holders) > 0 {
+		t.Errorf("got holders %+v, want none", holders)
+	}
+}
