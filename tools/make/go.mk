@@ -8,6 +8,11 @@ E2E_PACKAGES  := server/test/(chaos|crash|history|cmd|monitoring|recovery|securi
 # Only deploy-test and overload run these.
 SEPARATE_PACKAGES := server/test/(deploy/|overload)
 
+# The adapters are outside go.work, so that their dependencies cannot change the server's. client-go's
+# elector imports every Kubernetes API group, which is compiled without optimization to save time.
+ADAPTERS    := sdk-go/gocronlock sdk-go/k8slock
+ADAPTER_ENV := GOWORK=off GOFLAGS="$$GOFLAGS '-gcflags=k8s.io/...=-N -l -dwarf=false'"
+
 .PHONY: server-test
 server-test:
 	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)|$(SEPARATE_PACKAGES)')
@@ -30,6 +35,11 @@ seaweedfs:
 go-test:
 	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/... ./conformance/...
 
+# The tests mostly wait for grants to expire.
+.PHONY: adapters-test
+adapters-test: build
+	for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(ADAPTER_ENV) $(GO_TEST) -count=1 -parallel 16 ./...; done
+
 # The type check for macOS covers the files that Linux excludes.
 # The last command verifies that each module lists its dependencies without relying on go.work.
 .PHONY: go-lint
@@ -37,8 +47,9 @@ go-lint: .bin/golangci-lint
 	GOWORK=$(ROOT)/go.work $(GOLANGCI_LINT) $(MODULES:%=./%/...)
 	cd tools/project && GOWORK=off $(GOLANGCI_LINT)
 	cd tools/dashboards && GOWORK=off $(GOLANGCI_LINT)
+	for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(ADAPTER_ENV) $(GOLANGCI_LINT); done
 	$(PROJECT_TOOL) ./typecheck $(ROOT) darwin ./server/... ./sdk-go/... ./conformance/...
-	@for module in $(MODULES); do GOWORK=off go -C $$module mod tidy -diff; done
+	@for module in $(MODULES) $(ADAPTERS); do GOWORK=off go -C $$module mod tidy -diff; done
 
 # The Go 1.26 race detector crashes when two threads fire timers in one synctest bubble
 # (golang/go#78156), so packages that use synctest run with -cpu 1. Races are still detected,
@@ -59,9 +70,10 @@ go-race-concurrent:
 	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
 
 .PHONY: go-race
-go-race:
+go-race: build
 	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
+	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	exit $$status
 
 # VULN_DB can be the URL of a mirror, or the file:// URL of a copy.
@@ -73,6 +85,7 @@ go-vulncheck: .bin/govulncheck
 	@$(GOVULNCHECK) -mode query -format json stdlib@$(RELEASE_GO:go%=v%) > /dev/null || \
 		{ echo "NOTHING WAS CHECKED: the vulnerability database is unreachable; set VULN_DB to use a mirror or a copy" >&2; exit 1; }
 	CGO_ENABLED=0 $(GOVULNCHECK) -C server ./... ../sdk-go/... ../conformance/...
+	for module in $(ADAPTERS); do GOWORK=off CGO_ENABLED=0 $(GOVULNCHECK) -C $$module ./...; done
 
 FUZZTIME ?= 1m
 

@@ -11,7 +11,7 @@ run-steps = rm -f $(2:%=.cache/logs/%.*); \
 step-%:
 	+@tools/make/step.sh run $* $(MAKE) $(^:%=-o %) $*
 
-step-server-test step-server-e2e step-go-test step-openapi-test: build
+step-server-test step-server-e2e step-go-test step-openapi-test step-adapters-test: build
 step-chaos-quick step-drill: build chaos-build
 step-drill: failpoints-build
 step-python-test step-python-e2e: build python-setup
