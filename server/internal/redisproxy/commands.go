@@ -38,13 +38,16 @@ var keyCommands = map[string]keyCommand{
 	"SETNX":    {2, 2, (*transaction).msetNX},
 	"MSETNX":   {2, anyNumber, (*transaction).msetNX},
 	"MSET":     {2, anyNumber, (*transaction).mset},
-	"EXPIRE":   {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, time.Second) }},
-	"PEXPIRE":  {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, time.Millisecond) }},
+	"EXPIRE":   {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "EX") }},
+	"PEXPIRE":  {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "PX") }},
 	"DEL":      {1, anyNumber, (*transaction).del},
 	"UNLINK":   {1, anyNumber, (*transaction).del},
 	"DELEX":    {3, 3, (*transaction).delEx},
 	"DELIFEQ":  {2, 2, func(t *transaction, a []string) (any, error) { return t.delEx([]string{a[0], "IFEQ", a[1]}) }},
 	"SELECT":   {1, 1, selectDatabase},
+
+	"EXPIREAT":  {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "EXAT") }},
+	"PEXPIREAT": {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "PXAT") }},
 
 	"HOLDFAST.TOKEN": {2, 2, (*transaction).token},
 }
@@ -150,11 +153,23 @@ func (t *transaction) ttl(redisKey string, unit time.Duration) (any, error) {
 	return int64(k.ttl.Round(unit) / unit), nil
 }
 
-// parseTTL returns 0 for a number that is not positive.
-func parseTTL(text string, unit time.Duration) (time.Duration, error) {
+// expiryUnits has the options of SET that specify a TTL or, if they end in AT, a Unix time.
+var expiryUnits = map[string]time.Duration{"EX": time.Second, "PX": time.Millisecond, "EXAT": time.Second, "PXAT": time.Millisecond}
+
+// parseTTL parses the value of an option in expiryUnits. It returns 0 for a TTL that is not positive.
+func parseTTL(text, option string) (time.Duration, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return 0, errNotInteger
+	}
+	unit := expiryUnits[option]
+	if strings.HasSuffix(option, "AT") {
+		// Truncating the present time rounds the TTL up.
+		now := time.Now().UnixNano() / int64(unit)
+		if n <= now { // Redis would delete the key and report success, although the client's clock may only be slow
+			return 0, wire.Errorf("the expire time %d has passed; the proxy's clock shows %d", n, now)
+		}
+		n -= now
 	}
 	if n > int64(MaxTTL/unit) {
 		return 0, wire.Errorf("the TTL exceeds the limit of %s; use a shorter one and extend it", MaxTTL)
@@ -170,7 +185,6 @@ type setOptions struct {
 }
 
 func parseSetOptions(args []string) (o setOptions, err error) {
-	units := map[string]time.Duration{"EX": time.Second, "PX": time.Millisecond}
 	for i := 0; i < len(args); i++ {
 		switch option, hasValue := strings.ToUpper(args[i]), i+1 < len(args); {
 		case (option == "NX" || option == "XX") && o.condition == "":
@@ -180,16 +194,16 @@ func parseSetOptions(args []string) (o setOptions, err error) {
 			o.condition, o.expected = option, args[i]
 		case option == "GET":
 			o.get = true
-		case units[option] != 0 && hasValue && o.ttl == 0:
+		case expiryUnits[option] != 0 && hasValue && o.ttl == 0:
 			i++
-			if o.ttl, err = parseTTL(args[i], units[option]); err != nil {
+			if o.ttl, err = parseTTL(args[i], option); err != nil {
 				return o, err
 			}
 			if o.ttl == 0 {
 				return o, wire.Errorf("invalid expire time in 'set' command")
 			}
 		default:
-			return o, wire.Errorf("syntax error; SET supports NX, XX, IFEQ, GET, EX and PX")
+			return o, wire.Errorf("syntax error; SET supports NX, XX, IFEQ, GET, EX, PX, EXAT and PXAT")
 		}
 	}
 	return o, nil
@@ -252,8 +266,8 @@ func (t *transaction) mset(pairs []string) (any, error) {
 	return wire.OK, nil
 }
 
-func (t *transaction) expire(args []string, unit time.Duration) (any, error) {
-	ttl, err := parseTTL(args[1], unit)
+func (t *transaction) expire(args []string, option string) (any, error) {
+	ttl, err := parseTTL(args[1], option)
 	if err != nil {
 		return nil, err
 	}
