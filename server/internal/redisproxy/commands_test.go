@@ -25,3 +25,14 @@ func TestExpireTimesBecomeTTLs(t *testing.T) {
 		SET other v NX EXAT 5 -> -ERR the expire time 5 has passed...
 		EXISTS other -> :0`, (now+190)*1000, (now+290)*1000, now+390, now+490))
 }
+
+func TestRefusedSubscriptionEndsTheConnection(t *testing.T) {
+	f := start(t)
+	for _, command := range []string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"} {
+		c := f.dial()
+		c.expect("-ERR pub/sub is not supported...", command+" channel")
+		if got := c.read(); got != "closed" {
+			t.Errorf("after %s: got %q, want the connection closed", command, got)
+		}
+	}
+}

@@ -64,6 +64,10 @@ var connCommands = map[string]connCommand{
 	"SCRIPT":   {1, anyNumber, false, (*conn).scriptCommand},
 	"FLUSHDB":  {0, 1, false, (*conn).flushAll},
 	"FLUSHALL": {0, 1, false, (*conn).flushAll},
+
+	"SUBSCRIBE":  {0, anyNumber, true, (*conn).subscribe},
+	"PSUBSCRIBE": {0, anyNumber, true, (*conn).subscribe},
+	"SSUBSCRIBE": {0, anyNumber, true, (*conn).subscribe},
 }
 
 // serve answers commands until the connection ends, or until shutdown is done and no command is in progress.
@@ -224,6 +228,13 @@ var errMulti = wire.Errorf("transactions are not supported, and none of their co
 func (c *conn) multi(context.Context, []string) (any, error) {
 	c.inMulti = true
 	return nil, errMulti
+}
+
+// subscribe ends the connection, because a subscriber does not pair replies with commands. Spring Data Redis with
+// Jedis sends UNSUBSCRIBE and returns the connection to its pool, where each acquire would get the previous reply.
+func (c *conn) subscribe(context.Context, []string) (any, error) {
+	c.quitting = true
+	return nil, wire.Errorf("pub/sub is not supported; configure the lock library to poll. %s", notACache)
 }
 
 func (c *conn) flushAll(ctx context.Context, _ []string) (any, error) {
