@@ -24,6 +24,8 @@ import (
 const (
 	maxSourceBytes = 16 << 10
 	maxSyntaxDepth = 200
+	// The compiler keeps 17 KiB for each function, although its source may have only 14 bytes.
+	maxFunctions = 16
 	// A lock script needs about 50 instructions for each of at most 64 keys.
 	maxInstructions = 10_000
 	maxRunTime      = time.Second
@@ -57,16 +59,19 @@ func Compile(source string) (s *Script, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := boundConcatenation(reflect.ValueOf(chunk), 0); err != nil {
+	if err := new(syntaxBounds).apply(reflect.ValueOf(chunk), 0); err != nil {
 		return nil, err
 	}
 	proto, err := lua.Compile(chunk, "script")
 	return &Script{proto}, err
 }
 
-// boundConcatenation replaces each a..b in a syntax tree with a call of concatenate. The operator itself could
-// double the length of a string with every instruction.
-func boundConcatenation(node reflect.Value, depth int) error {
+// syntaxBounds counts the functions in a syntax tree.
+type syntaxBounds struct{ functions int }
+
+// apply checks the limits of a syntax tree, and replaces each a..b in it with a call of concatenate. The operator
+// itself could double the length of a string with every instruction.
+func (b *syntaxBounds) apply(node reflect.Value, depth int) error {
 	var children []reflect.Value
 	switch node.Kind() {
 	case reflect.Interface:
@@ -82,6 +87,9 @@ func boundConcatenation(node reflect.Value, depth int) error {
 			children = append(children, node.Index(i))
 		}
 	case reflect.Struct:
+		if node.Type() == reflect.TypeFor[ast.FunctionExpr]() {
+			b.functions++
+		}
 		for i := range node.NumField() {
 			if node.Field(i).CanSet() {
 				children = append(children, node.Field(i))
@@ -91,8 +99,11 @@ func boundConcatenation(node reflect.Value, depth int) error {
 	if depth > maxSyntaxDepth {
 		return fmt.Errorf("it has more than %d levels of nesting", maxSyntaxDepth)
 	}
+	if b.functions > maxFunctions {
+		return fmt.Errorf("it defines more than %d functions", maxFunctions)
+	}
 	for _, child := range children {
-		if err := boundConcatenation(child, depth); err != nil {
+		if err := b.apply(child, depth); err != nil {
 			return err
 		}
 	}

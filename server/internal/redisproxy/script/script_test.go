@@ -65,6 +65,24 @@ func TestRunsShareNoState(t *testing.T) {
 	}
 }
 
+// The proxy caches 128 scripts for each principal.
+func TestCompiledScriptsAreSmall(t *testing.T) {
+	for _, statement := range []string{"a=function()end ", "function a()end ", "local function a()end ", "a()", "a=a..a..a..a..a "} {
+		for _, count := range []int{16, 150, maxSourceBytes / len(statement)} {
+			var before, after runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&before)
+			s, err := Compile(strings.Repeat(statement, count))
+			runtime.GC()
+			runtime.ReadMemStats(&after)
+			runtime.KeepAlive(s)
+			if kept := int64(after.HeapAlloc) - int64(before.HeapAlloc); kept > 1<<20 || count == 16 && err != nil {
+				t.Errorf("%d times %q: got %d KiB, %v; want at most 1 MiB", count, statement, kept>>10, err)
+			}
+		}
+	}
+}
+
 func TestSandbox(t *testing.T) {
 	const instructions = "exceeded 10000 instructions"
 	cases := map[string]string{
