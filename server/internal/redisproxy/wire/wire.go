@@ -4,6 +4,7 @@ package wire
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +38,13 @@ func (e Error) Error() string { return string(e) }
 // Errorf returns an Error with the code ERR.
 func Errorf(format string, args ...any) error { return Error("ERR " + fmt.Sprintf(format, args...)) }
 
-var options = resp.NewOpts()
+// options is shared by all connections, so it must have no state. The pools of resp.NewOpts are not safe for
+// concurrent use, and would send one client's reply to another.
+var options = &resp.Opts{
+	GetBytes:  func() *[]byte { return new(make([]byte, 0, 32)) },
+	PutBytes:  func(*[]byte) {},
+	GetReader: func(b []byte) io.Reader { return bytes.NewReader(b) },
+}
 
 // ReadCommand returns the next command, which is empty for a blank line. After any error, the connection
 // must be closed.

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -56,6 +57,24 @@ func TestWriteReply(t *testing.T) {
 			t.Errorf("RESP%d: got %q, %v; want %q", protocol, &got, err, want)
 		}
 	}
+}
+
+func TestConcurrentConnectionsShareNoBuffers(t *testing.T) {
+	var connections sync.WaitGroup
+	for _, text := range []string{"a", "bb", "ccc", "dddd"} {
+		connections.Go(func() {
+			var stream bytes.Buffer
+			r := bufio.NewReader(&stream)
+			for range 100_000 {
+				writeErr := WriteReply(&stream, 2, []any{text})
+				if got, err := ReadCommand(r); writeErr != nil || err != nil || !slices.Equal(got, []string{text}) {
+					t.Errorf("got %q, %v, %v; want %q", got, writeErr, err, text)
+					return
+				}
+			}
+		})
+	}
+	connections.Wait()
 }
 
 // Whatever lengths the input announces, a command takes little memory, and survives being encoded again.
