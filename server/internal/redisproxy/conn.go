@@ -77,7 +77,7 @@ func (c *conn) serve(shutdown context.Context) {
 		}
 	}()
 	r, w := bufio.NewReader(c.socket), bufio.NewWriterSize(c.socket, 512)
-	for !c.quitting && shutdown.Err() == nil && c.ctx.Err() == nil {
+	for ; !c.quitting && shutdown.Err() == nil && c.ctx.Err() == nil; c.tenant().yield() {
 		args, err := wire.ReadCommand(r)
 		var reply any
 		switch {
@@ -94,6 +94,13 @@ func (c *conn) serve(shutdown context.Context) {
 			return
 		}
 	}
+}
+
+func (c *conn) tenant() *tenant {
+	if c.backend == nil {
+		return &c.anonymous
+	}
+	return c.backend.tenant
 }
 
 // handle executes a command and returns its reply.
@@ -139,6 +146,8 @@ func (c *conn) dispatch(ctx context.Context, name string, args []string) (any, e
 
 // login changes the connection's credential. If that fails, the previous one stays in effect, as in Redis.
 func (c *conn) login(ctx context.Context, credential string) error {
+	// The SDK ignores surrounding space, so each spelling of one token would get its own connection to the cluster.
+	credential = strings.TrimSpace(credential)
 	if credential == "" && c.config.RequireAuth {
 		return errNoAuth
 	}

@@ -209,7 +209,13 @@ func (c *conn) flush(ctx context.Context) error {
 func callLockService[Req, Resp any](ctx context.Context, b *backend,
 	method func(lockService, context.Context, *Req) (*Resp, error), req *Req,
 ) (*Resp, error) {
+	done, err := b.tenant.startCall(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	return holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
+		defer done() // a release must not wait for the retries of throttled acquires
 		return method(b.lockService(n), ctx, req)
 	})
 }

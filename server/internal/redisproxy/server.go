@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 )
 
 // Defaults for Config.
@@ -57,6 +58,7 @@ type Server struct {
 	tenants     map[string]*tenant // by principal; each has a backend
 	backends    map[[sha256.Size]byte]*backend
 	idle        []*backend // those without users, least recently used first
+	verifiers   map[credentials.TokenSource]*holdfast.RPCClient
 }
 
 // New returns a Server. It does not connect to the cluster.
@@ -65,6 +67,7 @@ func New(config Config) *Server {
 		config: config, metrics: newMetrics(), newCredentials: make(chan struct{}, maxNewCredentials),
 		warnings: rate.Sometimes{Interval: 10 * time.Second},
 		tenants:  map[string]*tenant{}, backends: map[[sha256.Size]byte]*backend{},
+		verifiers: map[credentials.TokenSource]*holdfast.RPCClient{},
 	}
 }
 
@@ -94,6 +97,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closeIdleLocked(0)
+	for _, client := range s.verifiers {
+		client.Close()
+	}
 }
 
 // admit adds a connection. At the limit, it evicts the oldest connection of the principal that has the most.

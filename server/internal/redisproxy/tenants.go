@@ -16,16 +16,21 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/script"
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
 )
 
 const (
 	maxScripts = 128 // for each principal
+	// maxCalls are in progress for each principal. More would only queue in the cluster, ahead of other principals.
+	maxCalls = 128
 	// maxIdleBackends are kept for clients that connect for every request, as PHP programs do.
 	maxIdleBackends = 64
-	// maxNewCredentials are verified at a time. Each needs a new connection to the cluster.
-	maxNewCredentials = 8
+	// maxNewCredentials are verified at a time, but each counts for at most maxVerificationTurn, because a node
+	// delays its rejections by 1 s during a flood (HF-16.9). A queue of 10,000 connections thus takes 6 s.
+	maxNewCredentials   = 16
+	maxVerificationTurn = 10 * time.Millisecond
 )
 
 var (
@@ -39,8 +44,11 @@ var (
 type tenant struct {
 	principal string
 	scripts   *lru.Cache[string, *script.Script] // by SHA-1
-	// interpreters has an element for each script that is being compiled or run, which bounds their memory.
+	// interpreters has an element for each script that is being compiled or run, which bounds their memory
+	// and leaves half of the CPUs to other principals.
 	interpreters chan struct{}
+	calls        chan struct{} // see maxCalls
+	turn         sync.Mutex    // see yield
 
 	// Guarded by Server.mu.
 	conns    list.List // of *conn, oldest first
@@ -75,11 +83,34 @@ func (t *tenant) interpret(ctx context.Context, f func() error) error {
 	}
 }
 
+// yield makes the tenant's busy connections take turns. The Go scheduler would otherwise give 10 ms to each one
+// with a full pipeline, so that 300 of them would stall every other client for seconds.
+func (t *tenant) yield() {
+	t.turn.Lock()
+	defer t.turn.Unlock()
+	runtime.Gosched()
+}
+
+// startCall waits until the tenant may send an RPC. done may be called more than once.
+func (t *tenant) startCall(ctx context.Context) (done func(), err error) {
+	select {
+	case t.calls <- struct{}{}:
+		return sync.OnceFunc(func() { <-t.calls }), nil
+	case <-ctx.Done():
+		return nil, wire.Errorf("the command timed out behind %d others of the same principal", maxCalls)
+	}
+}
+
 // authenticate has the cluster verify a credential, which may be empty. The caller must release the backend.
 func (s *Server) authenticate(ctx context.Context, credential string) (*backend, error) {
 	id := sha256.Sum256([]byte(credential))
 	if b := s.retain(id); b != nil {
-		if _, err := s.identify(ctx, b.client); err != nil {
+		done, err := b.tenant.startCall(ctx)
+		if err == nil {
+			_, err = s.identify(ctx, b.client)
+			done()
+		}
+		if err != nil {
 			s.releaseBackend(b)
 			return nil, err
 		}
@@ -87,23 +118,60 @@ func (s *Server) authenticate(ctx context.Context, credential string) (*backend,
 	}
 	select {
 	case s.newCredentials <- struct{}{}:
-		defer func() { <-s.newCredentials }()
+		endTurn := sync.OnceFunc(func() { <-s.newCredentials })
+		defer endTurn()
+		defer time.AfterFunc(maxVerificationTurn, endTurn).Stop()
 	case <-ctx.Done():
 		return nil, wire.Errorf("too many clients are waiting to authenticate; try again")
 	}
 	if b := s.retain(id); b != nil { // verified while this call was waiting
 		return b, nil
 	}
-	client, err := s.newClient(credential)
+	verifier, err := s.verifier(credential)
 	if err != nil {
 		return nil, wire.Error("WRONGPASS the password cannot be used as a Holdfast credential: " + err.Error())
 	}
-	principal, err := s.identify(ctx, client)
+	principal, err := s.identify(context.WithValue(ctx, contextToken{}, credential), verifier)
 	if err != nil {
-		client.Close()
+		return nil, err
+	}
+	client, err := s.newClient(credential)
+	if err != nil {
 		return nil, err
 	}
 	return s.register(&backend{id: id, client: client, users: 1}, principal), nil
+}
+
+// contextToken is a source of the token that the context of a call has under this key.
+type contextToken struct{}
+
+func (contextToken) Token(ctx context.Context) (string, error) {
+	token, _ := ctx.Value(contextToken{}).(string)
+	return token, nil
+}
+
+func (contextToken) Refresh(_ context.Context, rejected string) (string, error) { return rejected, nil }
+
+// verifier returns a shared client for a new credential, so that a guess does not cost a TLS handshake. The empty
+// credential has its own, because a client with a source of tokens refuses endpoints that would expose them.
+func (s *Server) verifier(credential string) (*holdfast.RPCClient, error) {
+	var source credentials.TokenSource
+	if credential != "" {
+		if _, err := credentials.Static(credential); err != nil {
+			return nil, err
+		}
+		source = contextToken{}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.verifiers[source] == nil {
+		client, err := holdfast.NewRPCClient(append(slices.Clone(s.config.Cluster), holdfast.WithAuthTokenSource(source))...)
+		if err != nil {
+			return nil, err
+		}
+		s.verifiers[source] = client
+	}
+	return s.verifiers[source], nil
 }
 
 func (s *Server) newClient(credential string) (*holdfast.RPCClient, error) {
@@ -167,7 +235,8 @@ func (s *Server) register(b *backend, principal string) *backend {
 	b.tenant = s.tenants[principal]
 	if b.tenant == nil {
 		scripts, _ := lru.New[string, *script.Script](maxScripts) // fails only if the size is not positive
-		b.tenant = &tenant{principal: principal, scripts: scripts, interpreters: make(chan struct{}, runtime.GOMAXPROCS(0))}
+		b.tenant = &tenant{principal: principal, scripts: scripts, calls: make(chan struct{}, maxCalls),
+			interpreters: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
 	}
 	b.tenant.backends++
 	s.backends[b.id], s.tenants[principal] = b, b.tenant

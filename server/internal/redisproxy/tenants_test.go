@@ -1,0 +1,125 @@
+package redisproxy
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+)
+
+// send writes an inline command, and does not wait for its reply.
+func (c *client) send(command string) {
+	c.Helper()
+	_, err := io.WriteString(c.socket, command+"\r\n")
+	c.check(err)
+}
+
+// guessDelayer stands for a node that delays its rejections (HF-16.9), here until the test ends.
+type guessDelayer struct{ guesses chan struct{} }
+
+func (d guessDelayer) RoundTrip(req *http.Request) (*http.Response, error) {
+	if !strings.HasPrefix(req.Header.Get("Authorization"), "Bearer guess") {
+		return http.DefaultTransport.RoundTrip(req)
+	}
+	select {
+	case d.guesses <- struct{}{}:
+	default:
+	}
+	<-req.Context().Done()
+	return nil, req.Context().Err()
+}
+
+func TestWrongPasswordsDoNotBlockValidOnes(t *testing.T) {
+	const guesses = 4 * maxNewCredentials
+	var pools atomic.Int64
+	node := guessDelayer{make(chan struct{}, guesses)}
+	f := start(t, func(c *Config) {
+		c.Cluster = append(c.Cluster, holdfast.WithTransport(func() http.RoundTripper { pools.Add(1); return node }))
+	})
+	for i := range guesses {
+		f.dial().send(fmt.Sprint("AUTH guess", i))
+	}
+	for range maxNewCredentials {
+		<-node.guesses
+	}
+	f.dial().run(`AUTH valid -> +OK`)
+	if got := pools.Load(); got >= maxNewCredentials {
+		t.Errorf("%d guesses created %d connection pools", guesses, got)
+	}
+	f.proxy.mu.Lock()
+	defer f.proxy.mu.Unlock()
+	for e := f.proxy.anonymous.conns.Front(); e != nil; e = e.Next() {
+		e.Value.(*conn).cancel()
+	}
+}
+
+func TestSpellingsOfOneTokenShareBackend(t *testing.T) {
+	f := start(t)
+	for _, password := range []string{"token", "token ", "\ttoken\r\n"} {
+		f.dial().expect(`\+OK`, "AUTH", password)
+	}
+	f.proxy.mu.Lock()
+	defer f.proxy.mu.Unlock()
+	if got := len(f.proxy.backends); got != 1 {
+		t.Errorf("got %d backends, want 1", got)
+	}
+}
+
+func TestConnectionsOfOnePrincipalTakeTurns(t *testing.T) {
+	f := start(t)
+	quiet, flood := f.dial(), f.dial()
+	quiet.run(`AUTH token -> +OK`)
+	f.proxy.anonymous.turn.Lock()
+	flood.send("PING\r\nPING")
+	flood.read()
+	quiet.run("SET k v NX EX 100 -> +OK\n DEL k -> :1")
+	f.check(flood.socket.SetReadDeadline(time.Now().Add(50 * time.Millisecond)))
+	if _, err := flood.r.Peek(1); err == nil {
+		t.Error("a pipelined command ran out of turn")
+	}
+	f.proxy.anonymous.turn.Unlock()
+	f.check(flood.socket.SetReadDeadline(time.Now().Add(time.Minute)))
+	if got := flood.read(); got != "+PONG" {
+		t.Errorf("got %q, want +PONG", got)
+	}
+}
+
+func TestCallsOfOnePrincipalAreLimited(t *testing.T) {
+	f := start(t)
+	var clients []*client
+	for range 2 * maxCalls {
+		c := f.dial()
+		c.run(`AUTH token -> +OK`)
+		clients = append(clients, c)
+	}
+	arrived, proceed := make(chan struct{}, 16*maxCalls), make(chan struct{})
+	f.onRPC(func(method string, send func() (*http.Response, error)) (*http.Response, error) {
+		if method == "GetLock" {
+			arrived <- struct{}{}
+			<-proceed
+		}
+		return send()
+	})
+	for _, c := range clients {
+		c.send("GET k")
+	}
+	for range maxCalls {
+		<-arrived
+	}
+	select {
+	case <-arrived:
+		t.Errorf("more than %d calls are in progress", maxCalls)
+	case <-time.After(50 * time.Millisecond):
+	}
+	close(proceed)
+	for _, c := range clients {
+		if got := c.read(); got != "nil" {
+			t.Errorf("got %q, want nil", got)
+		}
+	}
+}
