@@ -23,6 +23,13 @@ const (
 
 const acceptRetryInterval = 100 * time.Millisecond
 
+// ConnectionsWithin returns a Config.MaxConnections that suits a memory limit. Even a client without a credential
+// can make each connection hold 100 KiB, by leaving a command unfinished.
+func ConnectionsWithin(memoryBytes int64) int {
+	const connectionsPerMiB = 5
+	return int(min(max(memoryBytes>>20*connectionsPerMiB, 1), DefaultMaxConnections))
+}
+
 // Config configures a Server.
 type Config struct {
 	// Cluster selects the endpoints and their CA. It must contain no client certificate, which would

@@ -3,6 +3,7 @@ package redisproxy
 import (
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -55,6 +56,14 @@ func TestWrongPasswordsDoNotBlockValidOnes(t *testing.T) {
 	defer f.proxy.mu.Unlock()
 	for e := f.proxy.anonymous.conns.Front(); e != nil; e = e.Next() {
 		e.Value.(*conn).cancel()
+	}
+}
+
+func TestConnectionsFitInMemory(t *testing.T) {
+	for memory, want := range map[int64]int{1: 1, 460 << 20: 2300, math.MaxInt64: DefaultMaxConnections} {
+		if got := ConnectionsWithin(memory); got != want {
+			t.Errorf("%d bytes: got %d connections, want %d", memory, got, want)
+		}
 	}
 }
 

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
 	"net/http"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -71,8 +73,8 @@ SIGTERM or SIGINT stops the proxy once it has answered the commands in progress.
 		"TTL of locks whose client sets none; their holders are not told when it ends (default: refuse such locks)")
 	flags.DurationVar(&f.proxy.MaxExtension, "max-extension", redisproxy.DefaultMaxExtension,
 		"longest TTL to which a lock can be extended, or twice its first TTL if that is longer")
-	flags.IntVar(&f.proxy.MaxConnections, "max-connections", redisproxy.DefaultMaxConnections,
-		"number of connections above which the oldest of the principal with the most is closed")
+	flags.IntVar(&f.proxy.MaxConnections, "max-connections", 0,
+		"number of connections above which the oldest of the principal with the most is closed (default: 5 per MiB of memory, at most 10000)")
 	flags.BoolVar(&f.proxy.AllowTestCommands, "allow-test-commands", false,
 		"allow FLUSHDB, FLUSHALL and overwriting a lock, which break mutual exclusion; only for test suites")
 	return cmd
@@ -92,7 +94,7 @@ func (f *redisProxyFlags) validate(cmd *cobra.Command, env *cmdutil.Env) error {
 		return exit.Usagef("", "--default-ttl must be from 1s to %s", redisproxy.MaxTTL)
 	case f.proxy.MaxExtension < time.Second || f.proxy.MaxExtension > redisproxy.MaxTTL:
 		return exit.Usagef("", "--max-extension must be from 1s to %s", redisproxy.MaxTTL)
-	case f.proxy.MaxConnections < 1:
+	case f.proxy.MaxConnections < 1 && cmd.Flags().Changed("max-connections"):
 		return exit.Usagef("", "--max-connections must be at least 1")
 	case env.Timeout <= 0:
 		return exit.Usagef("", "--timeout must be positive")
@@ -132,6 +134,8 @@ func runRedisProxy(ctx context.Context, env *cmdutil.Env, f redisProxyFlags) (er
 		go store.Run(ctx, proxyReloadInterval, log)
 		listener, scheme = store.HTTPListener(listener), "rediss://"
 	}
+	setMemoryLimit(log, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	f.proxy.MaxConnections = cmp.Or(f.proxy.MaxConnections, redisproxy.ConnectionsWithin(debug.SetMemoryLimit(-1)))
 	proxy := redisproxy.New(f.proxy)
 	// The cluster may start later, so each AUTH repeats this check.
 	if err := proxy.CheckCluster(ctx, proxyCheckTimeout); errors.Is(err, redisproxy.ErrOpenCluster) {
@@ -149,9 +153,8 @@ func runRedisProxy(ctx context.Context, env *cmdutil.Env, f redisProxyFlags) (er
 	if f.proxy.AllowTestCommands {
 		log.Warn("--allow-test-commands lets any client take a lock from its holder")
 	}
-	setMemoryLimit(log, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
 	cmdutil.SetGCPercent()
-	log.Info("proxy started", "version", env.Version, "url", scheme+address.String())
+	log.Info("proxy started", "version", env.Version, "url", scheme+address.String(), "max_connections", f.proxy.MaxConnections)
 	proxy.Serve(ctx, listener)
 	log.Info("proxy stopped")
 	return nil
