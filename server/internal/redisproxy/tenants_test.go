@@ -21,7 +21,10 @@ func (c *client) send(command string) {
 }
 
 // guessDelayer stands for a node that delays its rejections (HF-16.9), here until the test ends.
-type guessDelayer struct{ guesses chan struct{} }
+type guessDelayer struct {
+	guesses  chan struct{}
+	timeouts *atomic.Int64
+}
 
 func (d guessDelayer) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !strings.HasPrefix(req.Header.Get("Authorization"), "Bearer guess") {
@@ -32,13 +35,14 @@ func (d guessDelayer) RoundTrip(req *http.Request) (*http.Response, error) {
 	default:
 	}
 	<-req.Context().Done()
+	d.timeouts.Add(1)
 	return nil, req.Context().Err()
 }
 
 func TestWrongPasswordsDoNotBlockValidOnes(t *testing.T) {
 	const guesses = 4 * maxNewCredentials
 	var pools atomic.Int64
-	node := guessDelayer{make(chan struct{}, guesses)}
+	node := guessDelayer{make(chan struct{}, guesses), new(atomic.Int64)}
 	f := start(t, func(c *Config) {
 		c.Cluster = append(c.Cluster, holdfast.WithTransport(func() http.RoundTripper { pools.Add(1); return node }))
 	})
@@ -51,6 +55,9 @@ func TestWrongPasswordsDoNotBlockValidOnes(t *testing.T) {
 	f.dial().run(`AUTH valid -> +OK`)
 	if got := pools.Load(); got >= maxNewCredentials {
 		t.Errorf("%d guesses created %d connection pools", guesses, got)
+	}
+	if got := node.timeouts.Load(); got > 0 {
+		t.Errorf("the valid password waited for %d guesses to time out", got)
 	}
 	f.proxy.mu.Lock()
 	defer f.proxy.mu.Unlock()
