@@ -31,6 +31,9 @@ type lockService = holdfastv1connect.LockServiceClient
 
 // execute runs a command or script until its view suffices, and applies its effect.
 func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error)) (any, error) {
+	if err := c.verifyCluster(ctx, c.backend); err != nil {
+		return nil, err
+	}
 	known := view{}
 	for range maxRuns {
 		t := &transaction{view: known, allowOverwrite: c.config.AllowTestCommands}
@@ -209,9 +212,13 @@ func (c *conn) flush(ctx context.Context) error {
 func callLockService[Req, Resp any](ctx context.Context, b *backend,
 	method func(lockService, context.Context, *Req) (*Resp, error), req *Req,
 ) (*Resp, error) {
-	return holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
+	resp, err := holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
 		return method(b.lockService(n), ctx, req)
 	})
+	if errors.Is(err, holdfast.ErrForked) { // that cluster has executed the request, and must get no more
+		b.inCluster.Store(false)
+	}
+	return resp, err
 }
 
 func hasEnded(err error) bool {
@@ -227,6 +234,9 @@ func hasEnded(err error) bool {
 func errorReply(err error) wire.Error {
 	if reply, ok := errors.AsType[wire.Error](err); ok {
 		return reply
+	}
+	if errors.Is(err, holdfast.ErrForked) {
+		return wire.Error("ERR " + err.Error() + "; correct the proxy's --endpoints, or restart the proxy if the cluster has been replaced (FORKED)")
 	}
 	detail := apierror.Detail(err)
 	if detail == nil {

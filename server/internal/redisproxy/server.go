@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -50,6 +51,7 @@ type Server struct {
 	metrics        *metrics
 	newCredentials chan struct{} // see maxNewCredentials
 	warnings       rate.Sometimes
+	clusterID      atomic.Pointer[string] // of the endpoints; set once, by verifyCluster
 
 	mu          sync.Mutex
 	connections int

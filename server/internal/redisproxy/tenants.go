@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -54,6 +55,8 @@ type backend struct {
 	services sync.Map // holdfast.Node to lockService
 	tenant   *tenant
 	users    int // guarded by Server.mu
+
+	inCluster atomic.Bool // verifyCluster has passed, and no other cluster has responded since
 }
 
 func (b *backend) lockService(n holdfast.Node) lockService {
@@ -98,12 +101,16 @@ func (s *Server) authenticate(ctx context.Context, credential string) (*backend,
 	if err != nil {
 		return nil, wire.Error("WRONGPASS the password cannot be used as a Holdfast credential: " + err.Error())
 	}
+	b := &backend{id: id, client: client, users: 1}
 	principal, err := s.identify(ctx, client)
+	if err == nil {
+		err = s.verifyCluster(ctx, b)
+	}
 	if err != nil {
 		client.Close()
 		return nil, err
 	}
-	return s.register(&backend{id: id, client: client, users: 1}, principal), nil
+	return s.register(b, principal), nil
 }
 
 func (s *Server) newClient(credential string) (*holdfast.RPCClient, error) {
