@@ -14,13 +14,14 @@
 // A test for existence assumes that the key is free, because a successful Acquire proves that it was. An
 // uncontended lock therefore needs no read.
 //
-//	server.go       accepts and evicts connections
-//	conn.go         the commands of a connection: authentication, scripts and the handshake
-//	tenants.go      API clients by credential; script caches and connections by principal
-//	commands.go     the commands on keys
-//	transaction.go  buffers their writes, and derives the net effect
-//	execute.go      the loop above, and the RPCs
-//	keys.go         the mapping between keys and locks
-//	script/         the Lua sandbox
-//	wire/           RESP2 and RESP3
+//	server.go         accepts and evicts connections
+//	conn.go           the commands of a connection: authentication, scripts and the handshake
+//	tenants.go        API clients by credential; script caches and connections by principal
+//	cluster_check.go  keeps all credentials in one cluster
+//	commands.go       the commands on keys
+//	transaction.go    buffers their writes, and derives the net effect
+//	execute.go        the loop above, and the RPCs
+//	keys.go           the mapping between keys and locks
+//	script/           the Lua sandbox
+//	wire/             RESP2 and RESP3
 package redisproxy

@@ -31,6 +31,9 @@ type lockService = holdfastv1connect.LockServiceClient
 
 // execute runs a command or script until its view suffices, and applies its effect.
 func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error)) (any, error) {
+	if err := c.verifyCluster(ctx, c.backend); err != nil {
+		return nil, err
+	}
 	known := view{}
 	for range maxRuns {
 		t := &transaction{view: known, allowOverwrite: c.config.AllowTestCommands}
@@ -214,10 +217,14 @@ func callLockService[Req, Resp any](ctx context.Context, b *backend,
 		return nil, err
 	}
 	defer done()
-	return holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
+	resp, err := holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
 		defer done() // a release must not wait for the retries of throttled acquires
 		return method(b.lockService(n), ctx, req)
 	})
+	if errors.Is(err, holdfast.ErrForked) { // that cluster has executed the request, and must get no more
+		b.inCluster.Store(false)
+	}
+	return resp, err
 }
 
 func hasEnded(err error) bool {
@@ -233,6 +240,9 @@ func hasEnded(err error) bool {
 func errorReply(err error) wire.Error {
 	if reply, ok := errors.AsType[wire.Error](err); ok {
 		return reply
+	}
+	if errors.Is(err, holdfast.ErrForked) {
+		return wire.Error("ERR " + err.Error() + "; correct the proxy's --endpoints, or restart the proxy if the cluster has been replaced (FORKED)")
 	}
 	detail := apierror.Detail(err)
 	if detail == nil {

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -62,6 +63,8 @@ type backend struct {
 	services sync.Map // holdfast.Node to lockService
 	tenant   *tenant
 	users    int // guarded by Server.mu
+
+	inCluster atomic.Bool // verifyCluster has passed, and no other cluster has responded since
 }
 
 func (b *backend) lockService(n holdfast.Node) lockService {
@@ -139,7 +142,12 @@ func (s *Server) authenticate(ctx context.Context, credential string) (*backend,
 	if err != nil {
 		return nil, err
 	}
-	return s.register(&backend{id: id, client: client, users: 1}, principal), nil
+	b := &backend{id: id, client: client, users: 1}
+	if err := s.verifyCluster(ctx, b); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return s.register(b, principal), nil
 }
 
 // contextToken is a source of the token that the context of a call has under this key.
