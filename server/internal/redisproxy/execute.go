@@ -179,7 +179,8 @@ func (c *conn) release(ctx context.Context, g *grant, unused bool) error {
 	}, req)
 	switch {
 	case hasEnded(err) && repeated:
-		return wire.Errorf("the lock has ended, but it is unknown whether this command released it (OUTCOME_UNKNOWN)")
+		return apierror.ToConnect(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
+			Message: "the lock has ended, but it is unknown whether this command released it"})
 	case hasEnded(err):
 		return errEnded
 	}
