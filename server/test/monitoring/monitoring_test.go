@@ -18,7 +18,8 @@ func TestSecuredCluster(t *testing.T) {
 	s := startStack(t, c)
 	// The first round creates the series, and the second gives them a rate.
 	c.exercise(t)
-	s.waitForData(t, `sum(holdfast_ready) == 3`, `holdfast_connection_handshake_failures_total == 1`)
+	s.waitForData(t, `sum(holdfast_ready) == 3`, `holdfast_connection_handshake_failures_total == 1`,
+		`holdfast_redis_proxy_commands_total{result="unavailable"} == 1`)
 	c.exercise(t)
 
 	t.Run("dashboards have data", func(t *testing.T) { testDashboards(t, s) })
@@ -32,6 +33,9 @@ func TestSecuredCluster(t *testing.T) {
 			`holdfast_network_sent_bytes_total{port="client"} > 0 and holdfast_network_received_bytes_total > 0`,
 			`holdfast_disk_available_bytes > 0 <= holdfast_disk_size_bytes`,
 			`max(holdfast_state_hash_mismatches_total) == 0`)
+	})
+	t.Run("a failing Redis proxy is noticed, and is not a node", func(t *testing.T) {
+		s.waitForData(t, `last_over_time(ALERTS{alertname="HoldfastRedisProxyFailing", cluster="production"}[1h])`, `count(up{job="holdfast"}) == 3`)
 	})
 	t.Run("lost quorum pages", func(t *testing.T) { testLostQuorum(t, c, s) })
 }
@@ -81,9 +85,13 @@ func testRules(t *testing.T, s *stack) {
 }
 
 func testReference(t *testing.T, c cluster) {
-	exported := map[string]string{} // type by name
+	exported := map[string]string{}                                                   // type by name
+	clients := map[string]*http.Client{"http://" + c.proxy.admin: http.DefaultClient} // by admin URL
 	for _, n := range c.Nodes {
-		body, err := get(c.AdminClient(), n.AdminURL+"/metrics")
+		clients[n.AdminURL] = c.AdminClient()
+	}
+	for url, client := range clients {
+		body, err := get(client, url+"/metrics")
 		check(t, err)
 		promlint := exec.Command(program(t, "promtool"), "check", "metrics")
 		promlint.Stdin = bytes.NewReader(body)
