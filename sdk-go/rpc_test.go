@@ -5,7 +5,10 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -122,6 +125,43 @@ func TestCallWaitsForRetryAfter(t *testing.T) {
 			t.Errorf("retried after %v (error %v), want 3s plus up to 25%%", waited, err)
 		}
 	})
+}
+
+func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
+	const calls = 16
+	var arrived sync.WaitGroup
+	var clients sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		clients.Store(r.RemoteAddr, true)
+		arrived.Done()
+		arrived.Wait()
+	}))
+	defer server.Close()
+	c, err := NewRPCClient(Endpoints(server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for range 4 {
+		var done sync.WaitGroup
+		arrived.Add(calls)
+		for range calls {
+			done.Go(func() {
+				req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
+				if resp, err := c.Nodes()[0].Do(req); err != nil || resp.Body.Close() != nil {
+					t.Error(err)
+				}
+			})
+		}
+		done.Wait()
+	}
+	connections := 0
+	for range clients.Range {
+		connections++
+	}
+	if connections != calls {
+		t.Errorf("got %d connections, want %d", connections, calls)
+	}
 }
 
 // HF-11.35

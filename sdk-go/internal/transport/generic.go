@@ -14,6 +14,9 @@ const (
 	// only after its dial has failed (ADR 36).
 	genericDialTimeout = 2 * time.Second
 
+	// Each concurrent call needs its own connection. With the default of 2, most would have to dial.
+	genericIdleConns = 128
+
 	// Calls have no attempt timeout, so only probes reveal a frozen node.
 	pingProbeInterval = ProbeDelay / 2 // allows a probe after every ProbeDelay
 	pingProbeTimeout  = 2 * time.Second
@@ -31,7 +34,7 @@ type Generic struct {
 
 func (g *Generic) configure(rt *http.Transport) {
 	rt.Protocols.SetHTTP1(true)
-	rt.IdleConnTimeout = idleConnTimeout
+	rt.IdleConnTimeout, rt.MaxIdleConnsPerHost = idleConnTimeout, genericIdleConns
 	config := cmp.Or(rt.TLSClientConfig, &tls.Config{})
 	config.NextProtos = nil // the user's configuration may offer h2
 	getCertificate := config.GetClientCertificate
