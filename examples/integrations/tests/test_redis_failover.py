@@ -1,7 +1,7 @@
-"""Lock clients contend for one name during failovers: of Holdfast with its proxies and, as a control, of Redis.
+"""Lock clients contend for one name during failovers of Holdfast and, as a control, of Redis.
 
-Each contender reports when it holds the lock, and keeps it until it is told to release it. An overlap is a report
-that arrives while another contender has not been told yet.
+Each contender reports when it holds the lock, and keeps it until it is told to release it. An overlap is a
+report that arrives while another contender has not been told yet.
 """
 
 import itertools
@@ -14,12 +14,13 @@ import subprocess
 import sys
 import threading
 import time
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 
+import psutil
 import redis
+from test_redis_proxy import CACHE, CLIENTS, dev, proxy
 
 from conftest import BINARY, TIMEOUT, Process, eventually, free_port
-from test_redis_proxy import CACHE, CLIENTS, dev, proxy
 
 NAME = "contended"
 TTL_MS = "6000"
@@ -40,7 +41,9 @@ class Relay:
             for turn in itertools.count():
                 client, _ = self.listener.accept()
                 try:
-                    server = socket.create_connection(("127.0.0.1", self.ports[turn % len(self.ports)]))
+                    server = socket.create_connection(
+                        ("127.0.0.1", self.ports[turn % len(self.ports)])
+                    )
                 except OSError:
                     client.close()
                     continue
@@ -70,7 +73,9 @@ class Contest:
         }
         if endpoints:
             commands["sdk"] = [sys.executable, CLIENTS / "sdk_contender.py", NAME, *endpoints]
-        self.contenders = {name: stack.enter_context(Process(*command)) for name, command in commands.items()}
+        self.contenders = {
+            name: stack.enter_context(Process(*command)) for name, command in commands.items()
+        }
         self.reports, self.grants, self.overlaps = queue.SimpleQueue(), 0, []
         for name in commands:
             threading.Thread(target=self._watch, args=[name], daemon=True).start()
@@ -106,7 +111,9 @@ class Contest:
 class Holdfast:
     def __init__(self, stack, directory):
         self.stack, self.directory = stack, directory
-        self.endpoints = [node["clientUrl"] for node in stack.enter_context(dev(directory, "--nodes=3"))["nodes"]]
+        self.endpoints = [
+            node["clientUrl"] for node in stack.enter_context(dev(directory, "--nodes=3"))["nodes"]
+        ]
         self.ports, self.proxies = [free_port(), free_port()], {}
         for port in self.ports:
             self._start_proxy(port)
@@ -123,15 +130,18 @@ class Holdfast:
     def _pids(self):
         """Return the process IDs of the leader and a follower, if all nodes are up."""
         command = [BINARY, "cluster", "status", "-ojson", "--endpoints", ",".join(self.endpoints)]
-        members = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)["members"]
+        members = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)[
+            "members"
+        ]
         if not all(member.get("reachable") for member in members):
             return None
         urls = {member["role"]: member["clientUrl"] for member in members}
         return [self._pid(urls[role]) for role in ("MEMBER_ROLE_LEADER", "MEMBER_ROLE_FOLLOWER")]
 
     def _pid(self, url):
-        pattern = f"--dir[ =]{self.directory}/n{self.endpoints.index(url) + 1}( |$)"
-        return int(subprocess.run(["pgrep", "-f", "--", pattern], stdout=subprocess.PIPE, check=True).stdout)
+        data = f"{self.directory}/n{self.endpoints.index(url) + 1}"
+        processes = psutil.process_iter(["cmdline"])
+        return next(process.pid for process in processes if data in (process.info["cmdline"] or ()))
 
     @contextmanager
     def lagging_replica(self):
@@ -153,15 +163,20 @@ class Redis:
         stack.callback(self.link.close)
         stack.callback(self.front.close)
         flags = ["--bind", "127.0.0.1", "--save", "", "--repl-diskless-sync-delay", "0", "--port"]
-        self.primary = stack.enter_context(Process("redis-server", *flags, str(self.ports[0]), cwd=directory))
+        self.primary = stack.enter_context(
+            Process("redis-server", *flags, str(self.ports[0]), cwd=directory)
+        )
         replica = [str(self.ports[1]), "--replicaof", "127.0.0.1", str(self.link.port)]
-        lines = iter(stack.enter_context(Process("redis-server", *flags, *replica, cwd=directory)).readline, None)
+        lines = iter(
+            stack.enter_context(Process("redis-server", *flags, *replica, cwd=directory)).readline,
+            None,
+        )
         assert any("Finished with success" in line for line in lines)
-
-    @contextmanager
-    def lagging_replica(self):
+        # If the lag began later, a lock whose release was lost could block the replica for the whole test.
         self.link.lossy = True
-        yield
+
+    def lagging_replica(self):
+        return nullcontext()
 
     def kill_primary(self):
         self.primary.child.kill()

@@ -24,30 +24,52 @@ SUITE_FLAGS = ("--default-ttl=1h", "--allow-test-commands")
 @contextmanager
 def proxy(endpoints, *flags, port=0, env=None):
     """Run a proxy, and yield its process and its port."""
-    command = [BINARY, "redis-proxy", f"--endpoints={endpoints}", f"--listen=127.0.0.1:{port}", *flags]
+    command = [
+        BINARY,
+        "redis-proxy",
+        f"--endpoints={endpoints}",
+        f"--listen=127.0.0.1:{port}",
+        *flags,
+    ]
     with Process(*command, stderr=subprocess.STDOUT, env=env) as process:
-        rows = (re.search(r'"proxy started".*:(\d+)$', line) for line in iter(process.readline, None))
+        rows = (
+            re.search(r'"proxy started".*:(\d+)$', line) for line in iter(process.readline, None)
+        )
         yield process, int(next(filter(None, rows))[1])
 
 
 @contextmanager
 def dev(directory, *flags):
     """Run `holdfast dev`, and yield the JSON that describes it."""
-    with Process(BINARY, "dev", "--dir", directory, "--client-port=0", "--until-stdin-ends", "-ojson", *flags) as process:
+    with Process(
+        BINARY, "dev", "--dir", directory, "--client-port=0", "--until-stdin-ends", "-ojson", *flags
+    ) as process:
         yield json.loads(process.readline())
         process.output()
 
 
 def issue_certificate(directory):
     """Issue a certificate as the guide does, from the CA in `directory`, and return the proxy's flags."""
-    command = [BINARY, "cert", "node", "proxy", "--ca-dir=ca", "--spiffe-id=spiffe://example.org/redis-proxy"]
+    command = [
+        BINARY,
+        "cert",
+        "node",
+        "proxy",
+        "--ca-dir=ca",
+        "--spiffe-id=spiffe://example.org/redis-proxy",
+    ]
     subprocess.run(command, cwd=directory, check=True)
-    return [f"--tls-cert-file={directory}/proxy/tls.crt", f"--tls-key-file={directory}/proxy/tls.key"]
+    return [
+        f"--tls-cert-file={directory}/proxy/tls.crt",
+        f"--tls-key-file={directory}/proxy/tls.key",
+    ]
 
 
 def check_results(results, total):
     failed = {name for name, passed in results if not passed}
-    print(f"{sum(passed for _, passed in results)} of {len(results)} passed; failed: {sorted(failed)}")
+    print(
+        f"{sum(passed for _, passed in results)} of {len(results)} passed; failed: {sorted(failed)}"
+    )
     assert failed <= KNOWN_FAILURES
     assert len(results) == total
 
@@ -56,11 +78,22 @@ def check_results(results, total):
 def test_suite_of_redis_py(url, tmp_path, protocol):
     with proxy(url, *SUITE_FLAGS) as (_, port):
         address, report = f"redis://127.0.0.1:{port}", tmp_path / "report.xml"
-        command = [sys.executable, "-m", "pytest", "-q", "tests/test_lock.py", "tests/test_asyncio/test_lock.py"]
+        command = [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-q",
+            "tests/test_lock.py",
+            "tests/test_asyncio/test_lock.py",
+        ]
         options = [f"--redis-url={address}", f"--redis-mod-url={address}", f"--protocol={protocol}"]
-        subprocess.run([*command, *options, f"--junit-xml={report}"], cwd=CACHE / "redis-py", timeout=TIMEOUT)
+        subprocess.run(
+            [*command, *options, f"--junit-xml={report}"], cwd=CACHE / "redis-py", timeout=TIMEOUT
+        )
     cases = ElementTree.parse(report).iter("testcase")
-    check_results([(case.get("name").partition("[")[0], len(case) == 0) for case in cases], total=128)
+    check_results(
+        [(case.get("name").partition("[")[0], len(case) == 0) for case in cases], total=128
+    )
 
 
 def test_suite_of_redislock(url):
@@ -73,7 +106,13 @@ def test_suite_of_redislock(url):
             timeout=TIMEOUT,
         )
     print(run.stdout)
-    check_results([(name, verdict == "PASS") for verdict, name in re.findall(r"^--- (\w+): (\w+)", run.stdout, re.M)], total=22)
+    check_results(
+        [
+            (name, verdict == "PASS")
+            for verdict, name in re.findall(r"^--- (\w+): (\w+)", run.stdout, re.M)
+        ],
+        total=22,
+    )
 
 
 def test_dev_serves_redis_py(tmp_path):
@@ -82,8 +121,17 @@ def test_dev_serves_redis_py(tmp_path):
             token = r.execute_command("HOLDFAST.TOKEN", lock.name, lock.local.token)
         with pytest.raises(redis.ResponseError, match="needs a TTL"):
             r.lock("orders/42").acquire()
-        history = [BINARY, "history", "orders/42", "-ojson", "--endpoints", cluster["nodes"][0]["clientUrl"]]
-        records = eventually(lambda: subprocess.run(history, check=True, stdout=subprocess.PIPE, text=True).stdout)
+        history = [
+            BINARY,
+            "history",
+            "orders/42",
+            "-ojson",
+            "--endpoints",
+            cluster["nodes"][0]["clientUrl"],
+        ]
+        records = eventually(
+            lambda: subprocess.run(history, check=True, stdout=subprocess.PIPE, text=True).stdout
+        )
         assert str(token) in records
         assert "Redis client 127.0.0.1:" in records
 
@@ -91,7 +139,11 @@ def test_dev_serves_redis_py(tmp_path):
 def test_public_address_needs_tls_and_authentication(url, tmp_path):
     subprocess.run([BINARY, "cert", "ca", f"--ca-dir={tmp_path}/ca"], check=True)
     tls = issue_certificate(tmp_path)
-    for flags, message in [([], "without TLS"), (tls, "does not authenticate"), (["--auth-token-file=x"], "no credential of its own")]:
+    for flags, message in [
+        ([], "without TLS"),
+        (tls, "does not authenticate"),
+        (["--auth-token-file=x"], "no credential of its own"),
+    ]:
         command = [BINARY, "redis-proxy", f"--endpoints={url}", "--listen=0.0.0.0:0", *flags]
         run = subprocess.run(command, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT)
         assert (run.returncode, message in run.stderr) == (64, True), run.stderr
@@ -100,11 +152,16 @@ def test_public_address_needs_tls_and_authentication(url, tmp_path):
 def test_credentials_roles_and_quotas(tmp_path):
     with dev(tmp_path, "--secure") as cluster:
         endpoint, metrics = cluster["nodes"][0]["clientUrl"], free_port()
-        admin = {"HOLDFAST_CACERT": cluster["caFile"], "HOLDFAST_AUTH_TOKEN_FILE": cluster["adminTokenFile"]}
+        admin = {
+            "HOLDFAST_CACERT": cluster["caFile"],
+            "HOLDFAST_AUTH_TOKEN_FILE": cluster["adminTokenFile"],
+        }
 
         def cli(line):
             command = [BINARY, *line.split(), f"--endpoints={endpoint}"]
-            return subprocess.run(command, env={**os.environ, **admin}, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+            return subprocess.run(
+                command, env={**os.environ, **admin}, check=True, stdout=subprocess.PIPE, text=True
+            ).stdout.strip()
 
         tokens = {name: cli(f"auth token create {name}") for name in ("a", "b")}
         cli("role set jobs --subject token:a --subject token:b --rule lock:default:jobs")
@@ -114,7 +171,14 @@ def test_credentials_roles_and_quotas(tmp_path):
         with proxy(endpoint, *tls, f"--admin-listen=127.0.0.1:{metrics}", env=admin) as (_, port):
 
             def connect(password):
-                return redis.Redis("127.0.0.1", port, password=password, ssl=True, ssl_ca_certs=cluster["caFile"], retry=None)
+                return redis.Redis(
+                    "127.0.0.1",
+                    port,
+                    password=password,
+                    ssl=True,
+                    ssl_ca_certs=cluster["caFile"],
+                    retry=None,
+                )
 
             for password in (None, "hunter2"):
                 with connect(password) as r, pytest.raises(redis.AuthenticationError):
@@ -123,7 +187,11 @@ def test_credentials_roles_and_quotas(tmp_path):
                 assert a.set("jobs/x", "v", nx=True, ex=60)
                 with pytest.raises(redis.ResponseError, match="QUOTA_EXCEEDED"):
                     a.set("jobs/y", "v", nx=True, ex=60)
-                for denied in (lambda: b.set("other", "v", nx=True, ex=60), lambda: b.get("other"), lambda: b.delete("jobs/x")):
+                for denied in (
+                    lambda: b.set("other", "v", nx=True, ex=60),
+                    lambda: b.get("other"),
+                    lambda: b.delete("jobs/x"),
+                ):
                     with pytest.raises(redis.exceptions.NoPermissionError):
                         denied()
                 digest = a.script_load("return 1")

@@ -18,20 +18,21 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
-	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 const (
-	acquireScript = `for _, k in ipairs(KEYS) do if redis.call("exists", k) == 1 then return 0 end end
+	acquireScript = `for _, k in ipairs(KEYS) do if redis.call("exists", k) == 1 then return 0 end; end
 		for _, k in ipairs(KEYS) do redis.call("set", k, ARGV[1], "PX", ARGV[2]) end return #KEYS`
 	extendScript  = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("pexpire", KEYS[1], ARGV[2]) end return 0`
 	releaseScript = `local n = 0 for _, k in ipairs(KEYS) do
-		if redis.call("get", k) == ARGV[1] then n = n + redis.pcall("del", k) end end return n`
+		if redis.call("get", k) == ARGV[1] then n = n + redis.pcall("del", k) end; end return n`
 )
 
 // fixture is a node, a proxy and an SDK client.
@@ -253,7 +254,7 @@ func TestRefusalsExplainAndChangeNothing(t *testing.T) {
 	} {
 		c.expect(want, "EVAL", source, "0")
 	}
-	c.run(`MGET k j held -> *3 nil nil $a`)
+	c.run(`MGET k held j -> *3 nil $a nil`)
 }
 
 func TestOperatorOptions(t *testing.T) {

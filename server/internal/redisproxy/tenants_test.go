@@ -91,7 +91,7 @@ func TestConnectionsOfOnePrincipalTakeTurns(t *testing.T) {
 	quiet, flood := f.dial(), f.dial()
 	quiet.run(`AUTH token -> +OK`)
 	f.proxy.anonymous.turn.Lock()
-	flood.send("PING\r\nPING")
+	flood.send("PING\r\nping")
 	flood.read()
 	quiet.run("SET k v NX EX 100 -> +OK\n DEL k -> :1")
 	f.check(flood.socket.SetReadDeadline(time.Now().Add(50 * time.Millisecond)))

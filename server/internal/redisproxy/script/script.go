@@ -36,7 +36,7 @@ const (
 
 func init() {
 	// Assigning to index n of a table allocates n elements, unless n is at least this.
-	lua.MaxArrayIndex = wire.MaxArguments + 1 //nolint:reassign // the library has no other way to set it
+	lua.MaxArrayIndex = wire.MaxArguments + 1
 }
 
 // Script is a compiled script. It is safe for concurrent use.
