@@ -33,7 +33,7 @@ def proxy(endpoints, *flags, port=0, env=None):
     ]
     with Process(*command, stderr=subprocess.STDOUT, env=env) as process:
         rows = (
-            re.search(r'"proxy started".*:(\d+)$', line) for line in iter(process.readline, None)
+            re.search(r'"proxy started".* url=\S+:(\d+)', line) for line in iter(process.readline, None)
         )
         yield process, int(next(filter(None, rows))[1])
 
