@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"math"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -20,6 +21,9 @@ const maxStaleResponses = 10
 // without waiters stops dialing for its event stream. The stream then follows the next renewal, so that
 // thousands of clients reconnect in the order of their deadlines instead of all at once (HF-11.7).
 const maxIdleStreamDials = 2
+
+// maxIdleStreamPause limits that wait, so that a session with a long TTL still learns of a loss promptly.
+const maxIdleStreamPause = 15 * time.Second
 
 // eventState tracks the session's event stream, which delivers the outcomes of waits and the loss
 // of grants (HF-11.6). Its fields are guarded by session.mu.
@@ -69,6 +73,7 @@ func (s *session) eventLoop() {
 		if unanswered >= maxIdleStreamDials && !s.hasWaiters() {
 			select {
 			case <-s.responded:
+			case <-time.After(maxIdleStreamPause):
 			case <-s.ctx.Done():
 				return
 			}

@@ -181,3 +181,14 @@ cases:
       - start-timer
       - A: release $a -> ok
       - wire A events since=timer within=5s -> calls min=1
+
+  - name: idle stream resumes long before the next renewal
+    clauses: [HF-11.7]
+    steps:
+      - A: open ttl=10m
+      - fault A events drop-request times=1000
+      - A: acquire orders/1 -> granted $a
+      - wait 2s
+      - clear-faults A
+      - revoke $a "out of hours"
+      - A: sees $a -> lost reason=revoked

@@ -18,7 +18,7 @@ import { create } from "@bufbuild/protobuf";
 import { HoldfastError } from "../errors.js";
 import { GetLockRequestSchema, type Lock, LockSchema } from "../gen/holdfast/v1/lock_pb.js";
 import { EventsRequestSchema, type EventsResponse, SessionEventKind } from "../gen/holdfast/v1/session_pb.js";
-import { raceAbort, sleep } from "../platform/abort.js";
+import { linkAbort, sleep } from "../platform/abort.js";
 import { endReasonName, lostReasonFromProto } from "../protoconv.js";
 import { READ } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
@@ -32,6 +32,8 @@ import type { Hold, Op } from "./state.js";
 const MAX_STALE_RESPONSES = 10;
 /** After this many consecutive attempts without a response from a node, an idle session stops dialing. */
 const MAX_IDLE_DIALS = 2;
+/** The limit of that pause, so that a session with a long TTL still learns of a loss promptly. */
+const MAX_IDLE_PAUSE_MS = 15_000;
 
 interface EventSession extends SessionControl {
   readonly batcher: Batcher;
@@ -58,7 +60,8 @@ export class EventStream {
     let failures = 0;
     let unanswered = 0;
     do {
-      const responded = new Promise<void>((resolve) => (this.#onResponse = resolve));
+      const responded = new AbortController();
+      this.#onResponse = () => responded.abort(null); // the default reason is an expensive exception
       let received = false;
       let restarted = this.#cursor === "";
       const request = create(EventsRequestSchema, { sessionId: session.id, cursor: this.#cursor });
@@ -86,7 +89,11 @@ export class EventStream {
       unanswered = received || rejected ? 0 : unanswered + 1;
       await sleep(retryDelay(failures, failure), signal);
       // A request starts to wait only through the response to a batch, which ends this wait.
-      if (unanswered >= MAX_IDLE_DIALS && !this.#hasWaiters()) await raceAbort(signal, responded).catch(() => undefined);
+      if (unanswered >= MAX_IDLE_DIALS && !this.#hasWaiters()) {
+        const unlink = linkAbort(signal, responded);
+        await sleep(MAX_IDLE_PAUSE_MS, responded.signal);
+        unlink();
+      }
       if (!received) this.#pollWaits(); // a proxy may allow unary calls but block streams
     } while (!signal.aborted);
   }

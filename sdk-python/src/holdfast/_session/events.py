@@ -22,6 +22,7 @@ from .._errors import HoldfastError, LostError, Reason
 from .._gen.holdfast.v1 import lock_pb, session_pb, types_pb
 from .._gen.holdfast.v1.session_pb import SessionEventKind
 from .._protoconv import enum_name, lost_reason_from_proto
+from .._runtime.engine import with_timeout
 from .._transport.call import CallPolicy
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
@@ -36,6 +37,8 @@ MAX_STALE_RESPONSES = 10
 # Consecutive unanswered attempts after which an idle stream waits for a renewal or batch. Clients
 # then reconnect in the order of their deadlines instead of all at once (HF-11.7).
 MAX_IDLE_STREAM_DIALS = 2
+# The limit of that wait, in seconds, so that a session with a long TTL learns of a loss promptly.
+MAX_IDLE_STREAM_PAUSE = 15.0
 
 
 class _Session(SessionControl, Protocol):
@@ -86,7 +89,8 @@ class EventListener:
             unanswered = 0 if received or _is_answer(failure) else unanswered + 1
             await asyncio.sleep(retry_delay(failures, failure))
             if unanswered >= MAX_IDLE_STREAM_DIALS and self._is_idle():
-                await self._responded.wait()  # Only a response can add a waiter.
+                with contextlib.suppress(asyncio.TimeoutError):  # Only a response can add a waiter.
+                    await with_timeout(self._responded.wait(), MAX_IDLE_STREAM_PAUSE)
             if not received:  # A proxy may block streams but allow unary calls.
                 self._poll_waits()
 

@@ -29,6 +29,7 @@ import java.util.Deque;
 final class Events {
   private static final int MAX_STALE_RESPONSES = 10; // after this many, stop expecting the stream to recover
   private static final int MAX_IDLE_DIALS = 2; // unanswered attempts, after which an idle session stops dialing
+  private static final long MAX_IDLE_PAUSE = 15_000_000_000L; // nanoseconds; a long TTL must not delay news of a loss
 
   private final Session session;
   private boolean started; // a stream has delivered a message, so startIndex is valid
@@ -74,13 +75,27 @@ final class Events {
    * new leader.
    */
   void onResponse() {
+    resume();
+    if (hasWaiters()) {
+      session.afterUnlock(session.rpc::relocateEventStream);
+    }
+  }
+
+  private void resume() {
     responded = true;
     if (suspended != null) {
+      currentStep.cancel(); // the timer of the pause
       session.timers.execute(suspended);
       suspended = null;
     }
-    if (hasWaiters()) {
-      session.afterUnlock(session.rpc::relocateEventStream);
+  }
+
+  private void onPauseEnded() {
+    session.lock();
+    try {
+      resume();
+    } finally {
+      session.unlock();
     }
   }
 
@@ -103,6 +118,7 @@ final class Events {
       if (unanswered >= MAX_IDLE_DIALS && !responded && !hasWaiters()
           && session.batcher.staleOps.values().stream().noneMatch(this::willDeliver)) {
         suspended = () -> openStream(failures);
+        setCurrentStep(session.timers.schedule(MAX_IDLE_PAUSE, this::onPauseEnded));
         return;
       }
       responded = false;
