@@ -40,9 +40,11 @@ cases:
     nodes: 3
     steps:
       - A: acquire orders/42 -> granted $a
+      - B: acquire orders/41 -> granted # the response identifies the leader
       - B: acquire orders/42 -> queued $w
+      - wire B events node=leader within=2s -> calls min=1 # it stays where it is once the wait has ended
       - A: release $a -> ok
-      - await $w -> granted $b # the event stream has started
+      - await $w -> granted $b
       - start-timer
       - transfer leadership
       - B: acquire orders/43 -> granted # the response identifies the new leader
