@@ -42,11 +42,11 @@ func TestAllCredentialsUseOneCluster(t *testing.T) {
 	f.dial().run(`AUTH second -> -ERR ...restart the proxy...(FORKED)`)
 	holder.run(`
 		GET k -> -ERR ...(FORKED)
-		SET stray a NX EX 100 -> -ERR ...(FORKED)`)
+		SET orphan a NX EX 100 -> -ERR ...(FORKED)`)
 	sdk, err := holdfast.New(holdfast.Endpoints(other.String()))
 	f.check(err)
 	defer sdk.Close(t.Context(), holdfast.ReleaseLocks())
-	if _, ok, err := sdk.Lock("stray").TryAcquire(t.Context()); !ok {
+	if _, ok, err := sdk.Lock("orphan").TryAcquire(t.Context()); !ok {
 		t.Errorf("got ok=false, error %v, want the name to be free in the other cluster", err)
 	}
 	transport.host.Store(nil)

@@ -86,7 +86,7 @@ func (t *tenant) interpret(ctx context.Context, f func() error) error {
 	}
 }
 
-// yield makes the tenant's busy connections take turns. The Go scheduler would otherwise give 10 ms to each one
+// yield schedules the tenant's busy connections round-robin. The Go scheduler would otherwise give 10 ms to each one
 // with a full pipeline, so that 300 of them would stall every other client for seconds.
 func (t *tenant) yield() {
 	t.turn.Lock()
