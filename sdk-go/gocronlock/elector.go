@@ -2,6 +2,8 @@ package gocronlock
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -13,8 +15,8 @@ import (
 // electionTimeout bounds IsLeader, so that the jobs that were due during an outage do not all start at its end.
 const electionTimeout = 10 * time.Second
 
-// Elector lets one scheduler run all jobs. It campaigns when a job is due, and then leads until it is
-// closed or loses its lock. It is safe for concurrent use.
+// Elector lets one scheduler run all jobs. It campaigns when a job is due, and then leads until it
+// resigns or loses its lock. It is safe for concurrent use.
 type Elector struct {
 	lock    *holdfast.Lock
 	name    string
@@ -22,9 +24,9 @@ type Elector struct {
 
 	campaigning chan struct{} // binary semaphore, so that jobs that are due together share one term
 
-	mu     sync.Mutex       // locked after campaigning; never held during an RPC
-	handle *holdfast.Handle // of the latest term; nil before the first
-	closed bool
+	mu      sync.Mutex       // locked after campaigning; never held during an RPC
+	handle  *holdfast.Handle // of the latest term; nil before the first
+	lastJob time.Time        // when the term began or last admitted a job
 }
 
 var _ gocron.Elector = (*Elector)(nil)
@@ -42,53 +44,66 @@ func NewElector(client *holdfast.Client, name string, minHold time.Duration, opt
 // IsLeader returns nil if the server confirms, within 10s, that this scheduler leads. It returns
 // [holdfast.ErrHeld] if another one leads, or the minimum hold of the last leader has not ended. Any other
 // error, such as [holdfast.ErrSuspended] during a freeze, does not mean that there is a leader.
+//
+// If the server refuses the leader another minimum hold, because of its role or a policy's max_hold, the
+// leader starts no more jobs in that term. Once its last minimum hold has ended, it resigns and campaigns again.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	h, err := e.term(ctx)
+	err := e.confirm(ctx)
 	if err == nil {
-		err = h.Renew(ctx, holdfast.WithMinHold(e.minHold))
+		e.mu.Lock()
+		e.lastJob = time.Now()
+		e.mu.Unlock()
 	}
 	logSkip(ctx, e.name, err)
 	return err
 }
 
+// confirm begins or continues a term, whose minimum hold then counts from now.
+func (e *Elector) confirm(ctx context.Context) error {
+	h, isNew, err := e.term(ctx)
+	if err != nil || isNew {
+		return err
+	}
+	err = h.Renew(ctx, holdfast.WithMinHold(e.minHold))
+	if !errors.Is(err, holdfast.ErrPermissionDenied) && !errors.Is(err, holdfast.ErrInvalidArgument) {
+		return err
+	}
+	e.mu.Lock()
+	idle := time.Since(e.lastJob)
+	e.mu.Unlock()
+	if idle < e.minHold { // nobody could take over yet, so let the running jobs finish
+		return fmt.Errorf("the term is ending, because its minimum hold cannot be extended: %w", err)
+	}
+	if err := h.Release(ctx); err != nil {
+		return err
+	}
+	_, _, err = e.term(ctx)
+	return err
+}
+
 // term returns the handle of the current term, and tries to begin one if there is none.
-func (e *Elector) term(ctx context.Context) (*holdfast.Handle, error) {
+func (e *Elector) term(ctx context.Context) (h *holdfast.Handle, isNew bool, err error) {
 	select {
 	case e.campaigning <- struct{}{}:
 		defer func() { <-e.campaigning }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, false, ctx.Err()
 	}
-	e.mu.Lock()
-	h, closed := e.handle, e.closed
-	e.mu.Unlock()
-	if closed {
-		return nil, e.closedError()
-	}
-	if h != nil {
+	if h := e.Handle(); h != nil {
 		if h.Check() == nil {
-			return h, nil
+			return h, false, nil
 		}
 		h.Release(ctx) // ends its span and metrics
 	}
-	h, err := e.lock.Acquire(ctx)
-	if err != nil {
-		return nil, err
+	if h, err = e.lock.Acquire(ctx); err != nil {
+		return nil, false, err
 	}
 	e.mu.Lock()
-	e.handle, closed = h, e.closed
-	e.mu.Unlock()
-	if closed {
-		h.Release(ctx)
-		return nil, e.closedError()
-	}
-	return h, nil
-}
-
-func (e *Elector) closedError() error {
-	return &holdfast.Error{Reason: holdfast.ErrClosed, Message: e.name + ": the elector is closed"}
+	defer e.mu.Unlock()
+	e.handle, e.lastJob = h, time.Now()
+	return h, true, h.Check()
 }
 
 // Handle returns the lock of the latest term, which may have ended, or nil before the first. A job calls
@@ -99,15 +114,12 @@ func (e *Elector) Handle() *holdfast.Handle {
 	return e.handle
 }
 
-// Close resigns, and makes IsLeader return [holdfast.ErrClosed]. Call it after the scheduler has shut
-// down and its jobs have ended, and before closing the client.
-func (e *Elector) Close(ctx context.Context) error {
-	e.mu.Lock()
-	e.closed = true
-	h := e.handle
-	e.mu.Unlock()
-	if h == nil {
-		return nil
+// Resign ends the current term, if there is one. Call it after the scheduler's Shutdown or StopJobs has
+// succeeded: gocron does not tell the Elector, so a stopped scheduler would otherwise keep the lead, and no
+// job would run. A scheduler that is started again campaigns when its next job is due.
+func (e *Elector) Resign(ctx context.Context) error {
+	if h := e.Handle(); h != nil {
+		return h.Release(ctx)
 	}
-	return h.Release(ctx)
+	return nil
 }

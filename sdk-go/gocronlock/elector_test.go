@@ -34,7 +34,7 @@ func TestElectorAbsorbsClockSkewAtHandover(t *testing.T) {
 			advance(t, time.Hour-30*time.Second, a, b)
 			a.want(t, gocron.Success)
 			must(t, a.Shutdown())
-			must(t, first.Close(t.Context()))
+			must(t, first.Resign(t.Context()))
 			advance(t, 30*time.Second, b)
 			b.want(t, test.want)
 
@@ -58,7 +58,7 @@ func TestMinHoldCountsFromLastJob(t *testing.T) {
 	must(t, elector.IsLeader(ctx))
 	must(t, elector.Handle().Renew(ctx, holdfast.WithMinHold(time.Millisecond))) // as if an hour had passed
 	must(t, elector.IsLeader(ctx))
-	must(t, elector.Close(ctx))
+	must(t, elector.Resign(ctx))
 	info, err := c.GetLock(ctx, name)
 	must(t, err)
 	if len(info.Tombstones) != 1 || info.Tombstones[0].ExpiresIn < 50*time.Minute {
@@ -99,7 +99,7 @@ func TestCutOffElectorStopsBeforeTakeover(t *testing.T) {
 
 	// The old leader campaigns again, for a new term.
 	proxy.Heal()
-	must(t, b.Close(t.Context()))
+	must(t, b.Resign(t.Context()))
 	adaptertest.WaitFor(t, "a new term", func() bool { return a.IsLeader(t.Context()) == nil })
 	if got, old := a.Handle().Token(), b.Handle().Token(); got <= old {
 		t.Errorf("got token %d, want more than %d", got, old)
@@ -116,7 +116,7 @@ func TestFreezeStopsElectionButNotLeader(t *testing.T) {
 	wantError(t, b.IsLeader(ctx), holdfast.ErrHeld)
 	wantLogged(t, name, false)
 
-	must(t, a.Close(ctx))
+	must(t, a.Resign(ctx))
 	wantError(t, b.IsLeader(ctx), holdfast.ErrSuspended)
 	wantLogged(t, name, true)
 }
@@ -131,17 +131,36 @@ func TestLeaderSkipsJobsNearPolicyLimit(t *testing.T) {
 		return err != nil
 	})
 	wantError(t, err, holdfast.ErrInvalidArgument)
+	must(t, elector.Handle().Check()) // the running jobs can finish
 	wantLogged(t, name, true)
 }
 
-func TestClosedElectorDoesNotCampaign(t *testing.T) {
+func TestIdleLeaderBeginsNewTermNearPolicyLimit(t *testing.T) {
+	t.Parallel()
+	const minHold = 3 * time.Second // half of the policy's max_hold
+	name := "brief/" + adaptertest.Name(t)
+	elector := gocronlock.NewElector(adaptertest.NewClient(t), name, minHold)
+	must(t, elector.IsLeader(t.Context()))
+	first := elector.Handle()
+	time.Sleep(minHold + 100*time.Millisecond)
+	must(t, elector.IsLeader(t.Context()))
+	if got := elector.Handle().Token(); got <= first.Token() {
+		t.Errorf("got token %d, want more than %d", got, first.Token())
+	}
+	wantLogged(t, name, false)
+}
+
+func TestStoppedSchedulerResignsAndCampaignsAgain(t *testing.T) {
 	t.Parallel()
 	ctx, c, name := t.Context(), adaptertest.NewClient(t), adaptertest.Name(t)
-	elector := gocronlock.NewElector(c, name, 0)
-	must(t, elector.IsLeader(ctx))
-	must(t, elector.Close(ctx))
-	wantError(t, elector.IsLeader(ctx), holdfast.ErrClosed)
-	if holders := adaptertest.Holders(t, c, name); len(holders) > 0 {
-		t.Errorf("got holders %+v, want none", holders)
-	}
+	first, second := gocronlock.NewElector(c, name, 0), gocronlock.NewElector(c, name, 0)
+	a := startHost(t, 0, gocron.WithDistributedElector(first), succeed)
+	advance(t, time.Minute, a)
+	a.want(t, gocron.Success)
+
+	must(t, a.StopJobs())
+	must(t, first.Resign(ctx))
+	must(t, second.IsLeader(ctx))
+	must(t, second.Resign(ctx))
+	must(t, first.IsLeader(ctx))
 }

@@ -19,7 +19,7 @@ func ExampleLocker() {
 	c := connect()
 	defer c.Close(context.Background())
 
-	locker := gocronlock.NewLocker(c, "cron", time.Minute)
+	locker := gocronlock.NewLocker(c, "cron", 30*time.Minute)
 	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
 	if err != nil {
 		log.Fatal(err)
@@ -64,8 +64,8 @@ func ExampleElector() {
 
 	runOnce(job)
 	if err := s.Shutdown(); err != nil {
-		log.Print(err) // a job may still be running, so do not resign
-	} else if err := elector.Close(ctx); err != nil {
+		log.Fatal(err) // a job may still be running, so exit without resigning
+	} else if err := elector.Resign(ctx); err != nil {
 		log.Print(err)
 	}
 	// Output: reporting with a token: true

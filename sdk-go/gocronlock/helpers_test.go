@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.NewTextHandler(&logs, nil)))
-	adaptertest.Main(m, `locks: [{namespace: default, prefix: limited, max_hold: 1h}]`)
+	adaptertest.Main(m, `locks: [{namespace: default, prefix: limited, max_hold: 1h}, {namespace: default, prefix: brief, max_hold: 6s}]`)
 }
 
 var must = adaptertest.Must

@@ -34,9 +34,10 @@ var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker returns a Locker whose locks are named prefix + "/" + [holdfast.EscapeSegment](job name).
 //
-// A lock stays taken until minHold after it was granted, even if the job ends sooner. Choose a value
-// above the clock skew and well below the job's interval: runs that are due sooner are skipped on every
-// scheduler. The options apply to each acquire, as in [holdfast.WithMaxHold]. Wait limits are ignored.
+// A lock stays taken until minHold after it was granted, even if the job ends sooner. Choose about half
+// the job's interval: a scheduler that is later than that repeats the run, and runs that are due sooner are
+// skipped on every scheduler. The options apply to each acquire, as in [holdfast.WithMaxHold].
+// Wait limits are ignored.
 func NewLocker(client *holdfast.Client, prefix string, minHold time.Duration, opts ...holdfast.AcquireOption) *Locker {
 	return &Locker{client: client, prefix: prefix, opts: acquireOptions(minHold, opts), running: map[string]*holdfast.Handle{}}
 }
