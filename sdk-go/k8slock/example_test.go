@@ -22,17 +22,19 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer c.Close(ctx)
+	reconcile := func(_ context.Context, token int64) {
+		fmt.Println("leading with a token:", token > 0)
+		stop()
+	}
 
 	lock := k8slock.New(c, "controllers/billing", "eu-west/billing-0")
 	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
-		Lock:            lock,
-		LeaseDuration:   15 * time.Second,
-		RenewDeadline:   10 * time.Second,
-		RetryPeriod:     2 * time.Second,
-		ReleaseOnCancel: true,
+		Lock:          lock,
+		LeaseDuration: 15 * time.Second,
+		RenewDeadline: 10 * time.Second,
+		RetryPeriod:   2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(ctx context.Context) {
-				defer stop() // releases the lock, so the work must have ended
 				if token, ok := lock.Token(); ok {
 					reconcile(ctx, token)
 				}
@@ -44,5 +46,3 @@ func Example() {
 	// leading with a token: true
 	// stopped
 }
-
-func reconcile(_ context.Context, token int64) { fmt.Println("leading with a token:", token > 0) }
