@@ -145,10 +145,9 @@ func (s *session) drain(block *Handle, deadline time.Time) {
 		return true
 	})
 	s.refuseAcquiresLocked(drained)
-	// A release or cancellation that is never sent would keep one more lock until the session expires.
-	s.awaitLocked(time.Now().Add(releaseGrace), func() bool {
-		return len(s.holds) == 0 || !slices.ContainsFunc(s.pendingLocked(), (*op).mandatory)
-	})
+	if len(s.holds) > 0 {
+		s.settleLocked()
+	}
 	if len(s.holds) == 0 {
 		return
 	}
@@ -160,6 +159,18 @@ func (s *session) drain(block *Handle, deadline time.Time) {
 	s.warnLocked("the client was closed while it held locks; they expire with its session",
 		"locks", names[:min(len(names), maxNamesInWarning)], "count", len(names), "ttl", s.ttl)
 	s.endLocked(errClosed(), LostClosed, "the client was closed")
+}
+
+// settleTimeout bounds settleLocked.
+const settleTimeout = 2 * time.Second
+
+// settleLocked cancels the pending acquires, and waits for the results of releases and cancellations (HF-11.9).
+// Otherwise, a grant that no caller received would keep its minimum hold, or last until the session expires.
+func (s *session) settleLocked() {
+	s.refuseAcquiresLocked(drained)
+	s.awaitLocked(time.Now().Add(settleTimeout), func() bool {
+		return !slices.ContainsFunc(s.pendingLocked(), func(o *op) bool { return o.mandatory() || o.abandoned })
+	})
 }
 
 // awaitLocked releases the mutex until done returns true, the session ends or the deadline passes.

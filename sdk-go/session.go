@@ -218,7 +218,10 @@ func (s *session) endLocked(err error, reason LostReason, detail string) {
 
 // close ends the session locally and at the server, which releases its grants.
 func (s *session) close(ctx context.Context) error {
+	ctx, cancel := withReleaseGrace(ctx, s.c.cfg.callTimeout)
+	defer cancel()
 	s.lock()
+	s.settleLocked()
 	ended := s.ended != nil
 	if !ended {
 		s.endLocked(errClosed(), LostClosed, "the client was closed")
@@ -227,8 +230,6 @@ func (s *session) close(ctx context.Context) error {
 	if ended {
 		return nil
 	}
-	ctx, cancel := withReleaseGrace(ctx, s.c.cfg.callTimeout)
-	defer cancel()
 	return s.closeAtServer(ctx, false)
 }
 

@@ -29,3 +29,27 @@ cases:
       - A: cancel $w
       - await $w -> CANCELLED
       - server lock jobs/report within=10s -> no holder; no tombstone
+
+  - name: grant racing a close does not suppress the job
+    clauses: [HF-11.9, HF-11.26, HF-28.2]
+    steps:
+      - A: open
+      - A: warm-up
+      - fault A acquire delay-response=1s
+      - A: acquire jobs/report min-hold=1h -> pending $w
+      - server lock jobs/report -> 1 holder
+      - A: close -> ok
+      - await $w -> CLOSED
+      - server lock jobs/report -> no holder; no tombstone
+
+  - name: grant racing a close that releases locks does not suppress the job
+    clauses: [HF-11.9, HF-11.26, HF-28.2]
+    steps:
+      - A: open
+      - A: warm-up
+      - fault A acquire delay-response=1s
+      - A: acquire jobs/report min-hold=1h -> pending $w
+      - server lock jobs/report -> 1 holder
+      - A: close release -> ok
+      - await $w -> CLOSED
+      - server lock jobs/report -> no holder; no tombstone

@@ -42,7 +42,7 @@ import {
 import { continuesWork, conversionParents, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
 import { awaitPause, openWithinLimit } from "./pause.js";
 import type { AcquireSpec } from "./scope.js";
-import { HeldHandles } from "./shutdown.js";
+import { HeldHandles, settle } from "./shutdown.js";
 import { acrossMoves, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
@@ -250,7 +250,8 @@ export class Core {
     const deadline = new Deadline(this.releaseTimeoutMs, []);
     try {
       await opening?.promise.catch(() => undefined); // the open may have succeeded just before the abort
-      if (!release) await this.#held.leaveToExpire(opening?.session);
+      await settle(opening?.session);
+      if (!release) this.#held.leaveToExpire(opening?.session);
       await opening?.session?.close(deadline.signal);
       for (const session of this.#sessions) await session.abandoning;
     } catch (e) {

@@ -6,9 +6,9 @@ import { formatClaims } from "../types.js";
 import type { Handle } from "./interfaces.js";
 import { activeScope, handlesOf, type LockCore, runningBlocks } from "./scope.js";
 
-/** How long pending cancels and releases may delay a close that leaves its session to expire. */
-const FLUSH_TIMEOUT_MS = 1000;
-const FLUSH_POLL_MS = 5;
+/** How long pending cancels and releases may delay a close. */
+const SETTLE_TIMEOUT_MS = 2000;
+const SETTLE_POLL_MS = 5;
 
 /** The handles of a client that are neither released nor lost. */
 export class HeldHandles {
@@ -58,16 +58,20 @@ export class HeldHandles {
     removeExitHook?.();
   }
 
-  /** If handles remain, ends their session without closing it. Pending cancels and releases are sent first. */
-  async leaveToExpire(session: Session | undefined): Promise<void> {
-    const remaining = (): Handle[] => [...this.#handles].filter((handle) => handle.held);
-    if (session === undefined || remaining().length === 0) return;
-    for (let ms = 0; ms < FLUSH_TIMEOUT_MS && session.batcher.pendingOps().length > 0; ms += FLUSH_POLL_MS) {
-      await sleep(FLUSH_POLL_MS);
-    }
-    const claims = remaining().flatMap((handle) => handle.claims);
-    if (claims.length === 0) return;
+  /** If handles remain, ends their session without closing it. */
+  leaveToExpire(session: Session | undefined): void {
+    const claims = [...this.#handles].filter((handle) => handle.held).flatMap((handle) => handle.claims);
+    if (session === undefined || claims.length === 0) return;
     session.stop();
     this.warn(`closed while holding ${formatClaims(claims)}; these locks expire with session ${session.id}`);
   }
+}
+
+/**
+ * Waits briefly for the results of releases and cancels. Otherwise, a grant that no caller received would keep its
+ * minimum hold, or last until the session expires.
+ */
+export async function settle(session: Session | undefined): Promise<void> {
+  const unsettled = () => session?.batcher.pendingOps().some((op) => op.abandoned || op.request.case === "release");
+  for (let ms = 0; ms < SETTLE_TIMEOUT_MS && unsettled() === true; ms += SETTLE_POLL_MS) await sleep(SETTLE_POLL_MS);
 }

@@ -104,6 +104,7 @@ class Shutdown:
         self._closing.set()  # Before the waits are aborted, so that no new one can follow.
         await self._drain(timeout)
         self.drained = True
+        await asyncio.gather(*(s.settle() for s in list(self._sessions)))
         # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
         router.stop()
         try:

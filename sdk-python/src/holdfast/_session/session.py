@@ -15,7 +15,6 @@ The factor allows for 1% of clock drift. The margin is two round trips, but at l
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import weakref
 from collections.abc import Callable, Coroutine, Iterator
@@ -45,7 +44,7 @@ MIN_NS_PER_CLUSTER_MS = 990_000
 """The min local nanoseconds per millisecond of cluster time, given 1% of drift (HF-2.9)."""
 MAX_CHECK_INTERVAL = 10**9  # ns; bounded because timers stop while the machine is suspended
 CLOSE_TIMEOUT = 5.0  # seconds spent trying to report a lost session to the server
-FLUSH_TIMEOUT = 2.0  # seconds spent on the last releases of a session that is left to expire
+SETTLE_TIMEOUT = 2.0  # seconds that a close waits for releases and cancellations
 CLOSE_POLL_INTERVAL = 0.01  # seconds
 MAX_LOGGED_LOCKS = 16
 
@@ -337,36 +336,30 @@ class Session:
             if self.ended is not None:
                 return
             kept = [] if release else [hold for hold in self.holds.values() if hold.handles]
-            if kept:
-                self.abort_waits(keep_nested=False)
-                # Children first: the loss of a parent would release those that have its token.
-                for hold in reversed(kept):
-                    hold.mark_lost(LostReason.CLOSED, detail)
-            else:
-                self.end(closed_error(), LostReason.CLOSED, detail)
+            self.end(closed_error(), LostReason.CLOSED, detail)
         if not kept:
             await self.close_at_server(abandon=False)
             return
-        self.engine.call_soon(
-            self._log.warning,
+        self._log.warning(
             "the client was closed while it held %s; the locks will expire with session %d",
             ", ".join(hold.name for hold in kept[:MAX_LOGGED_LOCKS])
             + (f" and {len(kept) - MAX_LOGGED_LOCKS} more" if len(kept) > MAX_LOGGED_LOCKS else ""),
             self.id,
         )
-        try:
-            with contextlib.suppress(asyncio.TimeoutError):
-                await with_timeout(self._finish_operations(), FLUSH_TIMEOUT)
-        finally:
-            with self.lock:
-                if self.ended is None:
-                    self.end(closed_error(), LostReason.CLOSED, detail)
 
-    async def _finish_operations(self) -> None:
-        """Wait until the releases and cancellations that are in flight have a result."""
-        while True:
+    async def settle(self) -> None:
+        """Cancel all waits, and wait briefly for the results of releases and cancels (HF-11.9).
+
+        Otherwise, a grant that no caller received would keep its minimum hold, or last until the
+        session expires.
+        """
+        self.abort_waits(keep_nested=False)
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + SETTLE_TIMEOUT
+        while loop.time() < deadline:
             with self.lock:
-                if not self.batcher.outstanding():
+                ops = self.batcher.outstanding()
+                if not any(op.kind is OpKind.RELEASE or op.abandoned for op in ops):
                     return
             await asyncio.sleep(CLOSE_POLL_INTERVAL)
 

@@ -404,6 +404,8 @@ public final class ClientCore {
         openHandles.awaitNone(handle -> handle.thread != Thread.currentThread() && !handle.isAbandoned(), nanos);
       }
       List<HandleImpl> held = openHandles.seal();
+      List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
+      flush();
       if (!release && !held.isEmpty()) {
         letExpire(held);
       }
@@ -415,8 +417,6 @@ public final class ClientCore {
 
   /** Stops renewing the session without closing it, because work may still be running under these handles. */
   private void letExpire(List<HandleImpl> held) {
-    List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
-    flush();
     held.forEach(handle -> handle.hold.session.letExpire());
     String names = held.stream().map(handle -> handle.hold.name).distinct().limit(MAX_NAMES_IN_WARNING)
         .collect(Collectors.joining(", "));
@@ -425,7 +425,10 @@ public final class ClientCore {
     Telemetry.report(() -> Log.LOGGER.log(System.Logger.Level.WARNING, message)); // the JVM may be about to exit
   }
 
-  /** Waits briefly for the releases and cancellations in flight. If they fail, their locks expire with the session. */
+  /**
+   * Waits briefly for the releases and cancellations in flight. Otherwise, a grant that no caller received would keep
+   * its minimum hold, or last until the session expires.
+   */
   void flush() {
     Session session = liveSession();
     if (session != null) {

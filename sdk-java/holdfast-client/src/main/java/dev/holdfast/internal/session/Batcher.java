@@ -346,6 +346,10 @@ public final class Batcher {
 
   /** Returns a future that completes when the current releases and abandoned requests have an outcome. */
   public CompletableFuture<Void> flushed() {
+    return pendingCleanup().thenCompose(done -> pendingCleanup()); // an unused grant is followed by a release
+  }
+
+  private CompletableFuture<Void> pendingCleanup() {
     session.lock();
     try {
       return CompletableFuture.allOf(pendingOps().filter(op -> op.kind == Op.Kind.RELEASE || op.abandoned)
