@@ -1,6 +1,8 @@
 """An APScheduler job that every replica schedules and one runs. See docs/guides/scheduled-jobs.md."""
 
 import os
+import signal
+import sys
 
 from apscheduler.schedulers.blocking import BlockingScheduler
 
@@ -18,6 +20,10 @@ def report() -> None:
     print("report sent", flush=True)  # The work goes here.
 
 
+def main() -> None:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # Python then waits for the running jobs.
+    scheduler.start()
+
+
 if __name__ == "__main__":
-    with client:
-        scheduler.start()
+    main()

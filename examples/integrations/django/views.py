@@ -3,6 +3,7 @@
 See docs/guides/python-frameworks.md.
 """
 
+import logging
 import os
 
 from django.db import transaction
@@ -26,7 +27,8 @@ def ship(request: HttpRequest, order_id: int) -> JsonResponse:
             handle.check()  # rolls the transaction back if the lock is lost
     except holdfast.BusyError:
         return JsonResponse({"detail": "the order is busy"}, status=409)
-    except (holdfast.LostError, holdfast.UnavailableError):
+    except holdfast.HoldfastError:  # such as an outage or a lost lock
+        logging.getLogger(__name__).exception("failed to lock order %s", order_id)
         return JsonResponse({"detail": "the order could not be kept locked; check its status"}, status=503)
     return JsonResponse({"order": order_id})
 

@@ -4,6 +4,7 @@ See docs/guides/python-frameworks.md.
 """
 
 import asyncio
+import logging
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -47,7 +48,7 @@ async def busy(request: Request, error: Exception) -> JSONResponse:
     return JSONResponse({"detail": "the order is busy"}, 409, {"Retry-After": "1"})
 
 
-@app.exception_handler(holdfast.LostError)
-@app.exception_handler(holdfast.UnavailableError)
+@app.exception_handler(holdfast.HoldfastError)  # such as an outage or a lost lock
 async def unavailable(request: Request, error: Exception) -> JSONResponse:
+    logging.getLogger(__name__).error("failed to lock %s: %s", request.url.path, error)
     return JSONResponse({"detail": "the order could not be kept locked; check its status"}, 503)

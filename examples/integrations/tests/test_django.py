@@ -9,7 +9,7 @@ from http.client import HTTPConnection
 
 import pytest
 
-from conftest import EXAMPLES, TIMEOUT, Process, freeze
+from conftest import EXAMPLES, TIMEOUT, Process, eventually, freeze
 from holdfast.testing import Server
 
 
@@ -65,6 +65,14 @@ def test_busy_order_is_not_shipped(replicas, database, client):
     with client.lock("orders/2"):
         assert ship(replicas[0], 2) == 409
     assert shipments(database, 2) == 0
+
+
+def test_session_that_ends_while_waiting_is_not_a_server_error(replicas, client):
+    with ThreadPoolExecutor(1) as pool, client.lock("orders/2"):
+        status = pool.submit(ship, replicas[0], 2)
+        eventually(lambda: client.get_lock("orders/2").waiters)
+        client.admin.revoke_session(client.get_lock("orders/2").waiters[0].session_id)
+        assert status.result() == 503
 
 
 def test_lost_lock_rolls_back(replicas, database):

@@ -100,3 +100,13 @@ def test_shutdown_waits_for_job_and_closes_session(replicas, client):
     assert stopping.child.wait(TIMEOUT) == -signal.SIGTERM
     assert session_id not in [session.id for session in client.list_sessions()]
     assert tick(other) == [SKIPPED]
+
+
+@pytest.mark.parametrize("replicas", ["apscheduler"], indirect=True)
+def test_long_job_keeps_lock_after_sigterm(replicas, client):
+    stopping = replicas[0]
+    assert stopping.ask("outlast the close timeout") == "started"
+    stopping.child.terminate()
+    assert until_tick_ends(stopping) == ["finished"]
+    assert stopping.child.wait(TIMEOUT) == 0
+    assert not client.get_lock(LOCK).holders

@@ -1,6 +1,6 @@
 // A NestJS job that every replica schedules and one runs. See docs/guides/scheduled-jobs.md.
 import { createClient, type Handle } from "@holdfast/client";
-import { Injectable, Module, type OnApplicationShutdown } from "@nestjs/common";
+import { Injectable, Logger, Module, type OnApplicationShutdown } from "@nestjs/common";
 import { Cron, ScheduleModule } from "@nestjs/schedule";
 
 const endpoints = (process.env.HOLDFAST_ENDPOINTS ?? "http://127.0.0.1:7480").split(",");
@@ -10,7 +10,8 @@ export class Holdfast implements OnApplicationShutdown {
   readonly client = createClient({ endpoints });
 
   async onApplicationShutdown() {
-    await this.client.close({ timeoutMs: 20_000 }); // waits for running jobs
+    // Waits for running jobs. The close fails if the cluster is unreachable, and the session then expires.
+    await this.client.close({ timeoutMs: Infinity }).catch((e) => Logger.warn(e));
   }
 }
 
