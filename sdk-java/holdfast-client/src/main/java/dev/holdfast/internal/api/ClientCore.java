@@ -404,6 +404,7 @@ public final class ClientCore {
         openHandles.awaitNone(handle -> handle.thread != Thread.currentThread() && !handle.isAbandoned(), nanos);
       }
       List<HandleImpl> held = openHandles.seal();
+      router.stop(); // the cancellations below must not trigger probes
       List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
       flush();
       if (!release && !held.isEmpty()) {
@@ -453,7 +454,6 @@ public final class ClientCore {
       lock.unlock();
     }
     long timeout = Math.max(callTimeout(), Config.RELEASE_GRACE);
-    router.stop(); // the cancellations below must not trigger probes
     CompletableFuture<?>[] closes =
         all.stream().map(s -> s.close(timeout)).toArray(CompletableFuture<?>[]::new);
     List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
