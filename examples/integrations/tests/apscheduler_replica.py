@@ -32,5 +32,6 @@ def report_result(event):
 
 scheduler.reschedule_job("report", trigger="cron", year=9999)
 scheduler.add_listener(report_result, EVENT_JOB_EXECUTED | EVENT_JOB_ERROR)
-scheduler.add_listener(lambda _: threading.Thread(target=tick_on_input, daemon=True).start(), EVENT_SCHEDULER_STARTED)
+reader = threading.Thread(target=tick_on_input, daemon=True)
+scheduler.add_listener(lambda _: reader.start(), EVENT_SCHEDULER_STARTED)
 jobs.main()
