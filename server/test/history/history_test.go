@@ -159,15 +159,19 @@ func TestIncidentSurvivesCrash(t *testing.T) {
 // HF-20.4
 func TestInstalledSnapshotIsGap(t *testing.T) {
 	c := startCluster(t, 3, "--snapshot-bytes=16384", "--trailing=8")
+	compact := func() {
+		for _, node := range []int{0, 1, 0, 1} {
+			c.cycleUntilSnapshot(node)
+		}
+	}
 	c.Nodes[2].Kill()
+	compact() // The leader keeps trying to send the first entries that n3 has missed.
 	c.run(0, 0, "acquire", "kept", "--ttl=10m", "--metadata=leader")
 	missed, err := c.client.Lock("missed").Acquire(c.ctx)
 	c.check(err)
 	during := now()
 	c.check(missed.Release(c.ctx))
-	for _, node := range []int{0, 1, 0, 1} {
-		c.cycleUntilSnapshot(node)
-	}
+	compact()
 	c.check(c.Nodes[2].Start())
 	c.check(c.Nodes[2].WaitReady(c.ctx))
 	c.want(c.run(2, 0, "history", "missed", "--at", during), `^unknown: .*\ngap: node n3.* snapshot`)
