@@ -129,6 +129,11 @@ func (m *matrix) testDenied(t *testing.T) {
 		c := methodCases[method.name()]
 		try := func(creds []*credential, ok func(*credential, error) bool) {
 			for _, cred := range creds {
+				// A node without a leader ends a connection after each call (HF-10.2). net/http would retry the
+				// other calls on a shared connection, with a backoff that adds up to a minute.
+				if m.noQuorum {
+					cred = m.newCredential(cred.name, cred.bearer, cred.cert)
+				}
 				calls.Add(m.each(t, method, cred, func() string { return m.victim.expand(c.request) }, func(err error) bool { return ok(cred, err) }))
 			}
 		}
