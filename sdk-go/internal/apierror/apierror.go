@@ -64,6 +64,7 @@ type Error struct {
 	Cause     error // nil if the server sent an error detail
 	Permanent bool  // with Internal: a retry cannot succeed
 	NotSent   bool  // the request could not be encoded or authenticated, so it never left this process
+	Local     bool  // it timed out while its dial was queued in this process, which says nothing about the node
 }
 
 func (e *Error) Error() string {
@@ -85,12 +86,15 @@ func (e *Error) Retryable() bool {
 // errors, this covers rejections that a misconfigured proxy in front of one node could send. A denial
 // from Holdfast itself follows the replicated policy, so it is the same everywhere.
 func (e *Error) EndpointSpecific() bool {
+	if e.Local {
+		return false
+	}
 	return e.Retryable() || e.Reason == Internal || e.Reason == PermissionDenied && e.Cause != nil || e.Reason == Unauthenticated
 }
 
 // Unreachable reports whether the error comes from the network or a timeout, not from the node.
 func (e *Error) Unreachable() bool {
-	if e.Cause == nil || e.NotSent {
+	if e.Cause == nil || e.NotSent || e.Local {
 		return false
 	}
 	ce, ok := errors.AsType[*connect.Error](e.Cause)

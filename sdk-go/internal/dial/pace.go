@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,9 +15,9 @@ var processPacer pacer
 // pacer starts one dial per round of the Go scheduler, which has no priorities. In a process with thousands of
 // clients, TLS handshakes would otherwise delay renewals until these time out and dial too (ADR 66).
 //
-// Urgent dials go first, in the order of their deadlines. Of the others, the latest goes first, because the
-// caller of an old one has probably given up. The dial timeout bounds the queue. The zero value is ready to use,
-// and is safe for concurrent use.
+// Urgent dials go first, in the order of their deadlines. Of the others, the latest goes first, because an
+// old one may not complete before its request times out. The dial timeout bounds the queue. The zero value is
+// ready to use, and is safe for concurrent use.
 type pacer struct {
 	mu      sync.Mutex
 	waiters []*waiter // the next one is last
@@ -24,27 +25,45 @@ type pacer struct {
 }
 
 type waiter struct {
-	urgency
-	turn chan struct{}
+	deadline time.Time // zero unless the dial is urgent
+	turn     chan struct{}
 }
 
-type urgency struct {
-	deadline  time.Time // zero unless the dial is urgent
-	abandoned <-chan struct{}
-}
-
-type urgencyKey struct{}
+type (
+	deadlineKey struct{}
+	requestKey  struct{}
+)
 
 // Urgent returns a context for a request that has to succeed by the deadline, possibly after retries. Its dial
-// takes precedence, but is dropped if ctx is done before it starts.
+// takes precedence.
 func Urgent(ctx context.Context, deadline time.Time) context.Context {
-	return context.WithValue(ctx, urgencyKey{}, urgency{deadline, ctx.Done()}) // net/http passes on only the values
+	return context.WithValue(ctx, deadlineKey{}, deadline)
 }
+
+// Request links a request to the dial that it may cause. It is safe for concurrent use.
+type Request struct {
+	abandoned <-chan struct{}
+	queued    atomic.Bool
+}
+
+// Track returns a context for a request whose dial is dropped if ctx is done before it starts.
+func Track(ctx context.Context) (context.Context, *Request) {
+	r := &Request{abandoned: ctx.Done()} // net/http passes on only the values of a context
+	return context.WithValue(ctx, requestKey{}, r), r
+}
+
+// Queued reports whether the request has asked for a dial that has not started.
+func (r *Request) Queued() bool { return r.queued.Load() }
 
 // wait blocks until it is the caller's turn or ctx is done.
 func (p *pacer) wait(ctx context.Context) error {
 	w := &waiter{turn: make(chan struct{})}
-	w.urgency, _ = ctx.Value(urgencyKey{}).(urgency)
+	w.deadline, _ = ctx.Value(deadlineKey{}).(time.Time)
+	request, tracked := ctx.Value(requestKey{}).(*Request)
+	if !tracked {
+		request = &Request{}
+	}
+	request.queued.Store(true)
 	p.mu.Lock()
 	i, _ := slices.BinarySearchFunc(p.waiters, w, func(queued, w *waiter) int {
 		if !queued.deadline.IsZero() && (w.deadline.IsZero() || queued.deadline.Before(w.deadline)) {
@@ -62,8 +81,9 @@ func (p *pacer) wait(ctx context.Context) error {
 	err := context.Canceled
 	select {
 	case <-w.turn:
+		request.queued.Store(false)
 		return nil
-	case <-w.abandoned:
+	case <-request.abandoned:
 	case <-ctx.Done():
 		err = ctx.Err()
 	}

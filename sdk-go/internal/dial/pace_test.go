@@ -14,6 +14,7 @@ func TestPacerOrder(t *testing.T) {
 		p := &pacer{running: true} // so that the test decides when a round ends
 		plain, now := t.Context(), time.Now()
 		abandoned, abandon := context.WithCancel(plain)
+		abandoned, _ = Track(abandoned)
 		abandon()
 		started := make(chan int)
 		for i, ctx := range []context.Context{

@@ -31,7 +31,7 @@ func Classify(err error, cancelled bool) Verdict {
 		return VerdictSuccess
 	}
 	e := apierror.From(err)
-	if cancelled || e.NotSent {
+	if cancelled || e.NotSent || e.Local {
 		return VerdictExcluded
 	}
 	switch e.Reason {

@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/dial"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/failover"
 )
 
@@ -113,6 +114,7 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 	timeout := opts.timeoutAt(level)
 	attemptCtx, cancel := withOptionalTimeout(ctx, timeout)
 	defer cancel()
+	attemptCtx, request := dial.Track(attemptCtx)
 	var tracked *failover.Call
 	if !opts.Diagnostic {
 		tracked = ep.monitor.Track(cancel, opts.Awaited)
@@ -143,6 +145,9 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 		return resp, timing, t.observeResponse(ep, opts, resp)
 	}
 	e := apierror.From(err)
+	if timedOut && !tracked.Aborted() && request.Queued() {
+		e.Local = true // otherwise a crowd of clients would abandon working connections, and queue even more dials
+	}
 	if timedOut && !tracked.Aborted() || e.Reason == apierror.NoQuorum || e.Reason == apierror.OutcomeUnknown {
 		e.RetryAfter = max(e.RetryAfter, t.budget.failed())
 	}

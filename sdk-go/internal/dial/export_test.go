@@ -1,0 +1,14 @@
+package dial
+
+// Suspend keeps the process's dials queued until the returned function is called.
+func Suspend() (resume func()) {
+	for { // the previous round may still be ending
+		processPacer.mu.Lock()
+		running := processPacer.running
+		processPacer.running = true
+		processPacer.mu.Unlock()
+		if !running {
+			return processPacer.run
+		}
+	}
+}

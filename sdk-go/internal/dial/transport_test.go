@@ -1,0 +1,51 @@
+package dial_test
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/dial"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
+)
+
+// ADR 66
+func TestTimeoutInQueueDoesNotCountAgainstNode(t *testing.T) {
+	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/proto")
+	}))
+	defer healthy.Close()
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	tr, err := transport.New(transport.Config{Endpoints: []string{healthy.URL, other.URL},
+		Clock: clock.System, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tr.Close()
+	execute := func(timeout time.Duration) error {
+		_, _, err := transport.Once(t.Context(), tr, transport.CallOptions{Pool: transport.BatchPool, Timeout: timeout},
+			func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
+				return svc.Lock().Execute(ctx, &v1.ExecuteRequest{})
+			})
+		return err
+	}
+
+	resume := dial.Suspend()
+	err = execute(200 * time.Millisecond)
+	resume()
+	if err == nil {
+		t.Fatal("the call succeeded although its dial was queued")
+	}
+	if tr.Endpoints()[0].RecentlyFailed(clock.System.Now()) {
+		t.Error("the endpoint counts as failed")
+	}
+	if err := execute(0); err != nil {
+		t.Errorf("the next call did not stay at the endpoint: %v", err)
+	}
+}
