@@ -24,7 +24,7 @@ func (t *Table) recoverCluster(c Command) Result {
 			t.expire(s, "RESTORED")
 		}
 	}
-	t.Epoch, t.SessionKey, t.Counter = c.Number, c.SessionKey, base+int64(c.TokenOffset)
+	t.Epoch, t.SessionKey, t.Counter = c.Number, c.SessionKey, max(base, t.Counter)+int64(c.TokenOffset)
 	t.Sharding.Reconciled = false
 	return Result{Outcome: "DONE"}
 }
