@@ -276,6 +276,9 @@ func (ns *namespace) firstGrantable() *request {
 	if woken*woken > ns.order.Len+sweepThreshold*sweepThreshold {
 		ns.sweepAll()
 	}
+	if ns.sweep != nil {
+		ns.t.backlog.changed[ns.name] = true // so that finishBacklog rewinds it
+	}
 	scan := &ns.t.scan
 	*scan = grantScan{id: scan.id + 1}
 	ns.t.meter.visit(woken)

@@ -202,3 +202,27 @@ func TestPassingASatisfiedEntryInheritsTheDeadline(t *testing.T) {
 		batchAt(3, 0, acquire(2, "", 0, claim("a/x", locktable.S)), acquire(2, "", 60_000, claim("a", locktable.IS), claim("b", locktable.X))),
 		batchAt(4, 0, acquire(1, "", 0, claim("a", locktable.S))))
 }
+
+// HF-6.2: the tombstones of a recovery can take the counter beyond the base of the new epoch.
+func TestRecoveryTombstonesPassTheBase(t *testing.T) {
+	base := uint64(locktable.FirstToken(1) - 1)
+	assertAgree(t, locktable.DefaultTuning,
+		openSessions(90_000),
+		batchAt(2, 0, &locktable.Bootstrap{ClusterID: "model", TokenFloor: base - 2}),
+		batchAt(3, 0, acquire(1, "holder", 0, claim("a", locktable.X))),
+		batchAt(4, 0, acquire(1, "first", 60_000, claim("a", locktable.X)), acquire(1, "second", 60_000, claim("a", locktable.X))),
+		batchAt(5, 0, &locktable.Recover{Epoch: 1, SessionKey: 1}))
+}
+
+// HF-12.1: the end of a grace period scans the queue of a namespace whose backlog the batch does not reach.
+func TestEndOfGracePeriodResetsWakeups(t *testing.T) {
+	open := func(namespace string) locktable.Command {
+		return &locktable.OpenSession{Namespace: namespace, TTL: 90_000}
+	}
+	waiter := &locktable.Acquire{Namespace: "default", TTL: 90_000, Claims: []locktable.Claim{claim("a", locktable.X)}, WaitLimit: 60_000}
+	assertAgree(t, locktable.Tuning{BatchWork: 1, PassLimit: 64, DedupEntries: 10, RetainedSessions: 100},
+		batchAt(1, 0, open("default"), open("default"), open("default"), open("other"), open("other"), open("other")),
+		batchAt(2, 0, acquire(3, "", 0, claim("a", locktable.X))),
+		batchAt(3, 0, &locktable.Recover{Epoch: 1, SessionKey: 1, Grace: 1000}, waiter),
+		batchAt(4, 1000))
+}
