@@ -48,6 +48,20 @@ def dev(directory, *flags):
         process.output()
 
 
+def server(directory, *flags):
+    """Return an endpoint, and a function that starts its node."""
+    listen = {kind: f"127.0.0.1:{free_port()}" for kind in ("client", "peer", "admin")}
+    options = [f"--{kind}-listen={address}" for kind, address in listen.items()]
+
+    @contextmanager
+    def start():
+        with Process(BINARY, "server", f"--dir={directory}", *options, *flags) as process:
+            subprocess.run([BINARY, "ls", f"--endpoints={listen['client']}"], check=True)
+            yield process
+
+    return listen["client"], start
+
+
 def issue_certificate(directory):
     """Issue a certificate as the guide does, from the CA in `directory`, and return the proxy's flags."""
     command = [
@@ -134,6 +148,25 @@ def test_dev_serves_redis_py(tmp_path):
         )
         assert str(token) in records
         assert "Redis client 127.0.0.1:" in records
+
+
+def test_no_credential_returns_to_an_earlier_epoch(tmp_path):
+    old, start_old = server(tmp_path / "old", "--bootstrap")
+    new, start_new = server(tmp_path / "new")
+    with proxy(f"{old},{new}") as (_, port):
+        early, holder, late = (redis.Redis("127.0.0.1", port, password=p) for p in "abc")
+        with start_old():
+            assert early.get("k") is None
+            subprocess.run([BINARY, "backup", "save", tmp_path / "b", "--endpoints", old], check=True)
+        restore = ["backup", "restore", tmp_path / "b", "--dir", tmp_path / "new", "--grace=1ms"]
+        subprocess.run([BINARY, *restore], check=True)
+        with start_new():
+            subprocess.run([BINARY, "lock", "grace", "--endpoints", new, "--", "true"], check=True)
+            assert holder.set("k", "held", nx=True, ex=100)
+            with start_old(), early, holder, late:
+                for r in (early, late):
+                    assert r.set("k", "again", nx=True, ex=100) is None
+                    assert r.get("k") == b"held"
 
 
 def test_public_address_needs_tls_and_authentication(url, tmp_path):

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // clusterCheckGrace is how long the other endpoints have to respond after the first (HF-11.13).
@@ -21,12 +23,12 @@ func (s *Server) verifyCluster(ctx context.Context, b *backend) error {
 		return nil
 	}
 	keepTrying := func(err error) bool { return !errors.Is(err, holdfast.ErrForked) }
-	id, err := clusterID(ctx, b.client, holdfast.CallOptions{Idempotent: true, KeepTrying: keepTrying})
+	id, err := s.readClusterID(ctx, b.client, holdfast.CallOptions{Idempotent: true, KeepTrying: keepTrying})
 	if err != nil {
 		return err
 	}
 	if s.clusterID.Load() == nil {
-		if err := compareEndpoints(ctx, b.client, id); err != nil {
+		if err := s.compareEndpoints(ctx, b.client, id); err != nil {
 			return err
 		}
 		s.clusterID.CompareAndSwap(nil, &id)
@@ -39,14 +41,14 @@ func (s *Server) verifyCluster(ctx context.Context, b *backend) error {
 }
 
 // compareEndpoints fails if an endpoint reports another cluster than id. It ignores those that do not respond.
-func compareEndpoints(ctx context.Context, client *holdfast.RPCClient, id string) error {
+func (s *Server) compareEndpoints(ctx context.Context, client *holdfast.RPCClient, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, clusterCheckGrace)
 	defer cancel()
 	nodes := client.Nodes()
 	results := make(chan error, len(nodes))
 	for _, n := range nodes {
 		go func() {
-			other, err := clusterID(ctx, client, holdfast.CallOptions{Only: &n, KeepTrying: func(error) bool { return false }})
+			other, err := s.readClusterID(ctx, client, holdfast.CallOptions{Only: &n, KeepTrying: func(error) bool { return false }})
 			if err != nil || other == id {
 				results <- nil
 				return
@@ -62,10 +64,39 @@ func compareEndpoints(ctx context.Context, client *holdfast.RPCClient, id string
 	return nil
 }
 
-// clusterID makes a read that every principal may make, and that is never redirected to another cluster.
-func clusterID(ctx context.Context, client *holdfast.RPCClient, opts holdfast.CallOptions) (string, error) {
+// readClusterID makes a read that every principal may make, and that is never redirected to another cluster.
+func (s *Server) readClusterID(ctx context.Context, client *holdfast.RPCClient, opts holdfast.CallOptions) (string, error) {
 	resp, err := holdfast.Call(ctx, client, opts, func(ctx context.Context, n holdfast.Node) (*v1.GetLockResponse, error) {
-		return holdfastv1connect.NewLockServiceClient(n, n.URL()).GetLock(ctx, &v1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
+		resp, err := holdfastv1connect.NewLockServiceClient(n, n.URL()).GetLock(ctx, &v1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
+		if err != nil {
+			return nil, err
+		}
+		return resp, s.epochs.observe(n, resp.GetCluster())
 	})
 	return resp.GetCluster().GetClusterId(), err
+}
+
+// epochTracker applies HF-11.21 to all credentials together. Each RPCClient knows only the epochs that it has seen
+// itself, so after a recovery one could otherwise keep using the old nodes. The zero value is ready to use, and is
+// safe for concurrent use.
+type epochTracker struct {
+	mu      sync.Mutex
+	highest map[string]uint32 // by cluster ID
+}
+
+// observe records the epoch of a response. If that epoch is out of date, it returns an error after which
+// holdfast.Call tries the next endpoint.
+func (t *epochTracker) observe(from holdfast.Node, ref *v1.ClusterRef) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if highest := t.highest[ref.GetClusterId()]; ref.GetEpoch() < highest {
+		return apierror.ToConnect(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM,
+			Message: fmt.Sprintf("%s is in epoch %d, but the cluster has reached epoch %d; stop that node, which serves state from before a recovery",
+				from.URL(), ref.GetEpoch(), highest)})
+	}
+	if t.highest == nil {
+		t.highest = map[string]uint32{}
+	}
+	t.highest[ref.GetClusterId()] = ref.GetEpoch()
+	return nil
 }

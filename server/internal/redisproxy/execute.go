@@ -68,7 +68,7 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 // read adds a name to the view, and with it the other names of its grant.
 func (c *conn) read(ctx context.Context, known view, name string) error {
 	req := &v1.GetLockRequest{Namespace: c.config.Namespace, Name: name}
-	resp, err := callLockService(ctx, c.backend, lockService.GetLock, req)
+	resp, err := callLockService(ctx, c, lockService.GetLock, req)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *conn) acquire(ctx context.Context, e effect) error {
 	for _, name := range e.names {
 		req.Claims = append(req.Claims, &v1.Claim{Name: name})
 	}
-	resp, err := callLockService(ctx, c.backend, lockService.Acquire, req)
+	resp, err := callLockService(ctx, c, lockService.Acquire, req)
 	switch {
 	case err != nil:
 		return err
@@ -151,7 +151,7 @@ func (c *conn) renew(ctx context.Context, e effect) error {
 		return err
 	}
 	req := &v1.RenewRequest{Namespace: c.config.Namespace, GrantId: e.grant.id, SessionId: e.grant.session, Lease: durationpb.New(lease)}
-	resp, err := callLockService(ctx, c.backend, lockService.Renew, req)
+	resp, err := callLockService(ctx, c, lockService.Renew, req)
 	switch {
 	case hasEnded(err):
 		return errEnded
@@ -173,7 +173,7 @@ func (c *conn) release(ctx context.Context, g *grant, unused bool) error {
 	req := &v1.ReleaseRequest{Namespace: c.config.Namespace, GrantId: g.id, SessionId: g.session,
 		RequestId: 1<<32 + mathrand.Uint64N(1<<62), WaiveMinHold: unused}
 	repeated := false
-	_, err := callLockService(ctx, c.backend, func(s lockService, ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+	_, err := callLockService(ctx, c, func(s lockService, ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
 		repeated = holdfast.MayHaveExecuted(ctx)
 		return s.Release(ctx, req)
 	}, req)
@@ -191,7 +191,7 @@ func (c *conn) release(ctx context.Context, g *grant, unused bool) error {
 func (c *conn) flush(ctx context.Context) error {
 	req := &v1.ListLocksRequest{Namespace: c.config.Namespace}
 	for {
-		page, err := callLockService(ctx, c.backend, lockService.ListLocks, req)
+		page, err := callLockService(ctx, c, lockService.ListLocks, req)
 		if err != nil {
 			return err
 		}
@@ -210,17 +210,22 @@ func (c *conn) flush(ctx context.Context) error {
 }
 
 // callLockService retries an RPC until ctx is done. Each of the proxy's RPCs is safe to repeat.
-func callLockService[Req, Resp any](ctx context.Context, b *backend,
-	method func(lockService, context.Context, *Req) (*Resp, error), req *Req,
-) (*Resp, error) {
+func callLockService[Req any, Resp interface{ GetCluster() *v1.ClusterRef }](ctx context.Context, c *conn,
+	method func(lockService, context.Context, *Req) (Resp, error), req *Req,
+) (resp Resp, err error) {
+	b := c.backend
 	done, err := b.tenant.startCall(ctx)
 	if err != nil {
-		return nil, err
+		return resp, err
 	}
 	defer done()
-	resp, err := holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (*Resp, error) {
+	resp, err = holdfast.Call(ctx, b.client, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (Resp, error) {
 		defer done() // a release must not wait for the retries of throttled acquires
-		return method(b.lockService(n), ctx, req)
+		resp, err := method(b.lockService(n), ctx, req)
+		if err != nil {
+			return resp, err
+		}
+		return resp, c.epochs.observe(n, resp.GetCluster())
 	})
 	if errors.Is(err, holdfast.ErrForked) { // that cluster has executed the request, and must get no more
 		b.inCluster.Store(false)

@@ -60,6 +60,7 @@ type Server struct {
 	newCredentials chan struct{} // see maxNewCredentials
 	warnings       rate.Sometimes
 	clusterID      atomic.Pointer[string] // of the endpoints; set once, by verifyCluster
+	epochs         epochTracker
 
 	mu          sync.Mutex
 	connections int
