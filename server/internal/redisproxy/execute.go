@@ -116,8 +116,12 @@ func (c *conn) acquire(ctx context.Context, e effect) error {
 	if err != nil {
 		return err
 	}
+	var defaultTTL time.Duration
+	if e.ttl == 0 {
+		defaultTTL = lease
+	}
 	req := &v1.AcquireRequest{
-		Namespace: c.config.Namespace, Nonce: rand.Text(), Owner: c.address, Metadata: encodeMetadata(c.address, e.value, e.ttl != 0),
+		Namespace: c.config.Namespace, Nonce: rand.Text(), Owner: c.address, Metadata: encodeMetadata(c.address, e.value, defaultTTL),
 		// The TTL of the implicit session cannot change, and is the limit of every later extension.
 		Lease: durationpb.New(lease), Ttl: durationpb.New(min(max(2*lease, c.config.MaxExtension), MaxTTL)),
 	}

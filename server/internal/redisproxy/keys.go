@@ -24,7 +24,7 @@ const (
 	foreignTTL   = time.Second
 
 	metadataPrefix = "Redis client "
-	noTTLMarker    = ", no TTL"
+	defaultMarker  = ", default TTL "
 	valueMarker    = ", value "
 )
 
@@ -36,18 +36,21 @@ func lockName(key string) string {
 	return holdfast.EscapeSegment(key)
 }
 
-// encodeMetadata returns a text such as `Redis client 10.0.0.7:51234, value "4f1c"`.
-func encodeMetadata(address, value string, hasTTL bool) string {
-	if !hasTTL {
-		address += noTTLMarker
+// encodeMetadata returns a text such as `Redis client 10.0.0.7:51234, value "4f1c"`. defaultTTL is 0 if the
+// client has specified a TTL.
+func encodeMetadata(address, value string, defaultTTL time.Duration) string {
+	if defaultTTL != 0 {
+		address += defaultMarker + defaultTTL.String()
 	}
 	return metadataPrefix + address + valueMarker + strconv.QuoteToASCII(value)
 }
 
-func decodeMetadata(metadata string) (value string, hasTTL, ok bool) {
+func decodeMetadata(metadata string) (value string, defaultTTL time.Duration, ok bool) {
 	client, quoted, _ := strings.Cut(metadata, valueMarker)
 	value, err := strconv.Unquote(quoted)
-	return value, !strings.HasSuffix(client, noTTLMarker), err == nil && strings.HasPrefix(client, metadataPrefix)
+	_, duration, _ := strings.Cut(client, defaultMarker)
+	defaultTTL, _ = time.ParseDuration(duration) // 0 if there is none
+	return value, defaultTTL, err == nil && strings.HasPrefix(client, metadataPrefix)
 }
 
 // grant is a lock that a Redis client holds.
@@ -56,7 +59,7 @@ type grant struct {
 	session   uint64
 	names     []string
 	value     string
-	ttl       time.Duration // what remains of it, or 0 if the client specified none
+	ttl       time.Duration // what remains of it, or 0 if no client has specified one
 }
 
 // entry is what the proxy has learned about a name.
@@ -76,13 +79,15 @@ func entryOf(resp *v1.GetLockResponse) entry {
 		e.taken = e.taken || kind == v1.BlockerKind_BLOCKER_KIND_HOLDER || kind == v1.BlockerKind_BLOCKER_KIND_TOMBSTONE
 	}
 	for _, holder := range lock.GetHolders() {
-		value, hasTTL, ok := decodeMetadata(holder.GetMetadata())
+		value, defaultTTL, ok := decodeMetadata(holder.GetMetadata())
 		g := holder.GetGrant()
 		if !ok || holder.GetImplied() || g.GetDeadlines().GetLeaseMs() == 0 || g.GetExpiresIn().AsDuration() <= 0 {
 			continue
 		}
 		e.grant = &grant{id: g.GetId(), token: g.GetToken(), session: holder.GetSessionId(), value: value}
-		if hasTTL {
+		// Metadata cannot change, so only the lease shows that a client has set a TTL since.
+		grantedAt := resp.GetStamp().GetTimeMs() - holder.GetAge().AsDuration().Milliseconds()
+		if g.GetDeadlines().GetLeaseMs()-grantedAt > (defaultTTL + time.Millisecond).Milliseconds() {
 			e.grant.ttl = max(timeLeft(g, resp.GetStamp()), time.Millisecond)
 		}
 		for _, claim := range g.GetClaims() {

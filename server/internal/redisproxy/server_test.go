@@ -265,6 +265,8 @@ func TestOperatorOptions(t *testing.T) {
 		SETNX k a -> :1
 		SETNX k b -> :0
 		TTL k -> :-1
+		EXPIRE k 7000 -> :1
+		TTL k -> :####
 		SET k b -> +OK
 		GET k -> $b
 		FLUSHDB -> +OK

@@ -15,11 +15,11 @@ import (
 )
 
 func FuzzMetadata(f *testing.F) {
-	f.Add(`a, no TTL, value "b"`, true)
-	f.Add("\xff\x00\u2028", false)
-	f.Fuzz(func(t *testing.T, value string, hasTTL bool) {
-		metadata := encodeMetadata("[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535", value, hasTTL)
-		if got, gotTTL, ok := decodeMetadata(metadata); !ok || got != value || gotTTL != hasTTL {
+	f.Add(`a, default TTL 1s, value "b"`, int64(0))
+	f.Add("\xff\x00\u2028", int64(time.Hour))
+	f.Fuzz(func(t *testing.T, value string, defaultTTL int64) {
+		metadata := encodeMetadata("[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535", value, time.Duration(defaultTTL))
+		if got, gotTTL, ok := decodeMetadata(metadata); !ok || got != value || gotTTL != time.Duration(defaultTTL) {
 			t.Errorf("%s: got %q, %v, %v", metadata, got, gotTTL, ok)
 		}
 		if len(value) <= maxValueBytes && len(metadata) > 4096 {
