@@ -169,6 +169,15 @@ def test_no_credential_returns_to_an_earlier_epoch(tmp_path):
                     assert r.get("k") == b"held"
 
 
+def test_proxy_reports_an_outage_before_the_client_retries(tmp_path):
+    endpoint, start = server(tmp_path, "--bootstrap")
+    with start() as node, proxy(endpoint) as (_, port), redis.Redis("127.0.0.1", port) as r:
+        assert r.get("k") is None
+        node.pause()
+        with pytest.raises(redis.ResponseError, match="OUTCOME_UNKNOWN"):
+            r.lock("k", timeout=60).acquire(blocking=False)
+
+
 def test_public_address_needs_tls_and_authentication(url, tmp_path):
     subprocess.run([BINARY, "cert", "ca", f"--ca-dir={tmp_path}/ca"], check=True)
     tls = issue_certificate(tmp_path)

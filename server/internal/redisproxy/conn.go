@@ -21,6 +21,8 @@ import (
 
 const (
 	writeTimeout = 10 * time.Second
+	// minAuthTimeout lets a valid password outwait a flood of guesses; see maxNewCredentials.
+	minAuthTimeout = 10 * time.Second
 	// redisVersion is what clients are told, so that they use the commands of that version.
 	redisVersion = "7.0.0"
 )
@@ -110,7 +112,11 @@ func (c *conn) tenant() *tenant {
 // handle executes a command and returns its reply.
 func (c *conn) handle(args []string) any {
 	start, name := time.Now(), strings.ToUpper(args[0])
-	ctx, cancel := context.WithTimeout(c.ctx, c.config.Timeout)
+	timeout := c.config.Timeout
+	if name == "AUTH" || name == "HELLO" {
+		timeout = max(timeout, minAuthTimeout)
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	reply, err := c.dispatch(ctx, name, args)
 	if err != nil {

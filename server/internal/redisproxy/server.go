@@ -18,6 +18,9 @@ import (
 
 // Defaults for Config.
 const (
+	// DefaultTimeout is below the read timeouts of go-redis (3 s) and redis-py (5 s), after which they send a
+	// command again. A repeated acquire would find its own lock, and report that it was not acquired.
+	DefaultTimeout        = 2500 * time.Millisecond
 	DefaultMaxExtension   = time.Hour
 	DefaultMaxConnections = 10_000
 )
@@ -39,7 +42,7 @@ type Config struct {
 	Namespace string // empty for the default namespace
 	// RequireAuth rejects all clients if the cluster has no authentication.
 	RequireAuth bool
-	// Timeout limits each command, including the retries of its RPCs.
+	// Timeout limits each command, including the retries of its RPCs. AUTH and HELLO get at least 10 s.
 	Timeout time.Duration
 	// DefaultTTL is the TTL of a lock whose client specifies none. If it is 0, such locks are refused.
 	DefaultTTL time.Duration

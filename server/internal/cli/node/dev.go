@@ -165,7 +165,7 @@ func runDev(ctx context.Context, env *cmdutil.Env, config devcluster.GroupConfig
 	if redis != nil {
 		redisURL = "redis://" + redis.Addr().String()
 		go redisproxy.New(redisproxy.Config{
-			Cluster: anonymousOptions(group[0]), Namespace: env.Namespace, Timeout: env.Timeout, Version: env.Version,
+			Cluster: anonymousOptions(group[0]), Namespace: env.Namespace, Timeout: redisproxy.DefaultTimeout, Version: env.Version,
 			MaxExtension: redisproxy.DefaultMaxExtension, MaxConnections: redisproxy.DefaultMaxConnections,
 			Logger: slog.New(slog.NewTextHandler(env.Stderr, nil)),
 		}).Serve(ctx, redis)

@@ -50,7 +50,7 @@ The proxy is stateless: run several, and restart them at any time. It has no cre
 of its own. Each client sends its Holdfast API token or JWT as the Redis password.
 
 Listening on a non-loopback address requires TLS and a cluster with authentication, or
---insecure. The certificate is reloaded when its files change. --timeout limits each command.
+--insecure. The certificate is reloaded when its files change.
 SIGTERM or SIGINT stops the proxy once it has answered the commands in progress.`,
 		Example: `  holdfast redis-proxy
   holdfast redis-proxy --listen 0.0.0.0:6379 --tls-cert-file tls.crt --tls-key-file tls.key \
@@ -69,6 +69,8 @@ SIGTERM or SIGINT stops the proxy once it has answered the commands in progress.
 	flags.StringVar(&f.tls.CertFile, "tls-cert-file", "", "certificate `file` that the proxy presents to Redis clients")
 	flags.StringVar(&f.tls.KeyFile, "tls-key-file", "", "private key `file` of --tls-cert-file")
 	flags.BoolVar(&f.insecure, "insecure", false, "allow listening on a non-loopback address without TLS and authentication")
+	flags.DurationVar(&f.proxy.Timeout, "timeout", redisproxy.DefaultTimeout,
+		"timeout of each command on locks; keep it below the clients' read timeout, after which they may send it again")
 	flags.DurationVar(&f.proxy.DefaultTTL, "default-ttl", 0,
 		"TTL of locks whose client sets none; their holders are not told when it ends (default: refuse such locks)")
 	flags.DurationVar(&f.proxy.MaxExtension, "max-extension", redisproxy.DefaultMaxExtension,
@@ -96,7 +98,7 @@ func (f *redisProxyFlags) validate(cmd *cobra.Command, env *cmdutil.Env) error {
 		return exit.Usagef("", "--max-extension must be from 1s to %s", redisproxy.MaxTTL)
 	case f.proxy.MaxConnections < 1 && cmd.Flags().Changed("max-connections"):
 		return exit.Usagef("", "--max-connections must be at least 1")
-	case env.Timeout <= 0:
+	case f.proxy.Timeout <= 0:
 		return exit.Usagef("", "--timeout must be positive")
 	}
 	if err := lockname.ValidateNamespace(env.Namespace); env.Namespace != "" && err != nil {
@@ -110,7 +112,7 @@ func runRedisProxy(ctx context.Context, env *cmdutil.Env, f redisProxyFlags) (er
 	ctx, stop := cmdutil.CancelOnInterrupt(ctx)
 	defer stop()
 	log := newLogger(config.Log{Format: env.Format.String()}, env.Stderr)
-	f.proxy.Namespace, f.proxy.Timeout, f.proxy.Version, f.proxy.Logger = env.Namespace, env.Timeout, env.Version, log
+	f.proxy.Namespace, f.proxy.Version, f.proxy.Logger = env.Namespace, env.Version, log
 	if f.proxy.Cluster, err = env.DelegatingOptions(); err != nil {
 		return err
 	}
