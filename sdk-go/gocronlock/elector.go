@@ -62,40 +62,52 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 
 // confirm begins or continues a term, whose minimum hold then counts from now.
 func (e *Elector) confirm(ctx context.Context) error {
-	h, isNew, err := e.term(ctx)
-	if err != nil || isNew {
-		return err
+	var refused refusal
+	for {
+		h, isNew, err := e.term(ctx, refused)
+		if err != nil || isNew {
+			return err
+		}
+		err = h.Renew(ctx, holdfast.WithMinHold(e.minHold))
+		// A job that was due at the same time may have ended the term.
+		retry := errors.Is(err, holdfast.ErrPermissionDenied) || errors.Is(err, holdfast.ErrInvalidArgument) || err != nil && h.Check() != nil
+		if !retry || refused.handle != nil {
+			return err
+		}
+		refused = refusal{h, err}
 	}
-	err = h.Renew(ctx, holdfast.WithMinHold(e.minHold))
-	if !errors.Is(err, holdfast.ErrPermissionDenied) && !errors.Is(err, holdfast.ErrInvalidArgument) {
-		return err
-	}
-	e.mu.Lock()
-	idle := time.Since(e.lastJob)
-	e.mu.Unlock()
-	if idle < e.minHold { // nobody could take over yet, so let the running jobs finish
-		return fmt.Errorf("the term is ending, because its minimum hold cannot be extended: %w", err)
-	}
-	if err := h.Release(ctx); err != nil {
-		return err
-	}
-	_, _, err = e.term(ctx)
-	return err
 }
 
-// term returns the handle of the current term, and tries to begin one if there is none.
-func (e *Elector) term(ctx context.Context) (h *holdfast.Handle, isNew bool, err error) {
+// refusal is a term whose minimum hold could not be extended, and the reason.
+type refusal struct {
+	handle *holdfast.Handle
+	err    error
+}
+
+// term returns the handle of the current term. It tries to begin one if there is none, or if the current one
+// is the refused one and its minimum hold has ended.
+func (e *Elector) term(ctx context.Context, refused refusal) (h *holdfast.Handle, isNew bool, err error) {
 	select {
 	case e.campaigning <- struct{}{}:
 		defer func() { <-e.campaigning }()
 	case <-ctx.Done():
 		return nil, false, ctx.Err()
 	}
-	if h := e.Handle(); h != nil {
-		if h.Check() == nil {
-			return h, false, nil
-		}
+	e.mu.Lock()
+	h, idle := e.handle, time.Since(e.lastJob)
+	e.mu.Unlock()
+	switch {
+	case h == nil:
+	case h.Check() != nil:
 		h.Release(ctx) // ends its span and metrics
+	case h != refused.handle:
+		return h, false, nil
+	case idle < e.minHold: // nobody could take over yet, so let the running jobs finish
+		return nil, false, fmt.Errorf("the term is ending, because its minimum hold cannot be extended: %w", refused.err)
+	default:
+		if err := h.Release(ctx); err != nil {
+			return nil, false, err
+		}
 	}
 	if h, err = e.lock.Acquire(ctx); err != nil {
 		return nil, false, err

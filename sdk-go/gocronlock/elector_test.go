@@ -68,9 +68,13 @@ func TestMinHoldCountsFromLastJob(t *testing.T) {
 
 func TestJobsThatAreDueTogetherShareTerm(t *testing.T) {
 	t.Parallel()
-	elector := gocronlock.NewElector(adaptertest.NewClient(t), adaptertest.Name(t), time.Hour)
+	wantJobsToStart(t, gocronlock.NewElector(adaptertest.NewClient(t), adaptertest.Name(t), time.Hour))
+}
+
+// wantJobsToStart checks that the elector admits all of the jobs that are due at the same time.
+func wantJobsToStart(t *testing.T, elector *gocronlock.Elector) {
 	var wg sync.WaitGroup
-	for range 8 {
+	for range 64 {
 		wg.Go(func() {
 			if err := elector.IsLeader(t.Context()); err != nil {
 				t.Error(err)
@@ -143,7 +147,7 @@ func TestIdleLeaderBeginsNewTermNearPolicyLimit(t *testing.T) {
 	must(t, elector.IsLeader(t.Context()))
 	first := elector.Handle()
 	time.Sleep(minHold + 100*time.Millisecond)
-	must(t, elector.IsLeader(t.Context()))
+	wantJobsToStart(t, elector)
 	if got := elector.Handle().Token(); got <= first.Token() {
 		t.Errorf("got token %d, want more than %d", got, first.Token())
 	}
