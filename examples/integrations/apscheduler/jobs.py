@@ -20,8 +20,13 @@ def report() -> None:
     print("report sent", flush=True)  # The work goes here.
 
 
+def stop(*_: object) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # A second exit would abandon the running jobs.
+    sys.exit()  # Python waits for them.
+
+
 def main() -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # Python then waits for the running jobs.
+    signal.signal(signal.SIGTERM, stop)
     scheduler.start()
 
 

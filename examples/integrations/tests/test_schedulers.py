@@ -3,6 +3,7 @@
 import signal
 import subprocess
 import sys
+import time
 from contextlib import ExitStack
 
 import pytest
@@ -106,7 +107,9 @@ def test_shutdown_waits_for_job_and_closes_session(replicas, client):
 def test_long_job_keeps_lock_after_sigterm(replicas, client):
     stopping = replicas[0]
     assert stopping.ask("outlast the close timeout") == "started"
-    stopping.child.terminate()
+    for _ in range(2):
+        stopping.child.terminate()
+        time.sleep(1)  # so that the signals are handled separately
     assert until_tick_ends(stopping) == ["finished"]
     assert stopping.child.wait(TIMEOUT) == 0
     assert not client.get_lock(LOCK).holders
