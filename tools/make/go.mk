@@ -90,7 +90,9 @@ go-vulncheck: .bin/govulncheck
 FUZZTIME ?= 1m
 
 # Minimization is disabled because it pauses fuzzing for up to a minute per new input.
+# Go 1.26 can fail a run that has found nothing when its time ends (golang/go#75804).
 .PHONY: go-fuzz
+go-fuzz: export GOTOOLCHAIN := go1.27.1
 go-fuzz:
 	@git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | while IFS=': ' read -r file _ name; do \
 		echo "== $$file $$name"; \
