@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import subprocess
 import sys
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -76,6 +79,39 @@ def test_exit(url: str, client: Client, name: str, case: str) -> None:
     run_python((GEVENT if case.startswith("gevent") else "") + SETUP + ending, url, name)
     left = [lock.name for lock in client.list_locks(name) if lock.name != name]
     assert left == [f"{name}/{suffix}" for suffix in held]
+
+
+async def test_exit_waives_minimum_hold_of_unused_grant(url: str, client: Client, name: str) -> None:
+    """HF-11.26. Responses are delayed, so that the program ends before its grant arrives."""
+    program = """
+import asyncio, sys, holdfast
+delayed, direct, name = sys.argv[1:]
+async def main():
+    lock = holdfast.AsyncClient(delayed, follow_leader=False).lock(name)
+    async with lock:
+        pass
+    task = asyncio.create_task(lock.acquire(min_hold=3600))
+    await asyncio.sleep(0)
+    with holdfast.Client(direct) as observer:
+        while not observer.get_lock(name).holders:  # blocks the loop, and so the task
+            pass
+asyncio.run(main())
+"""
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay: float) -> None:
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            while data := await reader.read(65536):
+                await asyncio.sleep(delay)
+                writer.write(data)
+
+    async def proxy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        responses, requests = await asyncio.open_connection("127.0.0.1", urlsplit(url).port)
+        await asyncio.gather(copy(reader, requests, 0), copy(responses, writer, 0.1))
+
+    async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
+        delayed = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        await asyncio.to_thread(run_python, program, delayed, url, name)
+    assert list(client.list_locks(name)) == []
 
 
 def test_exit_does_not_hang_without_a_server() -> None:

@@ -42,7 +42,7 @@ import {
 import { continuesWork, conversionParents, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
 import { awaitPause, openWithinLimit } from "./pause.js";
 import type { AcquireSpec } from "./scope.js";
-import { HeldHandles, settle } from "./shutdown.js";
+import { HeldHandles, isUnsettled, settle } from "./shutdown.js";
 import { acrossMoves, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
@@ -200,9 +200,21 @@ export class Core {
     }
     this.#sessions.add(session);
     transport.onEpoch = (ref) => session.checkEpoch(ref);
-    this.#removeExitHook ??= this.platform.onExit?.(() => void this.processRef.until(this.#releaseAtExit()));
+    this.#removeExitHook ??= this.platform.onExit?.(() => this.#onExit());
     session.start();
     return session;
+  }
+
+  /** The program may resume while cancels settle, so its locks are then released only when it has finished again. */
+  #onExit(): void {
+    const release = (): void => void this.processRef.until(this.#releaseAtExit());
+    const unsettled = [...this.#sessions].filter(isUnsettled);
+    if (unsettled.length === 0) {
+      release();
+      return;
+    }
+    this.#removeExitHook = this.platform.onExit?.(release);
+    void this.processRef.until(Promise.all(unsettled.map(settle)));
   }
 
   /**

@@ -72,6 +72,10 @@ export class HeldHandles {
  * minimum hold, or last until the session expires.
  */
 export async function settle(session: Session | undefined): Promise<void> {
-  const unsettled = () => session?.batcher.pendingOps().some((op) => op.abandoned || op.request.case === "release");
-  for (let ms = 0; ms < SETTLE_TIMEOUT_MS && unsettled() === true; ms += SETTLE_POLL_MS) await sleep(SETTLE_POLL_MS);
+  for (let ms = 0; ms < SETTLE_TIMEOUT_MS && isUnsettled(session); ms += SETTLE_POLL_MS) await sleep(SETTLE_POLL_MS);
+}
+
+/** Reports whether a release or cancel has no result yet. */
+export function isUnsettled(session: Session | undefined): boolean {
+  return session?.batcher.pendingOps().some((op) => op.abandoned || op.request.case === "release") === true;
 }

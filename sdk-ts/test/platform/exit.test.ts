@@ -1,6 +1,8 @@
 /** HF-11.9: what keeps a process alive, and what happens to its locks when it exits. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
@@ -112,6 +114,29 @@ test("a close waits for a running block, but not for a handle that nothing can b
     console.log("closed");`,
   );
   assert.deepEqual([output, await holders(n)], ["true\nclosed", 0]);
+});
+
+test("HF-11.26: exiting waives the minimum hold of a grant that no caller received", async (t) => {
+  const [n, node] = [uniqueName(), new URL(server.urls[0] ?? "")];
+  // Delays responses, so that the program finishes before its grant arrives.
+  const proxy = createServer((downstream) => {
+    const upstream = connect(Number(node.port), node.hostname);
+    upstream.on("data", (data) => setTimeout(() => downstream.write(data), 200));
+    upstream.on("error", () => downstream.destroy());
+    downstream.on("error", () => upstream.destroy()).pipe(upstream);
+  }).listen(0, "127.0.0.1");
+  t.after(() => proxy.close());
+  await once(proxy, "listening");
+  const output = await program(
+    n,
+    `
+    const delayed = createClient({ ...options, followLeader: false }).lock(name);
+    await delayed.using(() => {});
+    await delayed.tryAcquire({ minHoldMs: 3_600_000, signal: AbortSignal.timeout(50) }).catch((e) => console.log(e.reason));`,
+    [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`],
+  );
+  const { holdersTotal, tombstones } = await client.getLock(n);
+  assert.deepEqual([output, holdersTotal, tombstones], ["CANCELLED", 0, []]);
 });
 
 test("a crash leaves its locks to expire", async () => {

@@ -59,24 +59,35 @@ def _work_remains() -> bool:
     return any(not w.daemon and w.is_alive() for w in [*threads, *children])
 
 
-def _release(session: Session, *, alone: bool) -> list[Latch]:
-    """Start to release what is safe to release. Return the latches that signal completion."""
+def _settle(session: Session) -> Latch:
+    """Start to cancel the acquires, so that an unused grant leaves no minimum hold (HF-11.26)."""
     with session.lock:
-        if session.ended is not None:
-            return []
-        handles = list(session.handles())
-        if alone or not handles:
-            for state in handles:
-                state.released = True
-                state.hold.handles.discard(state)  # this is a release: on_lost must not fire
-            detail = "the interpreter is exiting"
-            session.end(error(Reason.CLOSED, detail), LostReason.CLOSED, detail)
-            return [session.engine.job(session.close_at_server(abandon=False)).done]
-        pending = session.batcher.outstanding()
-        for op in pending:
+        for op in session.batcher.outstanding():
             if op.kind is OpKind.ACQUIRE:
                 session.batcher.abandon(op)
-        return [op.finished for op in pending if op.kind in (OpKind.ACQUIRE, OpKind.RELEASE)]
+    return session.engine.job(session.settle()).done
+
+
+def _close(session: Session, *, alone: bool) -> Latch | None:
+    """Start to close the session, if that is safe. Return a latch that signals completion."""
+    with session.lock:
+        handles = list(session.handles())
+        if session.ended is not None or (handles and not alone):
+            return None
+        for state in handles:
+            state.released = True
+            state.hold.handles.discard(state)  # this is a release: on_lost must not fire
+        detail = "the interpreter is exiting"
+        session.end(error(Reason.CLOSED, detail), LostReason.CLOSED, detail)
+        return session.engine.job(session.close_at_server(abandon=False)).done
+
+
+def _wait(latches: list[Latch | None], deadline: float) -> None:
+    for latch in latches:
+        if latch is not None:
+            waiter = ThreadWaiter()  # does not yield to greenlets
+            latch.add(waiter.wake)
+            waiter.wait(deadline - time.monotonic())
 
 
 @atexit.register
@@ -87,9 +98,6 @@ def _release_all() -> None:
         return
     _exiting_thread = current_thread()
     alone = not others_may_run()
-    pending = [latch for session in sessions for latch in _release(session, alone=alone)]
     deadline = time.monotonic() + EXIT_TIMEOUT
-    for latch in pending:
-        waiter = ThreadWaiter()  # does not yield to greenlets
-        latch.add(waiter.wake)
-        waiter.wait(deadline - time.monotonic())
+    _wait([_settle(session) for session in sessions], deadline)
+    _wait([_close(session, alone=alone) for session in sessions], deadline)

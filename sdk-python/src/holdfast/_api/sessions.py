@@ -104,6 +104,8 @@ class Shutdown:
         self._closing.set()  # Before the waits are aborted, so that no new one can follow.
         await self._drain(timeout)
         self.drained = True
+        for session in list(self._sessions):
+            session.abort_waits(keep_nested=False)
         await asyncio.gather(*(s.settle() for s in list(self._sessions)))
         # Stop probing first, so that calls cancelled by the shutdown trigger no probes.
         router.stop()

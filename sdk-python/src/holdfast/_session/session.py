@@ -348,12 +348,11 @@ class Session:
         )
 
     async def settle(self) -> None:
-        """Cancel all waits, and wait briefly for the results of releases and cancels (HF-11.9).
+        """Wait briefly for the results of releases and cancels (HF-11.9).
 
         Otherwise, a grant that no caller received would keep its minimum hold, or last until the
         session expires.
         """
-        self.abort_waits(keep_nested=False)
         loop = asyncio.get_running_loop()
         deadline = loop.time() + SETTLE_TIMEOUT
         while loop.time() < deadline:
