@@ -70,7 +70,7 @@ go-race-concurrent:
 	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
 
 .PHONY: go-race
-go-race: build
+go-race: build seaweedfs
 	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \
