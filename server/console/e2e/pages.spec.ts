@@ -106,6 +106,7 @@ test("the search finds clients in every namespace that the user may read", async
   await button(page, "Sign out").click();
   await submitToken(page, cluster.tokens.team);
   await page.getByLabel("Namespace").selectOption("team");
+  await expect(page.getByRole("searchbox")).toHaveValue(""); // The new page is rendered asynchronously.
   await expect(await search("web-7")).toContainText(/in team.*No client matches/);
 });
 

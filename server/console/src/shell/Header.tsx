@@ -10,7 +10,7 @@ import {
 } from "@mantine/core";
 import { useHotkeys } from "@mantine/hooks";
 import { LogOut, type LucideIcon, Moon, Pause, Play, Search, Sun } from "lucide-react";
-import { type ReactNode, useEffect, useRef, useState } from "react";
+import { type ReactNode, useRef, useState } from "react";
 import { useNavigate } from "react-router";
 import { useIdentity } from "@/api/access";
 import { credentials, signOut } from "@/api/credentials";
@@ -73,7 +73,12 @@ function SearchBox() {
   const input = useRef<HTMLInputElement>(null);
   const links = useLinks();
   const navigate = useNavigate();
-  useEffect(() => setDraft(query), [query]);
+  // An effect would run later, and could erase what has been typed on the new page.
+  const [shownQuery, setShownQuery] = useState(query);
+  if (query !== shownQuery) {
+    setShownQuery(query);
+    setDraft(query);
+  }
   // Many keyboard layouts need Shift for a slash.
   useHotkeys(["/", "shift+/", "mod+K"].map((key) => [key, () => input.current?.focus()]));
   return (
