@@ -5,7 +5,9 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/json"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -34,9 +36,19 @@ type credential struct {
 	http   connect.HTTPClient
 }
 
+// handshakes bounds the connections that wait for a node. The tests call all methods at once, and a slow node would
+// close some of their connections as those of a crowd (HF-10.10).
+var handshakes = make(chan struct{}, 2)
+
 func (c *cluster) newCredential(name, bearer string, cert *pki.Certificate) *credential {
 	client := c.ca.HTTPClient(cert)
 	client.Timeout = testTimeout
+	transport := client.Transport.(*http.Transport)
+	transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		handshakes <- struct{}{}
+		defer func() { <-handshakes }()
+		return (&tls.Dialer{Config: transport.TLSClientConfig}).DialContext(ctx, network, address)
+	}
 	return &credential{name, bearer, cert, client}
 }
 
