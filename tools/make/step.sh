@@ -19,6 +19,13 @@ run() {
 
 summary() {
 	local name result seconds passed=0
+	# A CI system may keep only the end of the output.
+	for name in "$@"; do
+		if grep -qs '^FAIL' "$logs/$name.result"; then
+			printf '\nLast lines of %s\n' "$logs/$name.log"
+			tail -n 40 "$logs/$name.log"
+		fi
+	done
 	printf '\nSummary\n'
 	for name in "$@"; do
 		if [[ -f $logs/$name.result ]]; then

@@ -39,7 +39,7 @@ func TestResumeRepeatsOnlyWhatHasNotPassed(t *testing.T) {
 		}
 	}
 	resume(false, "abc", `RUN  c`, "a", "b", "c", "d")
-	resume(false, "bd", `PASS  a .*\n +FAIL  b .*\n +PASS  d .*\n2 of 3`, "a", "b", "d")
+	resume(false, "bd", `Last lines of results/b.log\n\nSummary\n +PASS  a .*\n +FAIL  b .*\n +PASS  d .*\n2 of 3`, "a", "b", "d")
 	write("fixed", "")
 	resume(true, "bc", `4 of 4 steps passed`, "a", "b", "c", "d")
 }
