@@ -386,3 +386,24 @@ func TestResponsesToSlowCallsArePaced(t *testing.T) {
 		}
 	})
 }
+
+// HF-10.10: the calls of a follower's batch do not all enter the run queue at once.
+func TestForwardedCallsStartOverSeveralRounds(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var started atomic.Int64
+	router := newTestRouter(&rpctest.Node{OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) {
+		started.Add(1)
+		return proposer.Response{Results: []locktable.Result{{Outcome: locktable.Done}}}, nil
+	}})
+	const calls = 8 * maxCallsPerForward
+	synctest.Test(t, func(t *testing.T) {
+		go router.ServeForward(t.Context(), slices.Repeat([]*peerv1.Call{renewSessionCall(1)}, calls))
+		rounds := 0
+		for ; started.Load() < calls; rounds++ {
+			runtime.Gosched()
+		}
+		if rounds < calls/64 {
+			t.Errorf("%d calls started in %d scheduler rounds, want about 32 in each", calls, rounds)
+		}
+	})
+}
