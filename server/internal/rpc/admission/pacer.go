@@ -25,7 +25,8 @@ type Pacer struct {
 func (p *Pacer) Step() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.steps++; p.steps%stepsPerRound == 0 {
+	p.steps++
+	if p.steps%stepsPerRound == 0 {
 		runtime.Gosched() // joins the global queue, while the others wait for mu
 	}
 }
