@@ -53,15 +53,13 @@ cases:
       - A: read lock bills -> no holder
       - A: check $a -> lost reason=forked # although only a read has seen the new epoch
       - A: check $stale -> lost reason=forked
-      - B: open nodes=n1
-      - B: acquire bills/3 -> granted
-      - A: acquire bills/3 -> queued $q # so that the event stream is reopened at once
       - A: acquire bills/1 -> granted $b
-      - cut A nodes=n1
       - start-timer
+      - cut A nodes=n1
+      # The stream goes first and alone: a batch that is being retried could take every attempt that the breaker admits.
+      - wire A events node=old since=timer within=10s -> calls done=2 # unlike a batch, its error does not show the epoch
       - A: acquire bills/2 -> pending $w
       - wire A acquire node=old since=timer within=10s -> calls done=1
-      - wire A events node=old since=timer within=10s -> calls done=2 # unlike a batch, its error does not show the epoch
       - never lost $b during=500ms # the old cluster would report SESSION_NOT_FOUND
       - heal A
       - await $w -> granted session=$b
