@@ -124,9 +124,9 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 	}
 	lane := admission.Lane{Principal: guard.Caller(ctx).Principal,
 		Renewals: r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure}
+	isEvents := r.URL.Path == holdfastv1connect.SessionServiceEventsProcedure // shares a connection with renewals
+	admission.Expect(r, admission.Lane{Principal: lane.Principal, Renewals: lane.Renewals || isEvents})
 	f.budget.Throttle.Take(context.Background(), lane, requestTokens(r))
-	lane.Renewals = lane.Renewals || r.URL.Path == holdfastv1connect.SessionServiceEventsProcedure // they share a connection
-	admission.Expect(r, lane)
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
 	r = r.WithContext(ctx)

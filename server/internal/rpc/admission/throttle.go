@@ -19,6 +19,9 @@ const (
 	readsPerRound    = 32
 	minReadsPerRound = 4
 	maxRoundTime     = 15 * time.Millisecond
+	// renewalsPerTurn is the number of tokens in a turn of a lane of renewals. With one, handshakes and new work would
+	// keep two thirds of the CPU time while sessions expire.
+	renewalsPerTurn = 8
 	// A connection is accepted for every acceptCost reads that a round allows, or for every busyAcceptCost
 	// while reads are queued. That is about half of the CPU time. New connections are never stopped
 	// altogether, because a holder may need one to renew its session.
@@ -88,7 +91,7 @@ type throttledConn struct {
 	throttle *Throttle
 	onRead   func(n int) error // may be nil; an error fails the read
 	closed   atomic.Bool
-	lane     atomic.Pointer[Lane] // of its latest request; nil before the first
+	lane     atomic.Pointer[Lane] // see Expect; nil before the first request
 }
 
 // findThrottled returns the throttledConn that conn is or wraps, or nil.
@@ -151,7 +154,7 @@ func closeWrite(c net.Conn) error {
 // returned, so a slow request does not delay others. The connection and stream limits bound its queues.
 //
 // Each Lane is a FIFO, and the lanes receive one token each in turn. For example, a principal that has queued
-// 10,000 requests delays another's request by one token.
+// 10,000 requests delays another's request by one token. A lane of renewals receives up to renewalsPerTurn.
 type Throttle struct {
 	oldest  atomic.Pointer[waiter] // see Delay; may be nil
 	refused atomic.Uint64          // connections that were closed because they had waited too long
@@ -161,6 +164,7 @@ type Throttle struct {
 	taken     int                // tokens of this round; all of them whenever turns is not empty
 	waiters   map[Lane][]*waiter // no element is empty
 	turns     []Lane             // the keys of waiters, in the order of their next token
+	inTurn    int                // tokens that turns[0] has received in its current turn
 	refilling bool               // whether refillLoop is running
 	nextRound chan struct{}      // closed by the next refill; nil unless awaitRound needs it
 }
@@ -193,9 +197,15 @@ func (t *Throttle) Delay() time.Duration {
 
 // Expect makes the further input of the request's connection wait in a lane. It has to be queued before it is
 // parsed, but is probably of the same principal and kind.
+//
+// An HTTP/2 connection that has been expected to carry renewals stays in a lane of renewals. Otherwise one read or poll
+// on a session's connection would put its next renewal behind a crowd. Each request also waits in its own lane.
 func Expect(r *http.Request, lane Lane) {
 	if e := exchangeFrom(r.Context()); e != nil {
 		if c := findThrottled(e.conn.socket); c != nil {
+			if previous := c.lane.Load(); previous != nil && previous.Renewals && r.ProtoMajor > 1 {
+				lane.Renewals = true
+			}
 			c.lane.Store(&lane)
 		}
 	}
@@ -251,7 +261,12 @@ func (t *Throttle) issueLocked(limit int) (issued int) {
 			close(w.admitted)
 			queue = queue[1:]
 		}
-		t.turns = t.turns[1:]
+		t.inTurn++
+		if lane.Renewals && len(queue) > 0 && t.inTurn < renewalsPerTurn {
+			t.waiters[lane] = queue
+			continue
+		}
+		t.turns, t.inTurn = t.turns[1:], 0
 		if len(queue) == 0 {
 			delete(t.waiters, lane)
 		} else {

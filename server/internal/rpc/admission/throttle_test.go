@@ -130,38 +130,83 @@ func TestThrottleLanesAreServedRoundRobin(t *testing.T) {
 	})
 }
 
-// HF-10.10: a holder's next renewal does not wait behind the input of a crowd.
-func TestInputWaitsInTheLaneOfThePreviousRequest(t *testing.T) {
+// HF-10.10: renewals get most of the CPU time if they need it, but do not stop the other lanes.
+func TestRenewalsGetMostTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		throttle := stalledThrottle()
-		read := func(lane Lane) <-chan struct{} {
-			server, client := net.Pipe()
-			socket, done := &throttledConn{Conn: server, throttle: throttle}, make(chan struct{})
-			ctx := context.WithValue(t.Context(), exchangeKey{}, &exchange{conn: &conn{socket: socket}})
-			Expect(new(http.Request).WithContext(ctx), lane)
-			go func() {
-				defer close(done)
-				_, _ = socket.Read(make([]byte, 1))
-			}()
-			_, _ = client.Write([]byte{0})
-			synctest.Wait()
-			return done
-		}
+		var admitted [3]atomic.Int64
 		for range 100 {
-			read(Lane{})
+			for i, lane := range []Lane{{sockets: true}, {Principal: "crowd"}, {Principal: "crowd", Renewals: true}} {
+				go func() {
+					throttle.Take(t.Context(), lane, 1)
+					admitted[i].Add(1)
+				}()
+				synctest.Wait()
+			}
 		}
-		renewal := read(Lane{Renewals: true})
-		throttle.mu.Lock()
-		throttle.issueLocked(2)
-		throttle.mu.Unlock()
+		for range 10 { // A turn continues in the next round.
+			throttle.mu.Lock()
+			throttle.issueLocked(minReadsPerRound)
+			throttle.mu.Unlock()
+		}
 		synctest.Wait()
-		select {
-		case <-renewal:
-		default:
-			t.Error("the renewal is still waiting after two tokens")
+		got := [...]int64{admitted[0].Load(), admitted[1].Load(), admitted[2].Load()}
+		if want := [...]int64{4, 4, 32}; got != want {
+			t.Errorf("40 tokens admitted %v handshakes, requests and renewals, want %v", got, want)
 		}
 		throttle.refillLoop()
 	})
+}
+
+// HF-10.10: a holder's next renewal does not wait behind the input of a crowd.
+func TestLaneOfInput(t *testing.T) {
+	renewal, other := Lane{Renewals: true}, Lane{}
+	for _, tc := range []struct {
+		name       string
+		protoMajor int
+		requests   []Lane
+		overtakes  bool
+	}{
+		{"after a renewal", 1, []Lane{other, renewal}, true},
+		{"after a read on a session's HTTP/2 connection", 2, []Lane{renewal, other, other}, true},
+		{"after a read on another HTTP/2 connection", 2, []Lane{other, other}, false},
+		{"after a read over HTTP/1.1, whose requests wait only as input", 1, []Lane{renewal, other}, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				throttle := stalledThrottle()
+				for range 100 {
+					readAfter(t, throttle, 1, other)
+				}
+				done := readAfter(t, throttle, tc.protoMajor, tc.requests...)
+				throttle.mu.Lock()
+				throttle.issueLocked(2)
+				throttle.mu.Unlock()
+				synctest.Wait()
+				if got := done.Load(); got != tc.overtakes {
+					t.Errorf("read after two tokens: %t, want %t", got, tc.overtakes)
+				}
+				throttle.refillLoop()
+			})
+		})
+	}
+}
+
+// readAfter queues the input of a connection that has carried the given requests. The result is set when it has been read.
+func readAfter(t *testing.T, throttle *Throttle, protoMajor int, requests ...Lane) *atomic.Bool {
+	server, client := net.Pipe()
+	socket, done := &throttledConn{Conn: server, throttle: throttle}, new(atomic.Bool)
+	ctx := context.WithValue(t.Context(), exchangeKey{}, &exchange{conn: &conn{socket: socket}})
+	for _, lane := range requests {
+		Expect((&http.Request{ProtoMajor: protoMajor}).WithContext(ctx), lane)
+	}
+	go func() {
+		_, _ = socket.Read(make([]byte, 1))
+		done.Store(true)
+	}()
+	_, _ = client.Write([]byte{0})
+	synctest.Wait()
+	return done
 }
 
 // HF-10.10: a rejection waits for a token, but is no reason to refuse the calls of others.
