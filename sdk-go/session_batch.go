@@ -244,7 +244,7 @@ func (s *session) send(b *batch) {
 	}
 	resp, timing, err := callOnce(s.ctx, s.transport, opts,
 		func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
-			return svc.Lock().Execute(ctx, req)
+			return svc.Execute(ctx, req)
 		})
 	if err == nil && len(resp.GetResults()) != len(ops) {
 		err = &Error{Reason: ErrInternal, Message: fmt.Sprintf(

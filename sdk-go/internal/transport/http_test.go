@@ -63,7 +63,7 @@ func sendBatch(ctx context.Context, svc *Services, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	release := &v1.Operation{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{GrantId: int64(n)}}}
-	resp, err := svc.Lock().Execute(ctx, &v1.ExecuteRequest{Operations: slices.Repeat([]*v1.Operation{release}, n)})
+	resp, err := svc.Execute(ctx, &v1.ExecuteRequest{Operations: slices.Repeat([]*v1.Operation{release}, n)})
 	if results := resp.GetResults(); err == nil && (len(results) != n || results[n-1].GetRelease().GetDepth() != uint32(n)) {
 		return fmt.Errorf("wrong response to %d releases: %v", n, resp)
 	}

@@ -46,7 +46,7 @@ func (t *Transport) sendProbe(ctx context.Context, ep *Endpoint) error {
 	}
 	opts := CallOptions{Pool: ControlPool, Diagnostic: true, Timeout: AttemptTimeout, MaxTimeout: MaxReadTimeout}
 	_, _, err := Attempt(ctx, t, ep, opts, func(ctx context.Context, svc *Services) (*v1.GetLockResponse, error) {
-		return svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: probeLockName, Stale: true})
+		return svc.probe(ctx, probeLockName)
 	})
 	return err
 }
@@ -115,7 +115,7 @@ func (t *Transport) ProbeClusterID(ctx context.Context, ep *Endpoint) string {
 	var resp *v1.GetLockResponse
 	svc := ep.services(ControlPool)
 	_ = t.authenticated(ctx, CallOptions{}, func(ctx context.Context) (err error) {
-		resp, err = svc.Lock().GetLock(ctx, &v1.GetLockRequest{Name: clusterProbeLockName, Stale: true})
+		resp, err = svc.probe(ctx, clusterProbeLockName)
 		return err
 	})
 	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && ep != t.endpoints[0] {

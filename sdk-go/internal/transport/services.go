@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
@@ -29,6 +31,7 @@ type Services struct {
 	tls       *tls.Config // the configuration when the pool was created
 	transport *Transport
 
+	execute lazyClient[*connect.Client[v1.ExecuteRequest, v1.ExecuteResponse]]
 	lock    lazyClient[holdfastv1connect.LockServiceClient]
 	session lazyClient[holdfastv1connect.SessionServiceClient]
 	cluster lazyClient[holdfastv1connect.ClusterServiceClient]
@@ -49,6 +52,31 @@ func (s *Services) Transport() *Transport { return s.transport }
 // Lock returns the LockService client.
 func (s *Services) Lock() holdfastv1connect.LockServiceClient {
 	return s.lock.get(s, holdfastv1connect.NewLockServiceClient)
+}
+
+// Execute sends a batch. Like probe, it does not create the clients of all other procedures of LockService, which
+// would add a third to the memory of a session, and to the garbage collections of a process that has thousands.
+func (s *Services) Execute(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+	s.execute.once.Do(func() {
+		s.execute.client = connect.NewClient[v1.ExecuteRequest, v1.ExecuteResponse](
+			s, s.baseURL+holdfastv1connect.LockServiceExecuteProcedure, connectOptions)
+	})
+	return callUnary(ctx, s.execute.client, req)
+}
+
+// probe reads a lock from the node's own state. Probes are too rare to keep a client for them.
+func (s *Services) probe(ctx context.Context, name string) (*v1.GetLockResponse, error) {
+	client := connect.NewClient[v1.GetLockRequest, v1.GetLockResponse](
+		s, s.baseURL+holdfastv1connect.LockServiceGetLockProcedure, connectOptions)
+	return callUnary(ctx, client, &v1.GetLockRequest{Name: name, Stale: true})
+}
+
+func callUnary[Req, Res any](ctx context.Context, client *connect.Client[Req, Res], req *Req) (*Res, error) {
+	resp, err := client.CallUnary(ctx, connect.NewRequest(req))
+	if err != nil {
+		return nil, err
+	}
+	return resp.Msg, nil
 }
 
 // Session returns the SessionService client.
