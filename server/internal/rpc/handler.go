@@ -127,7 +127,7 @@ func (s *Services) PeerHandler() http.Handler {
 			var body bytes.Buffer // An unread body would use up the flow-control window of all RPCs.
 			fillBuffer(&body, r.Body, maxPeerBodyBytes)
 			prependToBody(r, body.Bytes())
-			s.Budget.Throttle.Take(r.Context(), admission.Lane{Principal: lane}, body.Len()/bytesPerToken)
+			s.Budget.Throttle.Take(r.Context(), admission.Lane{Principal: lane}, body.Len()/admission.BytesPerToken)
 			if r.Context().Err() != nil {
 				return
 			}

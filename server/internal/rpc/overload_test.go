@@ -3,6 +3,7 @@ package rpc
 import (
 	"bytes"
 	"context"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
@@ -118,6 +119,32 @@ func TestEveryRequestCountsAsLoad(t *testing.T) {
 	}
 }
 
+// oneConnListener always accepts the same connection.
+type oneConnListener struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l oneConnListener) Accept() (net.Conn, error) { return l.conn, nil }
+
+// HF-10.10: so is input that never becomes a request, such as a flood of HTTP/2 pings.
+func TestQueuedInputCountsAsLoad(t *testing.T) {
+	s := newTestServices(&uncommittingLeader{})
+	server, client := net.Pipe()
+	conn, err := s.Budget.Throttle.Listener(oneConnListener{conn: server}).Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const size = 100 * admission.BytesPerToken // more than one round admits
+	go func() { _, _ = client.Write(make([]byte, size)) }()
+	if _, err := conn.Read(make([]byte, size)); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Load().Principals; len(got) != 1 {
+		t.Errorf("got the principals %v, want the sender", got)
+	}
+}
+
 // responseCounter counts the responses that have been written.
 type responseCounter struct {
 	http.ResponseWriter
@@ -131,9 +158,8 @@ func TestBurstsYieldToOtherGoroutines(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const requests, renew = 2000, holdfastv1connect.SessionServiceRenewSessionProcedure
 	for name, change := range map[string]func(*requestFilter, *http.Request){
-		"renewal":        func(*requestFilter, *http.Request) {},
-		"large HTTP/1.1": func(_ *requestFilter, r *http.Request) { r.ProtoMajor, r.ContentLength = 1, 4*bytesPerToken },
-		"malformed":      func(_ *requestFilter, r *http.Request) { r.Method = http.MethodGet },
+		"renewal":   func(*requestFilter, *http.Request) {},
+		"malformed": func(_ *requestFilter, r *http.Request) { r.Method = http.MethodGet },
 		"unauthenticated": func(f *requestFilter, _ *http.Request) {
 			f.checkPermission = func(r *http.Request) (context.Context, *v1.Error) {
 				return r.Context(), apierror.New(apierror.Unauthenticated, "")
@@ -176,7 +202,7 @@ func TestLargeForwardedCallsArePaced(t *testing.T) {
 	var responses atomic.Int64
 	var wg sync.WaitGroup
 	for range requests {
-		r := httptest.NewRequest(http.MethodPost, "/unknown", bytes.NewReader(make([]byte, tokens*bytesPerToken)))
+		r := httptest.NewRequest(http.MethodPost, "/unknown", bytes.NewReader(make([]byte, tokens*admission.BytesPerToken)))
 		r.Header.Set(router.LaneHeader, "tenant/")
 		wg.Go(func() { handler.ServeHTTP(responseCounter{httptest.NewRecorder(), &responses}, r) })
 	}

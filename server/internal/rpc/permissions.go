@@ -136,7 +136,7 @@ func (s *Services) checkPermission(r *http.Request) (context.Context, *v1.Error)
 	ctx, err := s.Guard.Authenticate(r)
 	// Every request counts as load. Otherwise the sender of streams, probes or invalid requests would seem
 	// quieter than its victims.
-	s.router.Load().Begin(guard.Caller(cmp.Or(ctx, r.Context())).Principal, 0, 0)
+	s.router.Load().Count(guard.Caller(cmp.Or(ctx, r.Context())).Principal, 1)
 	switch {
 	case err != nil:
 		s.delayFailedAuthentication(r, err)

@@ -27,9 +27,6 @@ const (
 	maxDrainBytes = 4 * maxBodyBytes
 	drainTimeout  = 5 * time.Second
 
-	// bytesPerToken is the size of a body that takes about as long to decode as a small request takes to serve.
-	bytesPerToken = 1 << 10
-
 	// envelopeHeaderBytes is the size of the flags byte and the length that precede each message in
 	// gRPC, gRPC-Web and Connect streams.
 	envelopeHeaderBytes = 5
@@ -126,22 +123,15 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 		Renewals: r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure}
 	isEvents := r.URL.Path == holdfastv1connect.SessionServiceEventsProcedure // shares a connection with renewals
 	admission.Expect(r, admission.Lane{Principal: lane.Principal, Renewals: lane.Renewals || isEvents})
-	f.budget.Throttle.Take(context.Background(), lane, requestTokens(r))
+	if r.ProtoMajor > 1 { // One socket read can start hundreds of HTTP/2 requests.
+		f.budget.Throttle.Take(context.Background(), lane, 1)
+	}
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
 	r = r.WithContext(ctx)
 	if f.admitBody(w, r, meteredBody) {
 		handler.ServeHTTP(w, r)
 	}
-}
-
-// requestTokens returns the throttle's charge for receiving r, in addition to that for its socket reads.
-func requestTokens(r *http.Request) int {
-	tokens := int(min(r.ContentLength, maxBodyBytes) / bytesPerToken) // 0 if the length is unknown
-	if r.ProtoMajor > 1 {
-		tokens++ // One socket read can start hundreds of HTTP/2 requests.
-	}
-	return tokens
 }
 
 // admitHeader checks the request line and headers, and returns the handler. If the request is

@@ -155,6 +155,7 @@ func New(config Config) *Services {
 		watchLimiter:  admission.NewLimiter(config.Budget, "watch events"),
 		burstLimiter:  admission.NewLimiter(config.Budget, "session events"),
 	}
+	config.Budget.Throttle.OnQueuedInput(s.router.Load().Count)
 	s.streams.ctx, s.streams.cancel = context.WithCancelCause(s.router.Stopping()) //nolint:fatcontext // runs once
 	return s
 }

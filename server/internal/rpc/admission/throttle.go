@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// BytesPerToken is the size of input that takes about as long to decode as a small request takes to serve.
+const BytesPerToken = 1 << 10
+
 const (
 	// readsPerRound is the number of socket reads admitted per round of the Go scheduler. It is halved, down to
 	// minReadsPerRound, after each round that takes longer than maxRoundTime. Raft needs several rounds for
@@ -19,8 +22,8 @@ const (
 	readsPerRound    = 32
 	minReadsPerRound = 4
 	maxRoundTime     = 15 * time.Millisecond
-	// renewalsPerTurn is the number of tokens in a turn of a lane of renewals. With one, handshakes and new work would
-	// keep two thirds of the CPU time while sessions expire.
+	// renewalsPerTurn is the number of waiters that a lane of renewals may admit in one turn. With one, handshakes and
+	// new work would keep two thirds of the CPU time while sessions expire.
 	renewalsPerTurn = 8
 	// A connection is accepted for every acceptCost reads that a round allows, or for every busyAcceptCost
 	// while reads are queued. That is about half of the CPU time. New connections are never stopped
@@ -119,7 +122,12 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 	if latest := c.lane.Load(); latest != nil {
 		lane = *latest
 	}
-	if c.throttle.Take(context.Background(), lane, 1) >= staleDelay && hasHungUp(c.Conn) {
+	tokens := max(n/BytesPerToken, 1)
+	waited := c.throttle.Take(context.Background(), lane, tokens)
+	if count := c.throttle.countInput.Load(); waited > 0 && count != nil {
+		(*count)(lane.Principal, tokens)
+	}
+	if waited >= staleDelay && hasHungUp(c.Conn) {
 		return 0, io.EOF
 	}
 	if c.closed.Load() {
@@ -154,10 +162,13 @@ func closeWrite(c net.Conn) error {
 // returned, so a slow request does not delay others. The connection and stream limits bound its queues.
 //
 // Each Lane is a FIFO, and the lanes receive one token each in turn. For example, a principal that has queued
-// 10,000 requests delays another's request by one token. A lane of renewals receives up to renewalsPerTurn.
+// 10,000 requests delays another's request by one token. A lane of renewals keeps its turn for up to renewalsPerTurn
+// tokens while each of them admits a waiter, so that bulk input gains nothing there.
 type Throttle struct {
 	oldest  atomic.Pointer[waiter] // see Delay; may be nil
 	refused atomic.Uint64          // connections that were closed because they had waited too long
+
+	countInput atomic.Pointer[func(principal string, tokens int)] // may be nil
 
 	mu        sync.Mutex
 	withheld  int                // tokens of each round that are not issued, because rounds have been slow
@@ -193,6 +204,12 @@ func (t *Throttle) Delay() time.Duration {
 		return time.Since(w.since)
 	}
 	return 0
+}
+
+// OnQueuedInput sets a function that is called for each socket read that had to wait. Input costs CPU time even if it
+// never becomes a request. The principal is empty before a connection's first request.
+func (t *Throttle) OnQueuedInput(count func(principal string, tokens int)) {
+	t.countInput.Store(&count)
 }
 
 // Expect makes the further input of the request's connection wait in a lane. It has to be queued before it is
@@ -262,7 +279,7 @@ func (t *Throttle) issueLocked(limit int) (issued int) {
 			queue = queue[1:]
 		}
 		t.inTurn++
-		if lane.Renewals && len(queue) > 0 && t.inTurn < renewalsPerTurn {
+		if lane.Renewals && w.missing == 0 && len(queue) > 0 && t.inTurn < renewalsPerTurn {
 			t.waiters[lane] = queue
 			continue
 		}

@@ -158,6 +158,41 @@ func TestRenewalsGetMostTokens(t *testing.T) {
 	})
 }
 
+// HF-10.10: input waits for a token per KiB, has no more weight among renewals, and counts against its sender.
+func TestBulkInputIsChargedBySize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const kib = 16
+		throttle := stalledThrottle()
+		var counted, victims atomic.Int64
+		throttle.OnQueuedInput(func(principal string, tokens int) {
+			if principal == "flood" {
+				counted.Add(int64(tokens))
+			}
+		})
+		for range 100 {
+			server, client := net.Pipe()
+			socket := &throttledConn{Conn: server, throttle: throttle}
+			socket.lane.Store(&Lane{Principal: "flood", Renewals: true})
+			go func() { _, _ = socket.Read(make([]byte, kib<<10)) }()
+			_, _ = client.Write(make([]byte, kib<<10))
+			go func() {
+				throttle.Take(t.Context(), Lane{Principal: "victim"}, 1)
+				victims.Add(1)
+			}()
+			synctest.Wait()
+		}
+		time.Sleep(time.Millisecond)
+		throttle.mu.Lock()
+		throttle.issueLocked(4 * kib)
+		throttle.mu.Unlock()
+		synctest.Wait()
+		if counted.Load() != 2*kib || victims.Load() < 2*kib-2 {
+			t.Errorf("%d tokens admitted %d KiB and %d requests, want half of them for each", 4*kib, counted.Load(), victims.Load())
+		}
+		throttle.refillLoop()
+	})
+}
+
 // HF-10.10: a holder's next renewal does not wait behind the input of a crowd.
 func TestLaneOfInput(t *testing.T) {
 	renewal, other := Lane{Renewals: true}, Lane{}

@@ -140,6 +140,9 @@ func (c *Controller) Begin(name string, operations int, upstream time.Duration) 
 	return &Call{controller: c, principal: p, delay: time.Duration(standing * p.load / c.maxLoad)}
 }
 
+// Count adds work that costs as much as n small calls, which is at least 1, to the load of a principal.
+func (c *Controller) Count(name string, n int) { c.Begin(name, (n-1)*callCost, 0) }
+
 // advance decays the averages. It requires c.mu.
 func (c *Controller) advance(now time.Time) {
 	elapsed := now.Sub(c.lastTick)
