@@ -12,3 +12,10 @@ func Suspend() (resume func()) {
 		}
 	}
 }
+
+// Waiting returns the number of queued dials.
+func Waiting() int {
+	processPacer.mu.Lock()
+	defer processPacer.mu.Unlock()
+	return len(processPacer.waiters)
+}

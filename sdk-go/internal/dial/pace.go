@@ -22,6 +22,7 @@ type pacer struct {
 	mu      sync.Mutex
 	waiters []*waiter // the next one is last
 	running bool
+	started chan struct{} // closed once no urgent dial is waiting; nil if none is
 }
 
 type waiter struct {
@@ -55,6 +56,22 @@ func Track(ctx context.Context) (context.Context, *Request) {
 // Queued reports whether the request has asked for a dial that has not started.
 func (r *Request) Queued() bool { return r.queued.Load() }
 
+// Yield blocks until no urgent dial of the process is waiting, ctx is done, or the limit has passed. Dials start
+// once per scheduler round, and rounds are short only if other work stays out of them.
+func Yield(ctx context.Context, limit time.Duration) {
+	processPacer.mu.Lock()
+	started := processPacer.started
+	processPacer.mu.Unlock()
+	if started == nil {
+		return
+	}
+	select {
+	case <-started:
+	case <-ctx.Done():
+	case <-time.After(limit):
+	}
+}
+
 // wait blocks until it is the caller's turn or ctx is done.
 func (p *pacer) wait(ctx context.Context) error {
 	w := &waiter{turn: make(chan struct{})}
@@ -72,6 +89,9 @@ func (p *pacer) wait(ctx context.Context) error {
 		return -1
 	})
 	p.waiters = slices.Insert(p.waiters, i, w)
+	if !w.deadline.IsZero() && p.started == nil {
+		p.started = make(chan struct{})
+	}
 	if !p.running {
 		p.running = true
 		go p.run()
@@ -105,6 +125,10 @@ func (p *pacer) next() bool {
 	defer p.mu.Unlock()
 	n := len(p.waiters)
 	p.running = n > 0
+	if p.started != nil && (n == 0 || p.waiters[n-1].deadline.IsZero()) {
+		close(p.started)
+		p.started = nil
+	}
 	if p.running {
 		close(p.waiters[n-1].turn)
 		p.waiters = slices.Delete(p.waiters, n-1, n)

@@ -49,3 +49,47 @@ func TestTimeoutInQueueDoesNotCountAgainstNode(t *testing.T) {
 		t.Errorf("the next call did not stay at the endpoint: %v", err)
 	}
 }
+
+// ADR 66
+func TestBatchYieldsToUrgentDials(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	tr, err := transport.New(transport.Config{Endpoints: []string{server.URL}, Clock: clock.System, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tr.Close()
+	// startsAfter returns how long an attempt waited before it was made.
+	startsAfter := func(opts transport.CallOptions) (waited time.Duration) {
+		start := time.Now()
+		_, _, _ = transport.Once(t.Context(), tr, opts, func(context.Context, *transport.Services) (struct{}, error) {
+			waited = time.Since(start)
+			return struct{}{}, nil
+		})
+		return waited
+	}
+
+	resume := dial.Suspend()
+	ctx := dial.Urgent(t.Context(), time.Now().Add(time.Hour))
+	dialed := make(chan error)
+	go func() {
+		conn, err := dial.Within(time.Minute)(ctx, "tcp", server.Listener.Addr().String())
+		if err == nil {
+			err = conn.Close()
+		}
+		dialed <- err
+	}()
+	for dial.Waiting() == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	const limit = 100 * time.Millisecond
+	if waited := startsAfter(transport.CallOptions{Pool: transport.BatchPool, Timeout: limit}); waited < limit {
+		t.Errorf("a batch waited %v for an urgent dial, want its timeout of %v", waited, limit)
+	}
+	startsAfter(transport.CallOptions{Pool: transport.ControlPool, Timeout: time.Hour}) // a renewal does not wait
+	go resume()
+	startsAfter(transport.CallOptions{Pool: transport.BatchPool, Timeout: time.Hour}) // nor does a batch once the dial has started
+	if err := <-dialed; err != nil {
+		t.Error(err)
+	}
+}

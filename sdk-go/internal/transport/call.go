@@ -112,6 +112,9 @@ func Attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOptions, rpc RPC[T]) (T, Timing, error) {
 	level := t.Timeouts.Level.Load()
 	timeout := opts.timeoutAt(level)
+	if opts.Pool == BatchPool {
+		dial.Yield(ctx, timeout) // After a node has failed, other clients may need a connection to keep their sessions.
+	}
 	attemptCtx, cancel := withOptionalTimeout(ctx, timeout)
 	defer cancel()
 	attemptCtx, request := dial.Track(attemptCtx)
