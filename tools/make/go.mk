@@ -4,7 +4,7 @@ MODULES       := proto server server/test sdk-go sdk-go/integration conformance 
 GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml
 # go-lint runs vet.
 GO_TEST       := go test -vet=off
-E2E_PACKAGES  := server/test/(chaos|crash|history|cmd|monitoring|recovery|security|sharding|stats)
+E2E_PACKAGES  := server/test/(chaos|crash|formats|history|cmd|monitoring|recovery|security|sharding|stats)
 # Only deploy-test and overload run these.
 SEPARATE_PACKAGES := server/test/(deploy/|overload)
 

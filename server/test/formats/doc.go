@@ -1,0 +1,10 @@
+// Package formats checks that the current build opens the data that earlier builds have stored.
+//
+// Each directory in testdata is a set of fixtures that was written by the binary of one commit. A
+// fixture is an archive of files, NAME.tar.gz, and a Script, NAME.json, that opens them and lists
+// what they contain. A set is never edited or written again. `make fixtures` adds one for the
+// current commit. All keys and tokens in the archives exist only for these tests.
+//
+// The scripts must pass at any later date. They therefore turn retention off, query fixed periods,
+// and know when their API tokens expire. Sessions do not expire while a node is stopped.
+package formats
