@@ -39,11 +39,13 @@ type world struct {
 	exported     map[string][][]byte // by namespace: its settings, and the pages of its tombstones
 }
 
-// hooks let tests observe a run. Both are optional.
+// hooks let tests observe a run. All are optional.
 type hooks struct {
 	transcript io.Writer
 	// applied receives each command with its call, which is nil if a node proposed the command.
 	applied func(*peerv1.Call, protoconv.Applied)
+	// committed receives each log entry, its effects and the table that has applied it.
+	committed func(frame []byte, effects *locktable.Effects, table *locktable.Table)
 }
 
 // proposal is a call, or a command that a node proposes itself.
@@ -146,6 +148,9 @@ func (w *world) commit() []locktable.Result {
 	predicted := w.predict(proposals, batch)
 	effects := w.table.Apply(batch)
 	w.logEffects(&effects)
+	if w.committed != nil {
+		w.committed(frame, &effects, w.table)
+	}
 	if predicted != nil {
 		predicted.check(&effects)
 	}
