@@ -48,8 +48,9 @@ var layers = [][]string{
 	{"internal/policy"},
 	{"internal/lockname"},
 	{"internal/security/encryption"},
+	{"internal/age"},
 	{"internal/fsutil"},
-	{"internal/dev/failpoint", "internal/dev/memnet", "internal/dev/ports"},
+	{"internal/dev/clockshift", "internal/dev/failpoint", "internal/dev/memnet", "internal/dev/ports"},
 }
 
 // within reports whether pkg is parent or one of its subpackages.
