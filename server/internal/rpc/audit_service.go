@@ -24,6 +24,9 @@ type auditService struct{ *Services }
 func (s auditService) ListAuditRecords(ctx context.Context, req *v1.ListAuditRecordsRequest) (*v1.ListAuditRecordsResponse, error) {
 	query, failure := parseAuditQuery(req)
 	if failure == nil {
+		failure = protoconv.CheckPageTokenFormat(query.PageToken)
+	}
+	if failure == nil {
 		failure = s.prepare(ctx, query.PageToken == "")
 	}
 	if failure != nil {

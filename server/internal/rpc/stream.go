@@ -121,7 +121,7 @@ func (s *Services) streamError(ctx context.Context, err error) error {
 	case withdrawn != nil:
 		return apierror.ToConnect(withdrawn)
 	case errors.Is(err, watch.ErrMalformedCursor):
-		return apierror.ToConnect(apierror.Invalid("cursor", "invalid cursor", "use a cursor returned by this cluster"))
+		return apierror.ToConnect(apierror.Invalid("cursor", err.Error(), "use a cursor returned by this cluster"))
 	case errors.Is(err, watch.ErrCompacted):
 		return apierror.ToConnect(apierror.New(apierror.Compacted))
 	case errors.Is(err, errNoLeader):

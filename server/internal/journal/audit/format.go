@@ -124,6 +124,9 @@ func parseLine(raw []byte) (line, error) {
 		}
 	}
 	if encoded, ok := bytes.CutPrefix(l.members, []byte(checkpointPrefix)); ok {
+		if err := checkVersion(encoded); err != nil {
+			return line{}, err
+		}
 		l.checkpoint = &Checkpoint{}
 		if json.Unmarshal(encoded, l.checkpoint) != nil || l.checkpoint.String() != string(encoded) {
 			return line{}, errMalformed
@@ -183,8 +186,10 @@ func (c Checkpoint) link() link {
 func ParseCheckpoints(data []byte) ([]Checkpoint, error) {
 	var all []Checkpoint
 	for d := json.NewDecoder(bytes.NewReader(data)); len(all) == 0 || d.More(); {
+		var encoded json.RawMessage
 		var c Checkpoint
-		if err := d.Decode(&c); err != nil {
+		err := d.Decode(&encoded)
+		if err := cmp.Or(err, checkVersion(encoded), json.Unmarshal(encoded, &c)); err != nil {
 			return nil, fmt.Errorf("checkpoint %d: %w", len(all)+1, err)
 		}
 		if !c.signedBy(c.Key) {

@@ -81,6 +81,9 @@ func (h *head) scan(f *os.File, usage ledger) (size int64, err error) {
 		number++
 		size += int64(len(raw))
 		l, err := end.follow(raw)
+		if errors.As(err, new(*NewerFormatError)) {
+			return 0, fmt.Errorf("%s: %w", f.Name(), err)
+		}
 		if damage == nil && err != nil {
 			damage = &DamagedError{Problem{File: f.Name(), Line: number, Message: err.Error()}}
 		}

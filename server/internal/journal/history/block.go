@@ -3,6 +3,7 @@ package history
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"math"
@@ -136,8 +137,11 @@ func (c codec) readFrame(f io.ReaderAt, offset int64) (*block, error) {
 		return nil, err
 	}
 	var fr frame
-	if _, err := binary.Decode(data, binary.LittleEndian, &fr); err != nil || fr.Version != formatVersion {
+	if _, err := binary.Decode(data, binary.LittleEndian, &fr); err != nil || fr.Version < formatVersion {
 		return nil, errCorrupt
+	}
+	if fr.Version > formatVersion {
+		return nil, fmt.Errorf("the block has format %d, but this version supports up to %d", fr.Version, formatVersion)
 	}
 	return &block{header: fr.Header, sizes: fr.Sizes, offset: offset}, nil
 }

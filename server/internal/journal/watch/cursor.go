@@ -5,11 +5,12 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 )
 
 // ErrMalformedCursor means that a cursor cannot be parsed.
-var ErrMalformedCursor = errors.New("malformed cursor")
+var ErrMalformedCursor = errors.New("invalid cursor")
 
 // position identifies an event in the total order shared by all nodes.
 type position struct {
@@ -54,8 +55,11 @@ func parseCursor(s string) (Incarnation, position, error) {
 		return Incarnation{}, position{}, ErrMalformedCursor
 	}
 	b, err := base64.RawURLEncoding.DecodeString(s)
-	if err != nil || len(b) == 0 || b[0] != cursorVersion {
+	if err != nil || len(b) == 0 || b[0] < cursorVersion {
 		return Incarnation{}, position{}, ErrMalformedCursor
+	}
+	if b[0] > cursorVersion {
+		return Incarnation{}, position{}, fmt.Errorf("%w: it has format %d, but this version supports up to %d", ErrMalformedCursor, b[0], cursorVersion)
 	}
 	b = b[1:]
 	var fields [3]uint64

@@ -36,6 +36,12 @@ func TestMalformedCursors(t *testing.T) {
 	}
 }
 
+func TestNewerCursorIsRefusedByName(t *testing.T) {
+	if _, _, err := parseCursor("AgAAAA"); err == nil || !strings.Contains(err.Error(), "has format 2") {
+		t.Errorf("got %v, want an error that names format 2", err)
+	}
+}
+
 func FuzzCursor(f *testing.F) {
 	f.Add((&Incarnation{ClusterID: "c1", Epoch: 7}).cursor(position{12, 34}))
 	f.Add("")

@@ -2,6 +2,7 @@ package protoconv
 
 import (
 	"encoding/base64"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -94,12 +95,24 @@ func decodeTokenUpTo(maxBytes int, prefix, token string) (string, *v1.Error) {
 	if err := (fieldPath{}).checkString("page_token", token, maxBytes); err != nil || token == "" {
 		return "", err
 	}
+	if err := CheckPageTokenFormat(token); err != nil {
+		return "", err
+	}
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	last, ok := strings.CutPrefix(string(data), prefix)
 	if err != nil || !ok || last == "" {
 		return "", invalidPageToken()
 	}
 	return last, nil
+}
+
+// CheckPageTokenFormat refuses a token of a later format, which starts with "vN:". Format 1 has no such prefix.
+func CheckPageTokenFormat(token string) *v1.Error {
+	var format uint8
+	if _, err := fmt.Sscanf(token, "v%d:", &format); err != nil || format <= 1 {
+		return nil
+	}
+	return apierror.Invalid("page_token", fmt.Sprintf("it has format %d, but this version supports up to 1", format), "start again without a token")
 }
 
 func invalidPageToken() *v1.Error {

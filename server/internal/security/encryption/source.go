@@ -139,6 +139,10 @@ func (s KeySource) parseKey(line string) (wrappingKey, error) {
 		}
 		return wrappingKey{s.OpenKMS(match[1], match[2]), line}, nil
 	}
+	var format int
+	if _, err := fmt.Sscanf(line, "holdfast-key-v%d:", &format); err == nil && format > 1 {
+		return wrappingKey{}, fmt.Errorf("the key has format %d, but this version supports up to 1", format)
+	}
 	encoded, ok := strings.CutPrefix(line, secretPrefix)
 	secret, err := base64.StdEncoding.DecodeString(encoded)
 	if !ok || err != nil || len(secret) != keySize {
