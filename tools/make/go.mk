@@ -21,7 +21,7 @@ server-test:
 # The 28 floods of TestMemoryStaysBounded take several minutes, so they run apart from the rest of their package.
 .PHONY: server-e2e
 server-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
-server-e2e: build seaweedfs
+server-e2e: build seaweedfs earlier-build
 	$(GO_TEST) -count=1 -skip TestMemoryStaysBounded $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./open ./server/test/security/tenants
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./secure ./server/test/security/tenants
@@ -70,7 +70,7 @@ go-race-concurrent:
 	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
 
 .PHONY: go-race
-go-race: build seaweedfs
+go-race: build seaweedfs earlier-build
 	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \

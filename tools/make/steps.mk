@@ -12,6 +12,8 @@ step-%:
 	+@tools/make/step.sh run $* $(MAKE) $(^:%=-o %) $*
 
 step-server-test step-server-e2e step-go-test step-openapi-test step-adapters-test: build
+step-earlier-sdks-e2e: build earlier-build
+step-server-e2e: earlier-build
 step-chaos-quick step-drill: build chaos-build
 step-drill: failpoints-build
 step-python-test step-python-e2e: build python-setup

@@ -5,6 +5,6 @@
 // what they contain. A set is never edited or written again. `make fixtures` adds one for the
 // current commit. All keys and tokens in the archives exist only for these tests.
 //
-// The scripts must pass at any later date. They therefore turn retention off, query fixed periods,
-// and know when their API tokens expire. Sessions do not expire while a node is stopped.
+// The scripts must pass at any later date, although history, API tokens and restored directories
+// expire. They therefore run with a wall clock that is set to a minute after the fixture was written.
 package formats

@@ -6,14 +6,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
 var executable string
 
-func TestMain(m *testing.M) { testbinary.Main(m, &executable) }
+func TestMain(m *testing.M) { testbinary.Main(m, &executable, clockshift.Tag) }
 
 func TestFixturesOpenWithTheirContents(t *testing.T) {
+	if !clockshift.Supported {
+		t.Skip("the fixtures need a shifted clock, which requires linux/amd64")
+	}
 	archives, err := filepath.Glob("testdata/*/*.tar.gz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("found no fixtures: %v", err)

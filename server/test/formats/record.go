@@ -39,6 +39,7 @@ func record(binary, fixture string, write func(*writer) []Step) error {
 	defer space.close()
 	w := &writer{space: space}
 	script := Script{Steps: write(w)}
+	script.Written = time.Now().UTC()
 	if w.err != nil {
 		return fmt.Errorf("%w%s", w.err, space.logs())
 	}
@@ -68,7 +69,7 @@ func record(binary, fixture string, write func(*writer) []Step) error {
 		}
 		lines = append(lines, string(line))
 	}
-	text := fmt.Sprintf("{\"written\": %q, \"steps\": [\n%s\n]}\n", time.Now().UTC().Format(time.RFC3339), strings.Join(lines, ",\n"))
+	text := fmt.Sprintf("{\"written\": %q, \"steps\": [\n%s\n]}\n", script.Written.Format(time.RFC3339), strings.Join(lines, ",\n"))
 	if err := errors.Join(os.WriteFile(fixture+".json", []byte(text), 0o644), os.WriteFile(fixture+".tar.gz", archive, 0o644)); err != nil {
 		return err
 	}

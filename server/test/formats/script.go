@@ -55,7 +55,8 @@ func (s Step) String() string {
 	return "start " + s.node()
 }
 
-// Check runs the script of a fixture with the given binary. The fixture is a path without its extension.
+// Check runs the script of a fixture, which is a path without its extension. Unless the fixture is new,
+// the binary must have the tag clockshift.Tag.
 func Check(binary, fixture string) error {
 	archive, err := os.ReadFile(fixture + ".tar.gz")
 	if err != nil {
@@ -72,8 +73,8 @@ func Check(binary, fixture string) error {
 	if err := decoder.Decode(&script); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(script.Steps, func(s Step) bool { return s.Want != nil }) {
-		return errors.New("the script compares nothing")
+	if script.Written.IsZero() || !slices.ContainsFunc(script.Steps, func(s Step) bool { return s.Want != nil }) {
+		return errors.New("the script has no date, or compares nothing")
 	}
 	return script.play(binary, archive, func(s *Step, got any) error { return compare("output", got, s.Want) })
 }
@@ -85,7 +86,7 @@ func (s Script) play(binary string, archive []byte, accept func(s *Step, got any
 		return err
 	}
 	defer w.close()
-	if err := unpack(archive, w.dir); err != nil {
+	if err := errors.Join(unpack(archive, w.dir), w.setClock(s.Written.Add(time.Minute))); err != nil {
 		return err
 	}
 	for i := range s.Steps {
@@ -116,7 +117,7 @@ func (w *workspace) play(s Step, accept func(got any) error) error {
 		if err == nil {
 			return accept(got)
 		}
-		if !s.Expires.IsZero() && time.Now().After(s.Expires) && strings.Contains(err.Error(), "expired") {
+		if !s.Expires.IsZero() && time.Now().Add(w.clockOffset).After(s.Expires) && strings.Contains(err.Error(), "expired") {
 			return nil
 		}
 		return err

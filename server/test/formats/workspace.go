@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 )
 
@@ -36,6 +38,8 @@ type workspace struct {
 	ports    map[string]int
 	releases []func()
 	servers  map[string]*server
+
+	clockOffset time.Duration
 }
 
 type server struct {
@@ -73,6 +77,16 @@ func (w *workspace) close() {
 	os.RemoveAll(w.root)
 }
 
+// setClock sets the wall clock of all processes, whether or not they have a --name.
+func (w *workspace) setClock(now time.Time) error {
+	w.clockOffset = time.Until(now)
+	err := clockshift.Set(w.root, "", w.clockOffset)
+	for node := range w.ports {
+		err = errors.Join(err, clockshift.Set(w.root, node, w.clockOffset))
+	}
+	return err
+}
+
 func (w *workspace) url(node string) string { return "http://127.0.0.1:" + strconv.Itoa(w.ports[node]) }
 
 func (w *workspace) command(ctx context.Context, args []string) *exec.Cmd {
@@ -80,7 +94,7 @@ func (w *workspace) command(ctx context.Context, args []string) *exec.Cmd {
 	for _, arg := range args {
 		cmd.Args = append(cmd.Args, os.Expand(arg, w.url))
 	}
-	cmd.Dir, cmd.Env = w.dir, []string{"TZ=UTC", "TMPDIR=" + w.root}
+	cmd.Dir, cmd.Env = w.dir, []string{"TZ=UTC", "TMPDIR=" + w.root, clockshift.DirEnv + "=" + w.root}
 	return cmd
 }
 
@@ -91,7 +105,8 @@ func (w *workspace) start(node string, args []string) error {
 	}
 	defer log.Close()
 	cmd := w.command(context.Background(), slices.Concat([]string{"server", "--client-port", strconv.Itoa(w.ports[node])}, args))
-	cmd.Stderr = log
+	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{}
+	devcluster.DieWithParent(cmd.SysProcAttr)
 	if err := cmd.Start(); err != nil {
 		return err
 	}
