@@ -237,6 +237,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Timing:        s.config.Timing,
 		SnapshotBytes: s.config.SnapshotBytes,
 		Trailing:      s.config.Trailing,
+		Evidence:      s.evidenceSources(),
 		Logger:        s.log,
 		Observer:      leadership{s},
 		Consumer:      s.consumers(),

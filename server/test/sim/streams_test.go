@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -14,9 +15,10 @@ type streams struct {
 	accept chan net.Conn
 	closed chan struct{}
 
-	mu    sync.Mutex
-	conns []net.Conn
-	gone  func(node string) bool
+	mu      sync.Mutex
+	conns   []net.Conn
+	gone    func(node string) bool
+	respond func(request []byte) []byte
 }
 
 func newStreams(h *host) *streams {
@@ -158,4 +160,29 @@ func (s *streams) Answer(gone func(node string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gone = gone
+}
+
+func (s *streams) Exchange(node, addr string, request []byte, timeout time.Duration) (response []byte, err error) {
+	err = s.withTimeout(timeout, addr, func(stop <-chan struct{}) error {
+		h, port, err := s.reach(node, addr, stop)
+		if err != nil {
+			return err
+		}
+		port.mu.Lock()
+		respond := port.respond
+		port.mu.Unlock()
+		if respond == nil {
+			return io.EOF
+		}
+		response = respond(request)
+		s.host.net.transmit(h.name, s.host.name, stop)
+		return nil
+	})
+	return response, err
+}
+
+func (s *streams) OnExchange(respond func(request []byte) []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.respond = respond
 }

@@ -97,13 +97,20 @@ func (m *Manager) searchAddresses() []string {
 
 // resolve expands host:port to all its IP addresses. One DNS name may cover the whole cluster, so
 // dialing only the first address could reach this node every time.
-func resolve(ctx context.Context, address string) (addrs []string) {
-	ctx, cancel := context.WithTimeout(ctx, pollInterval)
-	defer cancel()
-	name, port, _ := net.SplitHostPort(address)
-	hosts, _ := net.DefaultResolver.LookupHost(ctx, name) // best effort
-	for _, host := range hosts {
-		addrs = append(addrs, net.JoinHostPort(host, port))
+func resolve(ctx context.Context, address string) []string {
+	return Resolver(net.DefaultResolver.LookupHost)(ctx, address)
+}
+
+// Resolver returns a function that expands host:port to all the IP addresses that lookupHost finds.
+func Resolver(lookupHost func(context.Context, string) ([]string, error)) func(context.Context, string) []string {
+	return func(ctx context.Context, address string) (addrs []string) {
+		ctx, cancel := context.WithTimeout(ctx, pollInterval)
+		defer cancel()
+		name, port, _ := net.SplitHostPort(address)
+		hosts, _ := lookupHost(ctx, name) // best effort
+		for _, host := range hosts {
+			addrs = append(addrs, net.JoinHostPort(host, port))
+		}
+		return addrs
 	}
-	return addrs
 }

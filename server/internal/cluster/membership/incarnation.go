@@ -42,6 +42,9 @@ func (m *Manager) watchIncarnations(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		if address := m.node.Rollback().CopyAt(); address != "" {
+			m.config.OnFatal(m.cloneError(address))
+		}
 		if m.config.Dir.Provisional() && m.hasSecondRegular() {
 			if err := m.config.Dir.Confirm(); err != nil {
 				m.log.Error("failed to record that a node has joined the recovered cluster", "error", err)

@@ -97,7 +97,7 @@ func (j *joiner) nextStep(ctx context.Context) (done bool, err error) {
 	switch {
 	case isMember && !moved && (self.Voter || added):
 		return true, nil
-	case j.wasMember && !isMember:
+	case j.wasMember && !isMember, j.node.Rollback().CopyAt() != "":
 		return false, nil
 	}
 	request := &peerv1.AdminRequest{Identity: guard.NodeIdentity(j.node.ID())}

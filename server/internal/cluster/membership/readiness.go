@@ -1,10 +1,12 @@
 package membership
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 )
 
 // maxReadyLag is the number of entries by which a ready follower may lag behind the leader. After a
@@ -15,7 +17,9 @@ const maxReadyLag = 1024
 // it returns the reason, for the body of a failing /readyz response.
 func (m *Manager) NotReadyReason() string {
 	leader, _ := m.node.Leader()
-	switch {
+	switch objection := m.node.Rollback().Objection(); {
+	case objection != nil && !errors.Is(objection, rollback.ErrSurveying) && (leader == "" || !m.node.Rollback().Proven()):
+		return objection.Error()
 	case leader == "":
 		return "no known leader"
 	case leader == m.node.ID():

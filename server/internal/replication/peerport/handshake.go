@@ -27,10 +27,11 @@ const (
 type Kind byte
 
 const (
-	kindRaft  Kind = 1
-	kindHTTP  Kind = 2
-	kindAsk   Kind = 3 // see Streams.Ask; request: node(1+n), reply: 0 or 1
-	kindProbe Kind = 4 // see Port.Identify; ends with the handshake
+	kindRaft     Kind = 1
+	kindHTTP     Kind = 2
+	kindAsk      Kind = 3 // see Streams.Ask; request: node(1+n), reply: 0 or 1
+	kindProbe    Kind = 4 // see Port.Identify; ends with the handshake
+	kindExchange Kind = 5 // see Streams.Exchange; request and reply: length(4) message
 )
 
 // status is the acceptor's decision on a handshake.
@@ -134,7 +135,7 @@ func checkHello(h hello, cluster string, authenticates bool) status {
 	switch {
 	case h.version != version:
 		return statusBadVersion
-	case Kind(h.kind) < kindRaft || Kind(h.kind) > kindProbe:
+	case Kind(h.kind) < kindRaft || Kind(h.kind) > kindExchange:
 		return statusBadKind
 	case h.cluster != "" && cluster != "" && h.cluster != cluster:
 		return statusForeignCluster

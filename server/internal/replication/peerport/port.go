@@ -100,6 +100,8 @@ type Port struct {
 	http       *listener
 	askHandler atomic.Pointer[func(node string) bool] // see Streams.Answer
 
+	exchangeHandler atomic.Pointer[func(request []byte) []byte] // see Streams.OnExchange
+
 	addresses   sync.Map    // node ID to address; see SetAddress
 	contactedBy chan string // see ContactedBy
 	// selfDials counts inbound handshakes that carry this node's own ID; see HasCloneAt.
@@ -314,6 +316,8 @@ func (p *Port) handleConn(raw net.Conn) {
 		p.raft.deliver(p.compress(conn), theirs.node)
 	case kindAsk:
 		p.serveAsk(conn)
+	case kindExchange:
+		p.serveExchange(conn)
 	case kindHTTP:
 		p.http.deliver(conn, theirs.node)
 	case kindProbe:
@@ -353,7 +357,7 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 		default:
 		}
 	}
-	if theirs.node == p.node {
+	if theirs.node == p.node && Kind(theirs.kind) == kindHTTP {
 		p.selfDials.Add(1)
 	}
 	result := checkHello(theirs, p.ClusterID(), p.authenticates)

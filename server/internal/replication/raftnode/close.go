@@ -70,6 +70,9 @@ const closeGracePeriod = 3 * time.Second
 // drains within two leases.
 func (n *Node) shutdownRaft() error {
 	n.drain(&n.gate, 2*n.timing.Lease)
+	if start, ok := errors.AsType[*datadir.StartError](n.Err()); n.Err() == nil || ok && start.Failure == datadir.RolledBack {
+		n.guard.RefreshAll()
+	}
 	n.fsm.halted.Store(true)
 	// A barrier may be queued behind a long log, but the halted FSM skips those entries quickly.
 	n.drain(&n.barriers, n.timing.Lease)
@@ -129,6 +132,7 @@ func (n *Node) checkpointLog() error {
 func (n *Node) closeResources() error {
 	n.failStop.BeginClose()
 	err := n.transport.Close()
+	n.guard.Close()
 	if n.store != nil {
 		err = errors.Join(err, n.store.Close())
 	}

@@ -261,7 +261,8 @@ type noNetwork struct {
 	closed chan struct{}
 }
 
-func (n noNetwork) Accept() (net.Conn, error) { <-n.closed; return nil, net.ErrClosed }
-func (n noNetwork) Close() error              { close(n.closed); return nil }
-func (n noNetwork) Addr() net.Addr            { return &net.TCPAddr{} }
-func (n noNetwork) Answer(func(string) bool)  {}
+func (n noNetwork) Accept() (net.Conn, error)      { <-n.closed; return nil, net.ErrClosed }
+func (n noNetwork) Close() error                   { close(n.closed); return nil }
+func (n noNetwork) Addr() net.Addr                 { return &net.TCPAddr{} }
+func (n noNetwork) OnExchange(func([]byte) []byte) {}
+func (n noNetwork) Answer(func(string) bool)       {}

@@ -10,6 +10,14 @@ import (
 // checks at random intervals of one to two timeouts. Nodes do not vote while they know a leader, so
 // the last follower to check would determine the length of the outage.
 func (n *Node) runElectionTimer() {
+	if n.alone {
+		if !n.guard.AwaitElection() {
+			return
+		}
+		if err := n.forceTimeoutCheck(); err != nil {
+			n.log.Warn("failed to trigger the heartbeat timeout", "error", err)
+		}
+	}
 	timer := time.NewTimer(n.initialElectionDelay())
 	defer timer.Stop()
 	for {

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 )
 
@@ -27,6 +28,7 @@ type fsm struct {
 	listSnapshots   func() ([]*raft.SnapshotMeta, error)
 	checkpoint      func(index, hash uint64)
 	onApplied       func(bytes int)
+	onCommitted     func(p rollback.Position, termStart uint64, isCommand bool)
 	onConfiguration func(index uint64, c raft.Configuration)
 	onEntryError    func(*EntryError) // called before the error stops the node
 	beforeInstall   func() error      // called before the leader's snapshot replaces the state
@@ -38,6 +40,8 @@ type fsm struct {
 	// halted is set before Raft is shut down. From then on Raft may drop a batch of committed entries
 	// and still deliver a later one, so nothing is applied any more. A restart replays the log.
 	halted atomic.Bool
+
+	reportedTerm uint64 // see reportApplied
 
 	own      ownProposals
 	applied  waitIndex
@@ -87,6 +91,7 @@ func (f *fsm) process(l *raft.Log) (err error) {
 		return err
 	}
 	failpoint.Reach("after-apply")
+	f.reportApplied(l)
 	f.reported = journal.Entry{
 		Proposal: entry.Proposal, ProposedLocally: proposedLocally, Appended: l.AppendedAt, Commands: entry.Commands, Effects: effects,
 	}
@@ -132,6 +137,7 @@ func (f *fsm) reportConfiguration(index uint64, c raft.Configuration) error {
 	if err := f.getLog(index, &l); err != nil {
 		return fmt.Errorf("read membership entry %d: %w", index, err)
 	}
+	f.reportApplied(&l)
 	members := make([]journal.Member, len(c.Servers))
 	for i, s := range c.Servers {
 		members[i] = journal.Member{ID: string(s.ID), Address: string(s.Address), Voter: isVoter(s)}
@@ -195,6 +201,9 @@ func (f *fsm) reportRestore(index uint64, table *locktable.Table) error {
 	restored := journal.Snapshot{Index: index, Time: table.Time(), Admission: table.AdmissionState(), ClusterID: table.ClusterID(), Epoch: table.Epoch()}
 	for _, m := range metas {
 		restored.ConfigurationIndex = max(restored.ConfigurationIndex, m.ConfigurationIndex)
+		if f.failStop.Armed() {
+			f.onCommitted(rollback.Position{Term: m.Term, Index: m.Index}, m.Index, false)
+		}
 	}
 	f.consumer.Restored(restored)
 	return nil

@@ -47,6 +47,7 @@ func (n *Node) establishLeadership() bool {
 		return false
 	}
 	failpoint.Reach("after-barrier")
+	n.guard.CaughtUp(guardHost{n}.State().Last)
 	// Retry here, because a single node never steps down and would get no second chance.
 	for !n.ensureBootstrapped() {
 		select {

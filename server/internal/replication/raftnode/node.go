@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/transport"
 )
@@ -52,6 +53,8 @@ type Config struct {
 	SnapshotBytes int64
 	// Trailing is the minimum number of entries kept after a snapshot (default: 256).
 	Trailing uint64
+	// Evidence lists what the node consults, besides the members, before its first election.
+	Evidence rollback.Sources
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 	// Observer is optional.
@@ -76,6 +79,8 @@ type Node struct {
 	snapshots *snapshot.Store
 	transport *transport.Transport
 	streams   transport.Streams
+	guard     *rollback.Guard
+	alone     bool // Raft started without timeouts; see startsAlone
 	fsm       *fsm
 	raft      *raft.Raft
 	hashes    hashRing
@@ -163,6 +168,10 @@ func newNode(cfg Config) *Node {
 	n.trigger.setThreshold(0)
 	n.trigger.trailing = cmp.Or(cfg.Trailing, defaultTrailing)
 	n.members.self, n.members.added = raft.ServerID(cfg.Dir.NodeID()), !cfg.Dir.Joining()
+	n.guard = rollback.New(rollback.Config{
+		Sources: cfg.Evidence, Dir: cfg.Dir, Host: guardHost{n}, Exchange: cfg.Streams.Exchange,
+		SurveyTimeout: n.timing.Heartbeat / 2, Stopped: n.stopped, OnFatal: n.failStop.Fatal, Logger: n.log,
+	})
 	n.transport = transport.New(transport.Config{
 		ID:              n.members.self,
 		Node:            hooks{n},
@@ -170,6 +179,7 @@ func newNode(cfg Config) *Node {
 		Watchdog:        n.watchdog,
 		FailStop:        n.failStop,
 		Logger:          newHCLog(n.log),
+		Guard:           n.guard,
 		Stopped:         n.stopped,
 		OnStreamClosed:  n.onStreamClosed,
 		StallTimeout:    n.timing.Stall,
@@ -179,7 +189,7 @@ func newNode(cfg Config) *Node {
 	n.fsm = &fsm{
 		failStop: n.failStop, stopped: n.stopped, consumer: cfg.Consumer, table: locktable.New(),
 		checkpoint: n.hashes.add, onApplied: n.trigger.addEntry, onConfiguration: n.onConfiguration,
-		onEntryError: n.onEntryError, beforeInstall: n.truncateForInstall,
+		onEntryError: n.onEntryError, beforeInstall: n.truncateForInstall, onCommitted: n.guard.Applied,
 		// The stores are opened later.
 		getLog:        func(index uint64, l *raft.Log) error { return n.logs.GetLog(index, l) },
 		listSnapshots: func() ([]*raft.SnapshotMeta, error) { return n.snapshots.List() },

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"testing"
@@ -42,9 +43,18 @@ func newScriptedNode(t *testing.T, timing Timing) *scriptedNode {
 	if h.state, err = io.ReadAll(state); err != nil {
 		t.Fatal(err)
 	}
-	h.startTiming = timing
+	h.startTiming, h.configure = timing, withoutEvidence
 	h.startEmpty(h.cluster)
 	return h
+}
+
+// withoutEvidence makes a node treat its peers, which have no rollback.Guard, as those of an earlier version.
+func withoutEvidence(c *Config) { c.Streams = noExchanges{c.Streams} }
+
+type noExchanges struct{ transport.Streams }
+
+func (noExchanges) Exchange(string, string, []byte, time.Duration) ([]byte, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // addPeer starts a fake member. A nil result from respond becomes an error response.

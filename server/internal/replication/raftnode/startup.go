@@ -44,12 +44,19 @@ func (n *Node) open(cfg Config) error {
 	if err := n.checkTerm(logs, stable.Term()); err != nil {
 		return err
 	}
+	if err := n.loadGuard(logs, stable.Term()); err != nil {
+		return err
+	}
 	// Raft acknowledges entries that it already has without rewriting them, so they must be
 	// durable.
 	if err := store.Sync(); err != nil {
 		return err
 	}
 	conf := n.raftConfig()
+	n.alone = n.startsAlone(logs)
+	if n.alone {
+		conf.HeartbeatTimeout, conf.ElectionTimeout = never, never // until runElectionTimer lowers them
+	}
 	if n.dir.Bootstrapping() {
 		if err := n.bootstrap(conf, logs); err != nil {
 			return err
@@ -67,6 +74,8 @@ func (n *Node) open(cfg Config) error {
 	n.raft.RegisterObserver(raft.NewObserver(nil, false, n.onObservation))
 	n.shutdown = onceFunc(n.shutdownRaft)
 	n.started.Store(true)
+	cfg.Streams.OnExchange(n.guard.Respond)
+	n.guard.Start()
 	n.transport.Serve(hooks{n})
 	cfg.Streams.Answer(n.hasLostLeader)
 	return nil

@@ -21,6 +21,7 @@ import (
 // both win the same term.
 func TestVoteIsBoundToNodeID(t *testing.T) {
 	m := newTestNode(t)
+	m.configure = withoutEvidence
 	m.startEmpty("c-1")
 	candidates, _ := newPeerTransport(t, "a", "c-1")
 	for i, c := range []struct {
@@ -139,7 +140,7 @@ func TestLearnerRejectsTimeoutNowAfterCandidacyEnds(t *testing.T) {
 // HF-10.3: a leader that freezes while sending a snapshot must not block the follower's main loop.
 func TestFollowerVotesAfterSnapshotStalls(t *testing.T) {
 	m := newTestNode(t)
-	m.startTiming.Stall = 50 * time.Millisecond
+	m.startTiming.Stall, m.configure = 50*time.Millisecond, withoutEvidence
 	m.startEmpty("c-1")
 	probe := newRawTransport(t, "c-1")
 	to, header := transport.DialAddress("", raft.ServerAddress(m.addr)), heartbeatRequest(0).RPCHeader

@@ -24,17 +24,19 @@ import (
 
 // File names within a data directory.
 const (
-	NodeFile         = "node.json"   // node ID, cluster ID and lifecycle flags
-	LockFile         = "LOCK"        // held with flock; contains the PID
-	CorruptionMarker = "DAMAGED"     // prevents a restart; contains the reason
-	SupersededMarker = "SUPERSEDED"  // prevents a restart after a recovery elsewhere; contains the evidence
-	YieldedMarker    = "YIELDED"     // prevents a restart after the node has found a quorum; contains the evidence
-	ProvisionalFile  = "PROVISIONAL" // see Dir.Provisional
-	ReplicatedMarker = "REPLICATED"  // see Dir.WasReplicated
-	DatabaseFile     = "raft.db"     // bbolt: log, term and vote
-	WALFile          = "raft.wal"    // write-ahead log: the newest entries
-	KeysetFile       = "keyset.json" // wrapped data keys, if the directory is encrypted
-	SnapshotDir      = "snapshots"   // name chosen by hashicorp/raft
+	NodeFile         = "node.json"     // node ID, cluster ID and lifecycle flags
+	LockFile         = "LOCK"          // held with flock; contains the PID
+	CorruptionMarker = "DAMAGED"       // prevents a restart; contains the reason
+	SupersededMarker = "SUPERSEDED"    // prevents a restart after a recovery elsewhere; contains the evidence
+	YieldedMarker    = "YIELDED"       // prevents a restart after the node has found a quorum; contains the evidence
+	ProvisionalFile  = "PROVISIONAL"   // see Dir.Provisional
+	ReplicatedMarker = "REPLICATED"    // see Dir.WasReplicated
+	ProgressFile     = "progress.json" // how far this node and the other members have got; see package rollback
+	RollbackFile     = "ROLLBACK"      // what a rollback has cost this node, and the findings about it
+	DatabaseFile     = "raft.db"       // bbolt: log, term and vote
+	WALFile          = "raft.wal"      // write-ahead log: the newest entries
+	KeysetFile       = "keyset.json"   // wrapped data keys, if the directory is encrypted
+	SnapshotDir      = "snapshots"     // name chosen by hashicorp/raft
 )
 
 const nodeFormat = 3

@@ -37,6 +37,7 @@ const (
 	InstallAborted                            // a recovery into it failed before its commit
 	InstallPending                            // a recovery into it was interrupted after its commit
 	Unrecoverable                             // cannot be the source of a recovery
+	RolledBack                                // this node or its cluster has lost acknowledged entries
 )
 
 // StartError reports why a node cannot start on a data directory.
@@ -86,6 +87,9 @@ func (e *StartError) Hint() string {
 	case Yielded:
 		return "to return this node to that cluster, move the data directory aside, and start it with an empty one and --join; " +
 			"for other cases, see \"If the cluster is still running\" in docs/guides/disaster-recovery.md"
+	case RolledBack:
+		return "if the other nodes have a quorum, " + rejoinHint + "; otherwise run holdfast backup restore or holdfast cluster recover; " +
+			"see \"A disk was reverted\" in docs/guides/disaster-recovery.md"
 	case Unused:
 		return "if the cluster has run since then, " + rejoinHint + "; otherwise repeat the restore or recovery, and start the node within an hour"
 	case NotEmpty:

@@ -32,7 +32,7 @@ const ReplacedPrefix = "replaced-for-"
 // nodeFiles belong to one node ID. Other files, such as the audit signing key, stay in place.
 var nodeFiles = []string{
 	NodeFile, CorruptionMarker, SupersededMarker, DatabaseFile, WALFile, KeysetFile, SnapshotDir, "audit", "history",
-	YieldedMarker, ProvisionalFile, PromotionVoteFile, PromotionPeersFile,
+	YieldedMarker, ProvisionalFile, PromotionVoteFile, PromotionPeersFile, ProgressFile, RollbackFile,
 }
 
 // CheckEmpty returns a *StartError unless path is missing, or has nothing but hidden files, lost+found

@@ -41,6 +41,8 @@ type LogStore struct {
 	// lastIndex and lastTerm identify the last entry written, and are zero after a truncation. They
 	// are accessed only by Raft's main loop, or while that loop waits for a snapshot restore.
 	lastIndex, lastTerm uint64
+
+	configuration raft.Log // see VerifiedConfiguration
 }
 
 // New returns a LogStore backed by store.
@@ -206,9 +208,15 @@ func (s *LogStore) Verify(snapIndex, snapTerm uint64) (stale bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		if l.Type == raft.LogConfiguration {
+			s.configuration = l
+		}
 	}
 	return false, nil
 }
+
+// VerifiedConfiguration returns the last configuration entry that Verify has read, or the zero value.
+func (s *LogStore) VerifiedConfiguration() raft.Log { return s.configuration }
 
 // DropStale deletes a log that Verify reported as stale. The entry at snapIndex is deleted last, so
 // that the remainder is still recognized as stale after a crash.

@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 )
 
 // Inbound requests pass through Deliver one at a time before Raft sees them. A request that timed
@@ -63,20 +65,32 @@ func (t *Transport) Serve(local Receiver) {
 func (t *Transport) Deliver(local Receiver, rpc raft.RPC) {
 	switch r := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		var err error
+		if rpc, err = t.checkAppend(local, rpc, r); err != nil {
+			rpc.Respond(&raft.AppendEntriesResponse{}, err)
+			return
+		}
 		trimApplied(r, local.DispatchedIndex())
 	case *raft.InstallSnapshotRequest:
 		t.deliverSnapshot(local, rpc, r)
 		return
 	case *raft.RequestPreVoteRequest:
-		r.ID = local.AnyVoter()
+		t.deliverBallot(local, rpc, &r.RPCHeader, rollback.Ballot{Term: r.Term, Last: rollback.Position{Term: r.LastLogTerm, Index: r.LastLogIndex}})
+		return
 	case *raft.RequestVoteRequest:
-		r.ID = local.AnyVoter()
+		t.deliverBallot(local, rpc, &r.RPCHeader, rollback.Ballot{
+			Term: r.Term, Last: rollback.Position{Term: r.LastLogTerm, Index: r.LastLogIndex}, Binding: true})
+		return
 	case *raft.TimeoutNowRequest:
 		// The previous request may turn a candidate into a follower.
 		t.waitForMainLoop()
 		// On a candidate, TimeoutNow only clears the known leader, which is harmless.
 		if !t.node.CanCampaign() && local.State() != raft.Candidate {
 			rpc.Respond(nil, fmt.Errorf("node %s is not a voter", t.id))
+			return
+		}
+		if err := t.guard.Objection(); err != nil && local.State() != raft.Candidate {
+			rpc.Respond(nil, err)
 			return
 		}
 	}
@@ -99,6 +113,13 @@ func trimApplied(r *raft.AppendEntriesRequest, applied uint64) {
 // deliverSnapshot passes a snapshot to Raft, unless it comes from the current leader and contains
 // nothing new. Raft would adopt such a snapshot's configuration even if the log has a later one.
 func (t *Transport) deliverSnapshot(local Receiver, rpc raft.RPC, r *raft.InstallSnapshotRequest) {
+	if err := t.checkSnapshot(local, r); err != nil {
+		t.Go(func() {
+			_, _ = io.Copy(io.Discard, rpc.Reader) // the connection would read the rest as requests
+			rpc.Respond(&raft.InstallSnapshotResponse{}, err)
+		})
+		return
+	}
 	t.waitForMainLoop()
 	known := r.LastLogIndex <= local.DispatchedIndex() || local.HasEntry(r.LastLogIndex, r.LastLogTerm)
 	if known && r.Term == local.Term() {

@@ -19,6 +19,10 @@ type Streams interface {
 	Ask(node, address, about string, timeout time.Duration) (bool, error)
 	// Answer registers the function that responds to other nodes' Ask calls.
 	Answer(gone func(node string) bool)
+	// Exchange implements rollback.Config.Exchange.
+	Exchange(node, address string, request []byte, timeout time.Duration) ([]byte, error)
+	// OnExchange registers the function that responds to other nodes' Exchange calls.
+	OnExchange(respond func(request []byte) []byte)
 }
 
 // StreamLayer adapts Streams to raft.StreamLayer. It dials addresses built by DialAddress.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 )
 
 const (
@@ -56,6 +57,8 @@ type Config struct {
 	Watchdog *datadir.Watchdog
 	FailStop *datadir.FailStop
 	Logger   hclog.Logger
+	// Guard is consulted on every ballot and every request of a leader. Serve requires it.
+	Guard *rollback.Guard
 	// Stopped aborts long requests when closed. Raft waits for them before it closes the transport.
 	Stopped <-chan struct{}
 	// OnStreamClosed is called with a peer's ID when a connection from it closes. It must not block.
@@ -74,6 +77,7 @@ type Transport struct {
 	node            Node
 	watchdog        *datadir.Watchdog
 	failStop        *datadir.FailStop
+	guard           *rollback.Guard
 	stopped         <-chan struct{}
 	electionTimeout time.Duration
 	preVoteInterval time.Duration
@@ -106,6 +110,7 @@ func New(cfg Config) *Transport {
 		node:            cfg.Node,
 		watchdog:        cfg.Watchdog,
 		failStop:        cfg.FailStop,
+		guard:           cfg.Guard,
 		stopped:         cfg.Stopped,
 		electionTimeout: cfg.ElectionTimeout,
 		preVoteInterval: cfg.PreVoteInterval,

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 )
 
 // DecodePeer implements raft.Transport. It strips the node ID that RequestVote adds.
@@ -31,6 +32,9 @@ func (t *Transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
 	failpoint.Reach("before-request-vote")
+	if err := t.allowCandidacy(id, target, args.Term, rollback.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
+		return err
+	}
 	if args.Term <= t.abandonedTerm.Load() {
 		return errLogChanged
 	}
@@ -57,6 +61,9 @@ func (t *Transport) RequestPreVote(
 	failpoint.Reach("before-request-pre-vote")
 	if !t.node.CanCampaign() {
 		return errNotVoter
+	}
+	if err := t.allowCandidacy(id, target, args.Term, rollback.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}); err != nil {
+		return err
 	}
 	for left := t.electionTimeout; ; {
 		err := t.withReconnect(id, func() error {

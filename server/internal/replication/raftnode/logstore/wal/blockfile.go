@@ -127,6 +127,11 @@ func (f *blockFile) startEpoch(owner string) error { return f.write(f.newEpochHe
 // ReadBlocks returns the contents of the current epoch's blocks, in file order rather than log
 // order, and the ID of the node that wrote them. A missing file has no blocks.
 func ReadBlocks(path string, segmentSize int) (contents [][]byte, owner string, err error) {
+	return scanBlocks(path, segmentSize, new(bool))
+}
+
+// scanBlocks is like ReadBlocks, and sets damaged if it skips a block of the current epoch.
+func scanBlocks(path string, segmentSize int, damaged *bool) (contents [][]byte, owner string, err error) {
 	file, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, "", nil
@@ -146,6 +151,7 @@ func ReadBlocks(path string, segmentSize int) (contents [][]byte, owner string, 
 	for offset := PageSize; offset < len(file); {
 		blockEpoch, content, ok := readBlock(file[offset:])
 		if !ok || blockEpoch != epoch {
+			*damaged = *damaged || !ok && (blockEpoch == epoch || isValidIn(epoch, file[offset:], content))
 			offset += PageSize
 			continue
 		}
@@ -153,6 +159,12 @@ func ReadBlocks(path string, segmentSize int) (contents [][]byte, owner string, 
 		offset += roundUpToPage(blockHeaderSize + len(content))
 	}
 	return contents, string(header[1:]), nil
+}
+
+// isValidIn reports whether the block at the start of b would be valid if it had the given epoch.
+func isValidIn(epoch uint64, b, content []byte) bool {
+	header := append(binary.BigEndian.AppendUint64(nil, epoch), b[8:blockHeaderSize]...)
+	return binary.BigEndian.Uint32(header[12:]) == blockChecksum(header, content)
 }
 
 // readBlock decodes the block at the start of b. ok is false if there is no valid block.
@@ -163,7 +175,7 @@ func readBlock(b []byte) (epoch uint64, content []byte, ok bool) {
 	header, content := b[:blockHeaderSize], b[blockHeaderSize:]
 	size := binary.BigEndian.Uint32(header[8:])
 	if uint64(size) > uint64(len(content)) {
-		return 0, nil, false
+		return binary.BigEndian.Uint64(header), nil, false
 	}
 	content = content[:size:size]
 	return binary.BigEndian.Uint64(header), content, binary.BigEndian.Uint32(header[12:]) == blockChecksum(header, content)

@@ -25,7 +25,7 @@
 // bring both entries back.
 //
 // Corruption of the last block cannot be told from a torn write, and drops that block's entries. A
-// node therefore calls Sync when it shuts down cleanly.
+// node therefore calls Sync when it shuts down cleanly, and checks Damaged when it starts.
 package wal
 
 import (
@@ -68,8 +68,9 @@ type Store interface {
 // The mutex order is deleteMu, writeMu, mu. The flusher takes only mu.
 type WAL struct {
 	Store
-	blocks *blockFile
-	report func(error) error // receives the result of each background flush
+	blocks  *blockFile
+	report  func(error) error // receives the result of each background flush
+	damaged bool              // see Damaged
 
 	deleteMu     sync.Mutex     // serializes DeleteRange
 	writeMu      sync.Mutex     // guards blocks, epochStarted and buf
@@ -118,7 +119,7 @@ func (w *WAL) replay(path string, segmentSize int) (err error) {
 	if w.last, err = w.Store.LastIndex(); err != nil {
 		return err
 	}
-	blocks, owner, err := ReadBlocks(path, segmentSize)
+	blocks, owner, err := scanBlocks(path, segmentSize, &w.damaged)
 	if err != nil {
 		return err
 	}
@@ -160,6 +161,9 @@ func (w *WAL) replay(path string, segmentSize int) (err error) {
 	w.active, w.last = all, w.last+uint64(len(all))
 	return nil
 }
+
+// Damaged reports whether Open skipped a damaged block, whose entries the node may have acknowledged.
+func (w *WAL) Damaged() bool { return w.damaged }
 
 // owner returns the node ID recorded in the database, or "" for a new database.
 func (w *WAL) owner() (string, error) {

@@ -1,0 +1,25 @@
+package serve
+
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
+)
+
+// formerPeersWait covers several attempts of a cluster to reach a member, which it makes every 50ms.
+const formerPeersWait = 200 * time.Millisecond
+
+// witnesses returns the sources outside the cluster that the node asks before its first election (HF-10.11).
+func (s *Server) witnesses() (list []rollback.Witness) {
+	return list
+}
+
+// evidenceSources implements raftnode.Config.Evidence.
+func (s *Server) evidenceSources() rollback.Sources {
+	sources := rollback.Sources{Witnesses: s.witnesses(), Join: s.config.Join, Resolve: membership.Resolver(s.config.lookupHost)}
+	if s.config.BootstrapWait > 0 {
+		sources.Listen = formerPeersWait
+	}
+	return sources
+}
