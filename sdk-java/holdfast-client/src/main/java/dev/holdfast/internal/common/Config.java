@@ -55,6 +55,7 @@ public final class Config {
   public boolean traceLockNames = true;
 
   public Clock clock = new SystemClock();
+  public Resolver resolver = new SystemResolver();
   /** Nanoseconds of silence after which a stream is considered dead. The server sends a message every 10 s. */
   public long streamIdleTimeout = 20_000_000_000L;
 
@@ -87,6 +88,7 @@ public final class Config {
     c.openTelemetry = openTelemetry;
     c.traceLockNames = traceLockNames;
     c.clock = clock;
+    c.resolver = resolver;
     c.streamIdleTimeout = streamIdleTimeout;
     return c;
   }

@@ -6,17 +6,16 @@ import io.grpc.ChannelCredentials;
 import io.grpc.ClientCall;
 import io.grpc.ClientInterceptor;
 import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
 import io.grpc.LoadBalancerProvider;
 import io.grpc.LoadBalancerRegistry;
 import io.grpc.ManagedChannelBuilder;
 import io.grpc.MethodDescriptor;
 import io.grpc.NameResolverRegistry;
-import java.net.InetAddress;
 
 /** Creates gRPC channels for endpoints (HF-11.34). */
 final class Channels {
-  private static final HostResolver.Provider RESOLVER =
-      new HostResolver.Provider("holdfast", InetAddress::getAllByName);
+  private static final NodeResolver.Provider RESOLVER = new NodeResolver.Provider();
 
   static {
     NameResolverRegistry.getDefaultRegistry().register(RESOLVER);
@@ -24,10 +23,21 @@ final class Channels {
 
   private Channels() {}
 
-  /** Returns a builder for a channel that connects to the endpoint, and puts its prefix before the path of calls. */
-  static ManagedChannelBuilder<?> builder(Endpoint endpoint, ChannelCredentials tls) {
-    ManagedChannelBuilder<?> builder = Grpc.newChannelBuilder(RESOLVER.target(endpoint), tls);
-    return endpoint.prefix().isEmpty() ? builder : builder.intercept(new PathPrefix(endpoint.prefix()));
+  /** Returns a builder for a channel that connects to the node, and puts its prefix before the path of calls. */
+  static ManagedChannelBuilder<?> builder(Node node, ChannelCredentials tls) {
+    ManagedChannelBuilder<?> builder = Grpc.newChannelBuilder(RESOLVER.register(node), tls);
+    return node.endpoint.prefix().isEmpty() ? builder : builder.intercept(new PathPrefix(node.endpoint.prefix()));
+  }
+
+  /** Builds a channel without using it, which fails if gRPC's classes do not link. */
+  static void checkLinkage() {
+    Grpc.newChannelBuilder(RESOLVER.getDefaultScheme() + ":///unused", InsecureChannelCredentials.create()).build()
+        .shutdownNow();
+  }
+
+  /** Forgets a node whose channels have been shut down. */
+  static void forget(Node node) {
+    RESOLVER.unregister(node);
   }
 
   /**

@@ -2,6 +2,7 @@ package dev.holdfast.internal.transport;
 
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.Timers;
@@ -20,9 +21,10 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 
-/** Checks that all endpoints belong to one cluster (HF-11.13). Thread-safe. */
+/** Checks that all addresses of all endpoints belong to one cluster (HF-11.13). Thread-safe. */
 public final class ClusterCheck {
   private static final GetLockRequest PROBE =
       GetLockRequest.newBuilder().setName("holdfast/cluster-id").setStale(true).build();
@@ -36,7 +38,6 @@ public final class ClusterCheck {
   private final Transport transport;
   private final Credentials credentials;
   private final Timers timers;
-  private final List<Endpoint> endpoints;
   private final Set<Node> probing = ConcurrentHashMap.newKeySet();
   /** Completes when acquires stop waiting for the latest check; null if a check is due. */
   private final AtomicReference<CompletableFuture<Void>> ready = new AtomicReference<>();
@@ -49,8 +50,7 @@ public final class ClusterCheck {
     credentials = transport.credentials;
     this.config = config;
     this.timers = timers;
-    endpoints = config.endpoints.stream().map(Endpoint::parse).distinct().toList();
-    passed = endpoints.size() < 2;
+    passed = transport.hosts.size() < 2 && transport.hosts.stream().allMatch(host -> host.endpoint.isAddress());
   }
 
   /**
@@ -85,17 +85,20 @@ public final class ClusterCheck {
 
   private void run(CompletableFuture<Void> unblock) {
     Map<String, String> ids = new ConcurrentSkipListMap<>();
-    CompletableFuture<?>[] probes = endpoints.stream().map(endpoint -> probe(endpoint).thenAccept(id -> {
+    Function<Node, CompletableFuture<Void>> identify = node -> probe(node).thenAccept(id -> {
       if (!id.isEmpty()) {
-        transport.onIdentified(endpoint);
-        ids.put(endpoint.toString(), id);
+        transport.onIdentified(node);
+        ids.put(node.toString(), id);
         String found = describeMismatch(ids);
         if (found != null) {
           mismatch = found;
         }
         timers.schedule(GRACE, () -> unblock.complete(null));
       }
-    })).toArray(CompletableFuture<?>[]::new);
+    });
+    CompletableFuture<?>[] probes = transport.hosts.stream().map(host -> nodesToProbe(host).thenCompose(nodes ->
+        CompletableFuture.allOf(nodes.stream().map(identify).toArray(CompletableFuture<?>[]::new))))
+        .toArray(CompletableFuture<?>[]::new);
     CompletableFuture.allOf(probes).whenComplete((done, e) -> {
       mismatch = describeMismatch(ids);
       unblock.complete(null);
@@ -107,6 +110,19 @@ public final class ClusterCheck {
     });
   }
 
+  /** Returns the addresses of a host, or none if it does not resolve in time or there is nothing to compare. */
+  private CompletableFuture<List<Node>> nodesToProbe(Host host) {
+    CompletableFuture<List<Node>> nodes = host.resolved().handle((resolved, e) ->
+        e == null && transport.hasAlternativeTo(host.nodes().get(0)) ? host.nodes() : List.of());
+    Cancellable timer = timers.schedule(timeout(), () -> nodes.complete(List.of()));
+    nodes.thenRun(timer::cancel);
+    return nodes;
+  }
+
+  private long timeout() {
+    return Math.min(PROBE_TIMEOUT, config.callTimeout.toNanos());
+  }
+
   private static String describeMismatch(Map<String, String> ids) {
     if (Set.copyOf(ids.values()).size() < 2) {
       return null;
@@ -116,20 +132,19 @@ public final class ClusterCheck {
   }
 
   /**
-   * Returns the cluster ID of an endpoint, or "", without affecting circuit breakers. The connection is temporary,
-   * except at the first endpoint, where the session is likely to need it.
+   * Returns the cluster ID of a node, or "", without affecting circuit breakers. The connection is temporary,
+   * except at the first node, where the session is likely to need it.
    */
-  private CompletableFuture<String> probe(Endpoint endpoint) {
+  private CompletableFuture<String> probe(Node target) {
     CompletableFuture<String> id = new CompletableFuture<>();
-    boolean temporary = !endpoint.equals(endpoints.get(0));
-    Node node = temporary ? new Node(endpoint, null, credentials) : transport.node(endpoint);
+    boolean temporary = target != transport.hosts.get(0).nodes().get(0);
+    Node node = temporary ? new Node(target.host, target.address, null, credentials) : target;
     ManagedChannel channel = node.channel(true, config.clock.now());
     if (channel == null) { // the client is closed
       return CompletableFuture.completedFuture("");
     }
-    long timeout = Math.min(PROBE_TIMEOUT, config.callTimeout.toNanos());
     ClientCall<GetLockRequest, GetLockResponse> call = channel
-        .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadlineAfter(timeout, TimeUnit.NANOSECONDS));
+        .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadlineAfter(timeout(), TimeUnit.NANOSECONDS));
     if (temporary) {
       probing.add(node);
       if (closed) { // close() may have missed it

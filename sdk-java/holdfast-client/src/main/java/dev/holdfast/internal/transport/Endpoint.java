@@ -20,6 +20,7 @@ public record Endpoint(boolean secure, String host, int port, String prefix) {
   private static final Pattern SYNTAX = Pattern.compile("(?i)(?:(?<scheme>https?)://)?"
       + "(?<host>[\\w-]++(?:\\.[\\w-]++)*+\\.?|\\[[0-9a-f:.]++])(?::(?<port>\\d{1,5}))?"
       + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~-]++)*+)/*+");
+  private static final Pattern IP_ADDRESS = Pattern.compile("[\\d.]+|\\[.*");
   private static final Pattern LOOPBACK =
       Pattern.compile("localhost|127(\\.(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)){3}|\\[::1]");
 
@@ -56,6 +57,11 @@ public record Endpoint(boolean secure, String host, int port, String prefix) {
     } catch (URISyntaxException e) {
       return false;
     }
+  }
+
+  /** Reports whether the host is an IP address, which always resolves to itself. */
+  boolean isAddress() {
+    return IP_ADDRESS.matcher(host).matches();
   }
 
   /** Reports whether the host is this machine. Other names are not resolved, because DNS is not trusted. */

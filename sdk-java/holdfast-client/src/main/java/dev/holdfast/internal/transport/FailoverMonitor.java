@@ -35,21 +35,18 @@ final class FailoverMonitor {
 
   private final Transport transport;
   private final Node node;
-  private final List<Node> witnesses;
   private final Map<Object, Call> calls = new ConcurrentHashMap<>();
   private final AtomicLong term = new AtomicLong(); // the highest that the node is known to have reached
   private final AtomicBoolean running = new AtomicBoolean();
-  private int index;
+  private int index = ThreadLocalRandom.current().nextInt(1 << 16); // selects the witness
   private int failures;
 
   private record Call(long started, Runnable abort, BooleanSupplier awaited) {
   }
 
-  FailoverMonitor(Transport transport, Node node, List<Node> endpoints) {
+  FailoverMonitor(Transport transport, Node node) {
     this.transport = transport;
     this.node = node;
-    witnesses = endpoints.stream().filter(n -> n != node).toList();
-    index = ThreadLocalRandom.current().nextInt(Math.max(1, witnesses.size()));
   }
 
   /** Registers a call. It causes polling only while {@code awaited} is true; call {@link #wake} when it becomes so. */
@@ -64,7 +61,7 @@ final class FailoverMonitor {
 
   /** Starts the monitor unless it is running. It stops when no call is awaited. */
   void wake() {
-    if (!witnesses.isEmpty() && running.compareAndSet(false, true)) {
+    if (transport.hasAlternativeTo(node) && running.compareAndSet(false, true)) {
       transport.timers.schedule(STALL_THRESHOLD, this::scan);
     }
   }
@@ -81,12 +78,13 @@ final class FailoverMonitor {
 
   private void scan() {
     long now = transport.clock.now();
+    List<Node> witnesses = transport.othersThan(node);
     // The first call to a node may just be waiting for its connection, and polls would add to an overload.
-    if (term.get() > 0 && !transport.throttle().isBusy()
+    if (!witnesses.isEmpty() && term.get() > 0 && !transport.throttle().isBusy()
         && calls.values().stream().anyMatch(c -> now - c.started >= STALL_THRESHOLD && c.awaited.getAsBoolean())) {
-      Node witness = witnesses.get(index);
+      Node witness = witnesses.get(Math.floorMod(index, witnesses.size()));
       long after = term.get();
-      poll(witness, after, POLL_TIMEOUT, ref -> onWitnessResponse(witness, after, ref));
+      poll(witness, after, POLL_TIMEOUT, ref -> onWitnessResponse(witness, witnesses.size(), after, ref));
       return;
     }
     failures = 0;
@@ -96,16 +94,16 @@ final class FailoverMonitor {
     }
   }
 
-  private void onWitnessResponse(Node witness, long after, ClusterRef ref) {
+  private void onWitnessResponse(Node witness, int witnesses, long after, ClusterRef ref) {
     // A leader responds immediately: it may be this very node under another name.
     if (ref == null || ref.getTerm() <= Math.min(after, term.get()) && ref.getLeader().isEmpty()) {
-      index = (index + 1) % witnesses.size();
+      index++;
       failures++;
-      transport.timers.schedule(failures % witnesses.size() == 0 ? WITNESS_BACKOFF : STALL_THRESHOLD, this::scan);
+      transport.timers.schedule(failures % witnesses == 0 ? WITNESS_BACKOFF : STALL_THRESHOLD, this::scan);
       return;
     }
     failures = 0;
-    if (ref.getLeader().equals(node.endpoint.toString())) {
+    if (ref.getLeader().equals(node.endpoint.toString()) && node.host.nodes().size() == 1) {
       observe(ref.getTerm());
     }
     if (term.get() >= ref.getTerm()) {

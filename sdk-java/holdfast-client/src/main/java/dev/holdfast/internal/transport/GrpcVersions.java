@@ -1,6 +1,5 @@
 package dev.holdfast.internal.transport;
 
-import io.grpc.InsecureChannelCredentials;
 import java.lang.module.ModuleDescriptor;
 import java.util.Map;
 import java.util.Optional;
@@ -34,7 +33,7 @@ public final class GrpcVersions {
     }
     try { // a merged jar has lost the versions, so also check that the classes link
       Channels.registerLoadBalancer();
-      Channels.builder(Endpoint.parse("localhost"), InsecureChannelCredentials.create()).build().shutdownNow();
+      Channels.checkLinkage();
     } catch (ReflectiveOperationException | RuntimeException e) {
       throw new IllegalStateException("cannot load gRPC (" + e + "); a single-jar build must keep gRPC's classes and"
           + " merge the files in META-INF/services, as with the shade plugin's ServicesResourceTransformer", e);

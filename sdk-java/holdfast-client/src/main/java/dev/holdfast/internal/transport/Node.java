@@ -4,15 +4,16 @@ import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * An endpoint's circuit breaker and its two connections: control, for renewals and session events, and data.
+ * One address of an endpoint, with its circuit breaker and its two connections: control, for renewals and session
+ * events, and data.
  *
  * <p>Thread-safe. Channels are never shut down under the lock, because shutdown runs call callbacks inline, and
  * those lock other nodes.
@@ -25,8 +26,12 @@ public final class Node {
   private static final int KEEPALIVE_SECONDS = 12; // longer than the 10 s between messages on a healthy stream
   private static final int MAX_RESPONSE_BYTES = 64 << 20;
   private static final int MAX_METADATA_BYTES = 64 << 10;
+  private static final AtomicLong NEXT_ID = new AtomicLong();
 
+  final long id = NEXT_ID.getAndIncrement();
+  final Host host;
   final Endpoint endpoint;
+  volatile InetAddress address; // null until the host is first resolved; then it never changes
   final Breaker breaker;
   long nextRelocationAt = Long.MIN_VALUE; // earliest time to move the event stream here; guarded by the transport
   final AtomicLong nextProbeAt = new AtomicLong(Long.MIN_VALUE);
@@ -55,8 +60,10 @@ public final class Node {
     }
   }
 
-  Node(Endpoint endpoint, Breaker breaker, Credentials credentials) {
-    this.endpoint = endpoint;
+  Node(Host host, InetAddress address, Breaker breaker, Credentials credentials) {
+    this.host = host;
+    this.address = address;
+    endpoint = host.endpoint;
     this.breaker = breaker;
     this.credentials = credentials;
   }
@@ -83,7 +90,7 @@ public final class Node {
         retire(connection);
       }
       if (connection.channel == null) {
-        connection.channel = dial(tls, connection.redialed);
+        connection.channel = dial(tls);
         connection.tls = tls;
       }
       channel = connection.channel;
@@ -106,17 +113,11 @@ public final class Node {
     }
   }
 
-  /**
-   * Creates a channel. After a failure the resolved addresses are shuffled, so that a bad one is not always tried
-   * first.
-   */
-  private ManagedChannel dial(ChannelCredentials tls, boolean shuffle) {
-    Map<String, ?> order = Map.of("pick_first", Map.of("shuffleAddressList", shuffle));
+  private ManagedChannel dial(ChannelCredentials tls) {
     // Call callbacks never block, so they can run on gRPC's event loop.
-    return Channels.builder(endpoint, endpoint.secure() ? tls : InsecureChannelCredentials.create())
+    return Channels.builder(this, endpoint.secure() ? tls : InsecureChannelCredentials.create())
         .directExecutor()
         .disableRetry()
-        .defaultServiceConfig(Map.of("loadBalancingConfig", List.of(order)))
         .maxInboundMessageSize(MAX_RESPONSE_BYTES)
         .maxInboundMetadataSize(MAX_METADATA_BYTES)
         .keepAliveTime(KEEPALIVE_SECONDS, TimeUnit.SECONDS)
@@ -153,7 +154,7 @@ public final class Node {
   }
 
   /**
-   * Replaces one connection so that the next call resolves the host again. Calls in flight finish on the old one.
+   * Replaces one connection so that the next call opens a new one. Calls in flight finish on the old one.
    * While the node stays silent, the interval between redials doubles from 1 s to 30 s, which spares an overloaded
    * node a reconnection storm.
    */
@@ -207,6 +208,35 @@ public final class Node {
     return until == Long.MIN_VALUE || now - until >= 0;
   }
 
+  /** Closes the connections to an address that its name has lost. If it still responds, calls in flight finish. */
+  void disconnect() {
+    List<ManagedChannel> toClose;
+    lock.lock();
+    try {
+      retire(control);
+      retire(data);
+      toClose = List.copyOf(retired);
+    } finally {
+      lock.unlock();
+    }
+    toClose.forEach(reachable ? ManagedChannel::shutdown : ManagedChannel::shutdownNow);
+  }
+
+  boolean isDisconnected() {
+    lock.lock();
+    try {
+      return control.channel == null && data.channel == null && retired.stream().allMatch(ManagedChannel::isTerminated);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Names the endpoint, and the address if it has several. */
+  @Override
+  public String toString() {
+    return host.nodes().size() > 1 ? endpoint + " at " + address.getHostAddress() : endpoint.toString();
+  }
+
   /** Closes every connection. */
   void close() {
     List<ManagedChannel> toClose;
@@ -220,6 +250,7 @@ public final class Node {
       lock.unlock();
     }
     toClose.forEach(ManagedChannel::shutdownNow);
+    Channels.forget(this);
   }
 
   /** Waits up to the given time for each channel to terminate. */

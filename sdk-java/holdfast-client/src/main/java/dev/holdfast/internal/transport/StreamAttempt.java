@@ -146,7 +146,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     if (failure != null && failure.networkError() && !cancelled) {
       transport.onNetworkFailure(picked.node(), control, stalled);
     } else if (failure != null && failure.reason() == Reason.NO_QUORUM) {
-      picked.node().redial(control, transport.clock.now()); // the DNS name may also resolve to a healthy node
+      picked.node().redial(control, transport.clock.now()); // a load balancer may choose a healthy node
     }
     if (!breakerNotified) {
       picked.report(Verdict.of(failure, cancelled));

@@ -6,7 +6,6 @@ import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Clock;
 import dev.holdfast.internal.common.Config;
-import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.Timers;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import java.util.ArrayList;
@@ -23,9 +22,9 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
- * Routes RPCs to the leader if it is known, and otherwise to the configured endpoints in order, skipping those with
- * an open breaker. {@link UnaryAttempt} and {@link StreamAttempt} make the calls and report their results here.
- * Thread-safe.
+ * Routes RPCs to the leader if it is known, and otherwise to the addresses of the configured endpoints in order,
+ * skipping those with an open breaker. {@link UnaryAttempt} and {@link StreamAttempt} make the calls and report their
+ * results here. Thread-safe.
  */
 public final class Transport implements RpcClient {
   // A node may serve unary calls but reject streams.
@@ -50,8 +49,9 @@ public final class Transport implements RpcClient {
   private final Predicate<String> permitsLeader;
   private final Map<CallKind, Limiter> limiters = new IdentityHashMap<>(); // by identity: distinct kinds can be equal
   private final ReentrantLock lock = new ReentrantLock();
-  private final Map<Endpoint, Node> known = new LinkedHashMap<>();
-  private final List<Node> nodes; // the configured endpoints
+  private final Map<Endpoint, Host> known = new LinkedHashMap<>();
+  final List<Host> hosts; // the configured endpoints
+  private volatile List<Node> nodes; // their addresses; written under the lock
   private final Map<Node, FailoverMonitor> monitors = new ConcurrentHashMap<>();
   private Node leader; // the last known leader, or null
   private int next;
@@ -75,7 +75,8 @@ public final class Transport implements RpcClient {
     streamIdleTimeout = config.streamIdleTimeout;
     LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
     urls.forEach(e -> endpoints.add(Endpoint.parse(e)));
-    nodes = endpoints.stream().map(this::node).toList();
+    hosts = endpoints.stream().map(this::host).toList();
+    nodes = configuredNodes();
     nodes.forEach(n -> n.reachable = true);
     credentials.incarnation.onRaised(ref -> monitors.values().forEach(FailoverMonitor::resetTerm));
   }
@@ -89,30 +90,64 @@ public final class Transport implements RpcClient {
     return nodes.stream().anyMatch(n -> n.endpoint.secure());
   }
 
-  /** Returns the node for an endpoint, creating it if necessary. Throws if the endpoint would expose credentials. */
-  public Node node(Endpoint endpoint) {
+  private List<Node> configuredNodes() {
+    return hosts.stream().flatMap(host -> host.nodes().stream()).toList();
+  }
+
+  /** Returns the host of an endpoint, creating it if necessary. Throws if the endpoint would expose credentials. */
+  private Host host(Endpoint endpoint) {
     credentials.check(endpoint);
     lock.lock();
     try {
-      return known.computeIfAbsent(endpoint, e -> new Node(e, new Breaker(clock,
-          (from, to) -> Log.async(System.Logger.Level.INFO,
-              "circuit breaker of " + e + ": " + to + ", was " + from, null)), credentials));
+      return known.computeIfAbsent(endpoint, e -> new Host(e, this, config.resolver));
     } finally {
       lock.unlock();
     }
   }
 
+  /** Returns the best node for an endpoint. */
+  public Node node(Endpoint endpoint) {
+    return host(endpoint).preferred();
+  }
+
+  /** Stops routing to addresses that are gone, and prefers a new address to one that has failed. */
+  void onAddressesChanged(Host host, List<Node> added, List<Node> gone) {
+    gone.forEach(n -> controlNode.compareAndSet(n, null));
+    gone.forEach(monitors::remove);
+    lock.lock();
+    try {
+      if (leader != null && gone.contains(leader)) {
+        leader = null;
+      }
+      if (hosts.contains(host)) {
+        added.forEach(n -> n.reachable = true);
+        Node current = nodes.get(next);
+        boolean replace = !added.isEmpty() && (gone.contains(current) || !current.reachable);
+        nodes = configuredNodes();
+        next = Math.max(0, nodes.indexOf(replace ? added.get(0) : current));
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Returns the configured nodes other than the given one. */
+  List<Node> othersThan(Node node) {
+    return nodes.stream().filter(n -> n != node).toList();
+  }
+
   /** Reports whether any configured endpoint differs from this node. */
   boolean hasAlternativeTo(Node n) {
-    return nodes.size() > 1 || nodes.get(0) != n;
+    List<Node> all = nodes;
+    return all.size() > 1 || all.get(0) != n;
   }
 
   /** Starts at an endpoint that has responded to the cluster check, unless a call has succeeded (HF-11.13). */
-  void onIdentified(Endpoint endpoint) {
-    int index = nodes.indexOf(node(endpoint));
+  void onIdentified(Node node) {
     lock.lock();
     try {
-      if (lastResponder == null && (!identified || index == 0)) {
+      int index = nodes.indexOf(node);
+      if (index >= 0 && lastResponder == null && (!identified || index == 0)) {
         next = index;
       }
       identified = true;
@@ -209,10 +244,11 @@ public final class Transport implements RpcClient {
     } finally {
       lock.unlock();
     }
+    n.host.onFailure();
   }
 
   FailoverMonitor monitor(Node node) {
-    return monitors.computeIfAbsent(node, n -> new FailoverMonitor(this, n, nodes));
+    return monitors.computeIfAbsent(node, n -> new FailoverMonitor(this, n));
   }
 
   /** Sends the next attempts to the leader if it may be followed, and otherwise to the witness. */
@@ -220,7 +256,7 @@ public final class Transport implements RpcClient {
     lock.lock();
     try {
       leader = null;
-      next = nodes.indexOf(witness);
+      next = Math.max(0, nodes.indexOf(witness));
       controlNode.set(null);
     } finally {
       lock.unlock();
@@ -238,7 +274,8 @@ public final class Transport implements RpcClient {
       if (from.endpoint.secure() && !endpoint.secure()) {
         return null; // never downgrade from TLS to plaintext
       }
-      Node n = node(endpoint);
+      // A name with several addresses does not say which of them leads.
+      Node n = endpoint.equals(from.endpoint) && from.host.nodes().contains(from) ? from : node(endpoint);
       return n.isEligible(clock.now()) ? n : null;
     } catch (HoldfastException e) {
       return null;
@@ -320,7 +357,7 @@ public final class Transport implements RpcClient {
     try {
       if (!ref.getClusterId().equals(clusterId)) {
         return Failure.of(Reason.FORKED.exception(new Details()
-            .message(from.endpoint + " is in cluster " + ref.getClusterId() + ", not " + clusterId)
+            .message(from + " is in cluster " + ref.getClusterId() + ", not " + clusterId)
             .hint("check that all endpoints belong to the same cluster")));
       }
       if (Incarnation.epochOf(ref) < epoch) {
@@ -405,7 +442,7 @@ public final class Transport implements RpcClient {
     List<Node> all;
     lock.lock();
     try {
-      all = List.copyOf(known.values());
+      all = known.values().stream().flatMap(host -> host.close().stream()).toList();
     } finally {
       lock.unlock();
     }

@@ -262,7 +262,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       boolean measuresLoad = kind != CallKind.PROBE; // probe latency does not reflect server load
       if (failure == null || !failure.networkError()) {
         if (failure != null && failure.reason() == Reason.NO_QUORUM) {
-          node.redial(kind.control(), transport.clock.now()); // the DNS name may also resolve to a healthy node
+          node.redial(kind.control(), transport.clock.now()); // a load balancer may choose a healthy node
         } else {
           node.onResponse();
         }

@@ -109,7 +109,7 @@ class AdaptiveTimeoutTest {
 
   @Test
   void redialsBackOffExponentially() {
-    Node node = new Node(Endpoint.parse("127.0.0.1:1"), null, new Credentials(new Config(), null));
+    Node node = new Transport(new Config(), null).node(Endpoint.parse("127.0.0.1:1"));
     ManagedChannel channel = node.channel(false, 0);
     List<Long> redials = new ArrayList<>();
     for (long second = 0; second < 100; second++) {
@@ -137,7 +137,7 @@ class AdaptiveTimeoutTest {
   /** Slow batches must not also replace the connection that carries renewals. */
   @Test
   void controlAndDataConnectionsRedialIndependently() {
-    Node node = new Node(Endpoint.parse("127.0.0.1:1"), null, new Credentials(new Config(), null));
+    Node node = new Transport(new Config(), null).node(Endpoint.parse("127.0.0.1:1"));
     ManagedChannel control = node.channel(true, 0);
     ManagedChannel data = node.channel(false, 0);
     node.onFailure(false, SECOND);

@@ -14,6 +14,7 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.LockEvent;
 import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Resolver;
 import dev.holdfast.internal.common.Vectors;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto.GetLockRequest;
@@ -22,17 +23,12 @@ import dev.holdfast.internal.gen.LockProto.LockEventKind;
 import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
-import io.grpc.Grpc;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
-import io.grpc.NameResolverRegistry;
 import io.grpc.Status;
-import io.grpc.TlsChannelCredentials;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SNIHostName;
@@ -72,7 +68,7 @@ class EndpointTest {
     try (FakeNode node = new FakeNode().on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance())) {
       Status status = call(node.url().replace("127.0.0.1", host), name -> {
         assertEquals(host, name);
-        return InetAddress.getAllByName("127.0.0.1");
+        return List.of(InetAddress.getByName("127.0.0.1"));
       });
       assertTrue(status.isOk(), status.toString());
     }
@@ -89,10 +85,10 @@ class EndpointTest {
 
   @Test
   void certificateIsVerifiedAgainstHostWithoutPort() {
-    ManagedChannel channel = Channels.builder(Endpoint.parse("https://holdfast.1.9xk2m4q7:7480"),
-        TlsChannelCredentials.create()).build();
+    Node node = new Transport(new Config(), null).node(Endpoint.parse("https://holdfast.1.9xk2m4q7:7480"));
+    ManagedChannel channel = node.channel(true, 0);
     assertEquals("holdfast.1.9xk2m4q7", channel.authority());
-    channel.shutdownNow();
+    node.close();
   }
 
   /** The JDK's host name verification begins by constructing an SNIHostName. */
@@ -129,12 +125,11 @@ class EndpointTest {
     assertEquals("http://shop_holdfast_2 is not a trusted host", policy.refusal("http://shop_holdfast_2", false));
   }
 
-  private static Status call(String endpoint, HostResolver.Lookup lookup) throws Exception {
-    var resolver = new HostResolver.Provider("test-" + UUID.randomUUID(), lookup);
-    NameResolverRegistry.getDefaultRegistry().register(resolver);
-    String target = resolver.target(Endpoint.parse(endpoint));
-    ManagedChannel channel = Grpc.newChannelBuilder(target, InsecureChannelCredentials.create())
-        .proxyDetector(address -> null).build();
+  private static Status call(String endpoint, Resolver resolver) throws Exception {
+    Config config = new Config();
+    config.resolver = resolver;
+    Node node = new Transport(config, null).node(Endpoint.parse(endpoint));
+    ManagedChannel channel = node.channel(true, 0);
     try {
       CompletableFuture<Status> closed = new CompletableFuture<>();
       var call = channel.newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT);
@@ -149,8 +144,7 @@ class EndpointTest {
       call.halfClose();
       return closed.get(20, TimeUnit.SECONDS);
     } finally {
-      channel.shutdownNow();
-      NameResolverRegistry.getDefaultRegistry().deregister(resolver);
+      node.close();
     }
   }
 }

@@ -4,14 +4,13 @@ import com.google.protobuf.Any;
 import com.google.protobuf.MessageLite;
 import dev.holdfast.internal.gen.ErrorsProto;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
-import io.grpc.Grpc;
-import io.grpc.InsecureServerCredentials;
 import io.grpc.Metadata;
 import io.grpc.Server;
 import io.grpc.ServerCall;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.protobuf.StatusProto;
 import java.io.IOException;
 import java.net.DatagramSocket;
@@ -76,7 +75,7 @@ public final class FakeNode implements AutoCloseable {
     add(sessions, Method.EVENTS);
     ServerServiceDefinition.Builder admin = ServerServiceDefinition.builder(prefix + "holdfast.v1.AdminService");
     add(admin, Method.REVOKE_GRANT);
-    return Grpc.newServerBuilderForPort(at, InsecureServerCredentials.create())
+    return NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", at))
         .addService(locks.build()).addService(sessions.build()).addService(admin.build()).build().start();
   }
 
