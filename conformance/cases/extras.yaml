@@ -67,9 +67,10 @@ cases:
       - A: extra lock-unlock-other $a -> row exception=IllegalMonitorStateException
       - A: check $a -> held
 
-  - name: blocking calls belong to the thread
+  - name: lock adapter is reentrant on its thread
     clauses: [HF-11.5, HF-5.1]
-    extra: [thread-owner]
+    extra: [lock-unlock-other]
+    flavor: lock
     steps:
       - A@job: acquire orders/42 -> granted $a
       - A@job: acquire orders/42 -> granted $b

@@ -14,7 +14,7 @@ public final class Readwrite {
   private Readwrite() {}
 
   public static void main(String[] args) {
-    // A thread re-enters its own locks, so each participant uses a separate client.
+    // Each participant uses a separate client, as separate processes would.
     try (HoldfastClient clientA = Holdfast.connect(ENDPOINTS);
         HoldfastClient clientB = Holdfast.connect(ENDPOINTS);
         HoldfastClient clientC = Holdfast.connect(ENDPOINTS);

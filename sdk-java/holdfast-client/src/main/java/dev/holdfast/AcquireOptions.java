@@ -156,9 +156,9 @@ public final class AcquireOptions {
   /**
    * Makes the acquire independent of the calling thread, so that its handle can be given to another task (HF-11.5).
    *
-   * <p>It has a new owner and waits like an unrelated caller, even for a lock of the calling thread. The thread does
-   * not re-enter it, {@link HoldfastClient#run} does not release it, and any thread may close it. It cannot be
-   * combined with {@link #owner(Owner)} or {@link #parent(Handle)}.
+   * <p>It has a new owner and waits like an unrelated caller, even for a lock of the calling thread. The thread's
+   * later acquires wait for it instead of failing with {@code SELF_DEADLOCK}, and {@link HoldfastClient#run} does not
+   * release it. It cannot be combined with {@link #owner(Owner)} or {@link #parent(Handle)}.
    *
    * @return a copy with the option set
    */
@@ -180,7 +180,7 @@ public final class AcquireOptions {
   /**
    * Sets an explicit owner. All acquires that name it share its locks, on whichever thread they run (HF-11.5).
    *
-   * @param owner an owner of the same client (default: the calling thread, or a new owner for asynchronous calls)
+   * @param owner an owner of the same client (default: a new owner)
    * @return a copy with the option set
    */
   public AcquireOptions owner(Owner owner) {
@@ -195,7 +195,7 @@ public final class AcquireOptions {
    * parents. It waits for everyone else, including other children of the same parent. Released and lost handles are
    * ignored. If a parent covers the whole request, the child inherits its token and is lost with it.
    *
-   * <p>The child does not belong to the calling thread. To nest further, pass the child's handle to this method, or
+   * <p>The child does not enclose the thread's later acquires. To nest further, pass its handle to this method, or
    * its {@link Handle#owner} to {@link #owner(Owner)}.
    *
    * <p>The acquire throws {@link dev.holdfast.errors.InvalidArgumentException} if it also has an explicit owner, or if

@@ -8,8 +8,8 @@ import java.util.concurrent.CompletableFuture;
  * A leader election built on an exclusive lock. The holder is the leader, and the metadata of its grant is the
  * value that it announces. Thread-safe.
  *
- * <p>The client cannot tell when a leader's work has stopped, so it never resigns for you. Resign before shutting down;
- * otherwise the next candidate is elected only when the session expires.
+ * <p>The client cannot tell when a leader's work has stopped, so resign before shutting down. Otherwise the next
+ * candidate may be elected only when the session expires. A leader must keep the election or its handle reachable.
  */
 public interface Election extends AutoCloseable {
   /**
@@ -31,14 +31,18 @@ public interface Election extends AutoCloseable {
    */
   CompletableFuture<Handle> campaignAsync(String value);
 
-  /** Gives up leadership won through this object. Does nothing if it is not the leader. */
+  /**
+   * Gives up leadership won through this object, and withdraws its pending campaigns (HF-11.38). A blocked
+   * {@link #campaign} then fails with {@code CANCELLED}, and the future of {@link #campaignAsync} is cancelled.
+   */
   void resign();
 
-  /** Calls {@link #resign}, so that try-with-resources or a container such as Spring hands over leadership. */
+  /**
+   * Calls {@link #resign}, so that try-with-resources or a container such as Spring hands over leadership. Later
+   * campaigns fail with {@code CLOSED}.
+   */
   @Override
-  default void close() {
-    resign();
-  }
+  void close();
 
   /**
    * Asynchronous version of {@link #resign}.

@@ -10,8 +10,9 @@ import java.util.concurrent.CompletionStage;
 /**
  * A held lock. Use the handle to read the fencing token, detect loss, change modes and release the lock.
  *
- * <p>Thread-safe. However, the handle of a plain blocking acquire belongs to its thread, and only that thread can
- * release it (HF-11.5).
+ * <p>Thread-safe: any thread may release it. Keep a reference to it, or listen for its {@linkplain #lost loss}, for as
+ * long as you need the lock. If an open handle is garbage collected, the client logs where it was acquired, and
+ * releases the lock within one session TTL plus its lock delay (HF-11.37).
  */
 public interface Handle extends AutoCloseable {
   /** {@return the name of the first claim} */
@@ -103,8 +104,6 @@ public interface Handle extends AutoCloseable {
    *
    * <p>An interrupted thread still waits up to 5 s for the response (HF-11.9). If this method throws, the client
    * keeps retrying in the background until the release succeeds or the session ends.
-   *
-   * @throws IllegalMonitorStateException if the handle belongs to another thread; the lock stays held
    */
   void release();
 
@@ -112,7 +111,6 @@ public interface Handle extends AutoCloseable {
    * Asynchronous version of {@link #release}.
    *
    * @return a future that completes when the lock is released
-   * @throws IllegalMonitorStateException if the handle belongs to another thread; the lock stays held
    */
   CompletableFuture<Void> releaseAsync();
 
@@ -121,7 +119,6 @@ public interface Handle extends AutoCloseable {
    * the loss is added as a suppressed exception.
    *
    * @throws dev.holdfast.errors.LostException if the lock was lost while it was held
-   * @throws IllegalMonitorStateException if the handle belongs to another thread; the lock stays held
    */
   @Override
   void close();

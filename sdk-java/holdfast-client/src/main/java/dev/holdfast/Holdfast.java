@@ -2,6 +2,7 @@ package dev.holdfast;
 
 import dev.holdfast.internal.api.ClientImpl;
 import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.LazyResults;
 import dev.holdfast.internal.common.Segments;
 import dev.holdfast.internal.transport.GrpcVersions;
 import io.opentelemetry.api.OpenTelemetry;
@@ -42,6 +43,20 @@ public final class Holdfast {
    */
   public static String escapeSegment(String text) {
     return Segments.escape(Objects.requireNonNull(text, "text"));
+  }
+
+  /**
+   * Checks the result of a function that ran under a lock, as the client's own helpers do (HF-11.36). Use it in a
+   * helper or an aspect that releases the lock when the function returns.
+   *
+   * @param result any value, or null
+   * @param <T> the result type
+   * @return the result
+   * @throws dev.holdfast.errors.InvalidArgumentException if it is a stream, an iterator, a reactive publisher or an
+   *     incomplete future, whose work would run without the lock
+   */
+  public static <T> T requireComplete(T result) {
+    return LazyResults.requireComplete(result);
   }
 
   /** Configures and creates clients. Not thread-safe. */

@@ -32,9 +32,9 @@ public interface HoldfastClient extends AutoCloseable {
   HoldfastLock lock(String name);
 
   /**
-   * Like {@link #lock}, but its acquires also enter the overlapping locks of the calling thread when the thread is not
-   * their owner, as with {@code acquireAsync} (HF-11.5). Each is still a new owner, so they exclude each other. A
-   * blocking acquire re-enters the thread's locks with either kind of lock.
+   * Like {@link #lock}, but its acquires enter the overlapping locks that the calling thread has acquired (HF-11.5).
+   * Each is still a new owner, so asynchronous acquires exclude each other. Any code that runs on the holder's thread
+   * can enter, including tasks that a {@code ForkJoinPool} runs during {@code join}.
    *
    * @param name 1 to 32 slash-separated segments, such as {@code orders/42}
    * @return the lock
@@ -109,8 +109,9 @@ public interface HoldfastClient extends AutoCloseable {
   Owner newOwner();
 
   /**
-   * Calls {@code work} on this thread, then releases the remaining handles that it acquired and that belong to the
-   * thread. It never releases other handles, because another task may be using them (HF-11.7).
+   * Calls {@code work} on this thread, then releases the remaining handles of its blocking acquires. It leaves
+   * those with an owner, a parent or {@link AcquireOptions#transferable()}, which another task may be using (HF-11.7).
+   * The result must pass {@link Holdfast#requireComplete}.
    *
    * <p>If the work fails as a deadlock victim, it is retried with backoff, so it must be safe to repeat. Only the
    * outermost {@code run} retries. If the thread holds a lock from outside the run, or acquired a handle in the attempt

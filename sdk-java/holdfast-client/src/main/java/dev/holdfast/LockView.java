@@ -10,6 +10,10 @@ import java.util.concurrent.locks.Lock;
  * and modes. {@code unlock} throws {@link IllegalMonitorStateException} on other threads. After a loss, both
  * re-entering and {@code unlock} throw {@link dev.holdfast.errors.LostException}. Conditions are not supported.
  *
+ * <p>As with a {@code ReentrantLock}, any code that runs on the locking thread re-enters, including tasks that a
+ * {@code ForkJoinPool} runs during {@code join}. A view enters the handle of a plain acquire only if it is a view of a
+ * {@linkplain HoldfastClient#reentrantLock reentrant lock}.
+ *
  * <p>A timed {@code tryLock} waits at most 24 hours. If the cluster does not respond, it throws
  * {@link dev.holdfast.errors.UnavailableException} one call timeout after its own timeout. Both forms of
  * {@code tryLock} also throw it, instead of returning false, if the request is suspended (HF-4.14).

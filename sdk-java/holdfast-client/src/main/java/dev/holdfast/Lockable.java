@@ -4,6 +4,8 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
 
 /**
  * A lock, a semaphore, or a combination of them that is acquired together. Instances are immutable and thread-safe,
@@ -25,15 +27,14 @@ public interface Lockable {
   AcquireOptions options();
 
   /**
-   * Blocks until the lock is granted. The calling thread is the owner unless the options specify an owner or a
-   * parent.
+   * Blocks until the lock is granted, for a new owner unless the options specify one. Any thread may close the handle.
    *
-   * <p>A lock that the owner already holds is re-entered without a network call. The client retries while the
-   * cluster is unreachable, but fails if it has no session and cannot open one within the call timeout.
-   * Interrupting the thread cancels the wait.
+   * <p>The client retries while the cluster is unreachable, but fails if it has no session and cannot open one within
+   * the call timeout. Interrupting the thread cancels the wait.
    *
-   * <p>As with a {@code ReentrantLock}, the thread must close the handle itself, before its current task ends. To hand
-   * the lock to another task, use {@link AcquireOptions#transferable()} or {@link #acquireAsync()} (HF-11.5).
+   * <p>If it would wait for an open handle that this thread has acquired, it fails with {@code SELF_DEADLOCK}. Use
+   * {@link HoldfastClient#reentrantLock} to enter that lock, or {@link AcquireOptions#transferable()} if another task
+   * releases it (HF-11.5).
    *
    * @return the handle: close it to release the lock
    * @throws dev.holdfast.errors.WaitLimitException if another owner still has the lock after the wait limit
@@ -73,7 +74,8 @@ public interface Lockable {
 
   /**
    * Acquires the lock asynchronously, for a new owner unless the options specify one. Cancelling the future, or
-   * completing it by other means such as {@code orTimeout}, cancels the wait.
+   * completing it by other means such as {@code orTimeout}, cancels the wait. Prefer {@link #withLockAsync}, because a
+   * timeout can skip the stage that would release the handle.
    *
    * <p>If it would wait for a lock of the calling thread, it fails with {@code SELF_DEADLOCK}. Use
    * {@link HoldfastClient#reentrantLock} to enter that lock, or {@link AcquireOptions#transferable()} to wait for it.
@@ -108,6 +110,21 @@ public interface Lockable {
    * @return a future for the handle, which is empty if the lock is held
    */
   CompletableFuture<Optional<Handle>> tryAcquireAsync();
+
+  /**
+   * Acquires the lock asynchronously, calls {@code work}, and releases the lock when the stage that it returns has
+   * completed.
+   *
+   * <p>Cancelling the returned future or a stage derived from it, as {@code orTimeout} does, cancels the wait. Work
+   * that has started keeps the lock until it completes. Put timeouts there, and not on the stage that {@code work}
+   * returns, which would complete while the work is still running.
+   *
+   * @param work the task, which is not called if the lock is already lost
+   * @param <T> the result type
+   * @return a future for the task's result, which completes after the release. It fails with
+   *     {@link dev.holdfast.errors.LostException} if the lock was lost, and as {@link Holdfast#requireComplete} does
+   */
+  <T> CompletableFuture<T> withLockAsync(Function<? super Handle, ? extends CompletionStage<T>> work);
 
   /** {@return a view of this lock as a {@link java.util.concurrent.locks.Lock}} */
   LockView asLock();

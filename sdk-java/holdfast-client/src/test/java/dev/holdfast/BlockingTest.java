@@ -177,10 +177,10 @@ class BlockingTest {
 
   /** HF-11.5. */
   @Test
-  void reentryByThread() throws Exception {
+  void reentryByOwner() throws Exception {
     String name = name();
     Handle outer = client.lock(name).acquire();
-    Handle inner = client.lock(name).shared().acquire();
+    Handle inner = client.lock(name).shared().acquire(DEFAULTS.owner(outer.owner()));
     assertEquals(outer.grantId(), inner.grantId());
     assertEquals(outer.token(), inner.token());
     assertEquals(1, client.getLock(name).holders().get(0).grant().depth());
@@ -337,7 +337,7 @@ class BlockingTest {
     String name = name();
     assertThrows(IOException.class, () -> client.run(() -> {
       client.lock(name).acquire();
-      client.run(() -> client.lock(name + "/below").acquire());
+      client.run(() -> client.reentrantLock(name + "/below").acquire());
       assertEquals(0, client.getLock(name + "/below").holders().stream()
           .filter(h -> !h.implied()).count());
       throw new IOException("mine");

@@ -70,9 +70,10 @@ class ChildScopeTest {
   @Test
   void onlyOpenHandlesAcquiredBeforeParentEncloseChild() {
     Handle earlier = lock.acquire();
-    Handle job = client.lock(name()).acquire();
+    AcquireOptions owner = DEFAULTS.owner(earlier.owner());
+    Handle job = client.lock(name()).acquire(owner);
     below.acquire(NO_WAIT.parent(job)).close();
-    lock.acquire(); // keeps the grant held
+    lock.acquire(owner); // keeps the grant held
     earlier.close();
     assertFails(Reason.HELD, () -> below.acquire(NO_WAIT.parent(job)));
     assertFails(Reason.HELD, () -> below.acquire(NO_WAIT.parent(earlier)));
@@ -83,7 +84,7 @@ class ChildScopeTest {
     AcquireOptions owner = DEFAULTS.owner(lock.acquire().owner());
     IntStream.range(0, 300).mapToObj(i -> client.lock(name()).acquireAsync(owner)).toList()
         .forEach(CompletableFuture::join);
-    below.acquire(NO_WAIT.parent(client.lock(name()).acquire()));
+    below.acquire(NO_WAIT.parent(client.lock(name()).acquire(owner)));
     assertEquals(256, client.getLock(name + "/1").holders().get(0).parentGrantIds().size());
   }
 

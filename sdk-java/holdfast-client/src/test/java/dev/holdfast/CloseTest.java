@@ -8,11 +8,14 @@ import static dev.holdfast.TestServer.name;
 import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.api.ClientImpl;
+import dev.holdfast.internal.common.Config;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -23,6 +26,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -90,6 +94,22 @@ class CloseTest {
     assertTrue(isHeld(name));
   }
 
+  /** HF-11.40. The clock jumps, as after a freeze, and the deadline timer has not fired yet. */
+  @Test
+  void idleClientOpensANewSessionAfterAPause() {
+    AtomicLong paused = new AtomicLong();
+    Config config = new Config();
+    config.endpoints.add(url());
+    config.clock = () -> System.nanoTime() + paused.get();
+    try (HoldfastClient frozen = new ClientImpl(config)) {
+      long before = frozen.sessionId();
+      paused.set(TimeUnit.MINUTES.toNanos(1));
+      try (Handle handle = frozen.lock(name).acquire()) {
+        assertNotEquals(before, handle.sessionId());
+      }
+    }
+  }
+
   /** Takes locks below the name {@code args[1]}, and then ends as {@code args[2]} says. */
   static final class Program {
     private Program() {}
@@ -99,10 +119,15 @@ class CloseTest {
       CountDownLatch exiting = new CountDownLatch(1);
       Runtime.getRuntime().addShutdownHook(new Thread(exiting::countDown));
       Handle main = client.lock(args[1] + "/main").acquire();
-      client.election(args[1] + "-leader").campaign("for life");
-      Thread ended = new Thread(client.lock(args[1] + "-abandoned")::acquire);
+      client.election(args[1] + "-leader").campaign("for life").lost();
+      Thread ended = new Thread(() -> client.lock(args[1] + "-abandoned").acquire().lost());
       ended.start();
       ended.join();
+      if (args[2].equals("alone")) {
+        client.lock(args[1] + "/async").acquireAsync().join().lost();
+        System.out.println("started");
+        return;
+      }
       CountDownLatch started = new CountDownLatch(1);
       Thread worker = new Thread(new FutureTask<>(() -> {
         try (Handle work = client.lock(args[1] + "/worker").acquire()) {
@@ -146,7 +171,14 @@ class CloseTest {
   @Test
   void finishedProgramReleasesItsLocksExceptThoseOfDaemons() throws Exception {
     assertEquals(0, start("return").waitFor());
-    assertEquals(List.of(false, true), List.of(isHeld(name + "/main"), isHeld(name + "/worker")));
+    assertEquals(List.of(false, true, true),
+        List.of(isHeld(name + "/main"), isHeld(name + "/worker"), isHeld(name + "-leader")));
+  }
+
+  @Test
+  void programWithNoRunningThreadReleasesAllItsLocks() throws Exception {
+    assertEquals(0, start("alone").waitFor());
+    assertFalse(isHeld(name) || isHeld(name + "-leader") || isHeld(name + "-abandoned"));
   }
 
   @Test

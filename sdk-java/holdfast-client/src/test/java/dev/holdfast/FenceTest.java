@@ -49,6 +49,7 @@ class FenceTest {
     guard.check("another", 1, Access.WRITE);
   }
 
+  /** HF-11.4: a connection in autocommit mode is refused. */
   @Test
   void inSqlite() throws Exception {
     SqlFence fence = new SqlFence("marks");

@@ -15,17 +15,20 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.Reason;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.locks.Lock;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -68,17 +71,12 @@ class OwnershipTest {
   }
 
   @Test
-  void workerCannotReleaseHandleOfAnotherThread() throws Exception {
-    Handle handle = lock.acquire();
-    for (Runnable release : List.<Runnable>of(handle::close, handle::release, handle::releaseAsync)) {
-      String message = assertInstanceOf(IllegalMonitorStateException.class, failure(pool.submit(release))).getMessage();
-      assertTrue(message.contains("transferable()") && message.contains("acquireAsync"), message);
+  void workerReleasesAPlainHandle() throws Exception {
+    for (Consumer<Handle> release : List.<Consumer<Handle>>of(Handle::close, handle -> handle.releaseAsync().join())) {
+      Handle handle = lock.acquire();
+      pool.submit(() -> release.accept(handle)).get();
+      assertEquals(0, client.getLock(name).holdersTotal());
     }
-    assertTrue(handle.isHeld());
-    assertEquals(1, client.getLock(name).holdersTotal());
-    CompletableFuture<Void> listener = handle.lost().thenRunAsync(handle::release, pool).toCompletableFuture();
-    client.admin().revokeGrant(handle.ref(), "");
-    listener.get(); // any thread may clean up after a loss
   }
 
   @Test
@@ -90,14 +88,56 @@ class OwnershipTest {
   }
 
   @Test
-  void loopInTaskReentersItsOwnLocks() throws Exception {
-    pool.submit(() -> {
-      List<Owner> owners = new ArrayList<>();
-      for (String suffix : List.of("", "", "/1")) {
-        owners.add(client.lock(name + suffix).acquire(Duration.ZERO).owner());
+  void plainLockNeverEnters() {
+    try (Handle held = lock.acquire()) {
+      assertTrue(lock.tryAcquire().isEmpty() && !lock.asLock().tryLock());
+      for (Lockable inner : List.of(lock, lock.shared(), client.lock(name + "/1"))) {
+        assertFails(Reason.SELF_DEADLOCK, inner::acquire);
       }
-      assertEquals(1, owners.stream().distinct().count());
-    }).get();
+      try (Handle entered = client.reentrantLock(name).acquire()) {
+        assertEquals(held.token(), entered.token());
+      }
+    }
+    Lock view = lock.asLock();
+    view.lock();
+    assertFails(Reason.SELF_DEADLOCK, lock::acquire);
+  }
+
+  /** The only worker runs the follow-up task on top of the holder, inside {@code join}. */
+  @Test
+  void taskThatJoinRunsOnTheHoldersThreadDoesNotEnter() {
+    ForkJoinPool forkJoin = new ForkJoinPool(1);
+    ForkJoinTask<Handle> followUp = ForkJoinTask.adapt(() -> lock.acquire());
+    forkJoin.invoke(ForkJoinTask.adapt(() -> {
+      try (Handle held = lock.acquire()) {
+        followUp.fork().quietlyJoin();
+        return held.isHeld();
+      }
+    }));
+    forkJoin.shutdown();
+    assertReason(Reason.SELF_DEADLOCK, followUp.getException());
+  }
+
+  @Test
+  void threadWithManyLocksStillSeesItsOldest() {
+    List<Handle> held = new ArrayList<>(List.of(lock.acquire()));
+    IntStream.range(0, 70).forEach(i -> held.add(client.lock(name()).acquire()));
+    assertFails(Reason.SELF_DEADLOCK, lock::acquire);
+    assertEquals(held.get(0).token(), client.reentrantLock(name).acquire().token());
+    String[] wide = IntStream.range(0, 60).mapToObj(i -> name() + "/a/b/c").toArray(String[]::new);
+    assertTrue(client.lockAll(wide).acquire().isHeld(), "enclosing locks make no request too large");
+  }
+
+  @Test
+  void upgradeWaitsWithTheThreadsLaterLocks() throws Exception {
+    Handle reader = lock.shared().acquire();
+    Handle later = client.lock(name()).acquire();
+    Future<Handle> rival = pool.submit(() -> lock.shared().acquire().isHeld() ? client.lock(later.name()).acquire()
+        : null);
+    eventually("the rival waits", () -> client.getLock(later.name()).waitersTotal() == 1);
+    assertThrows(DeadlockVictimException.class, reader::upgrade);
+    later.close();
+    assertTrue(rival.get().isHeld());
   }
 
   @Test

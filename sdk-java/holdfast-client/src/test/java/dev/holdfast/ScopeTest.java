@@ -54,7 +54,7 @@ class ScopeTest {
     return handle;
   }
 
-  /** HF-11.5: a task run by a blocked ForkJoinPool worker would re-enter that worker's locks. */
+  /** HF-11.5: a task run by a blocked ForkJoinPool worker could not wait for that worker's locks. */
   @Test
   void blockedWorkerRunsNoOtherTask() throws Exception {
     ForkJoinPool pool = ForkJoinPool.commonPool();
@@ -110,7 +110,7 @@ class ScopeTest {
   void releasedHandleIgnoresLaterLoss() throws Exception {
     HoldfastLock lock = client.lock(name());
     Handle outer = lock.acquire();
-    Handle inner = lock.acquire();
+    Handle inner = lock.acquire(AcquireOptions.defaults().owner(outer.owner()));
     inner.close();
     revoked(outer);
     assertFalse(inner.lost().toCompletableFuture().isDone());
@@ -153,14 +153,33 @@ class ScopeTest {
   @Test
   void runDoesNotRetainReleasedHandles() throws Exception {
     client.run(() -> {
-      WeakReference<Handle> released = new WeakReference<>(client.lock(name()).acquire());
-      released.get().close();
+      WeakReference<Owner> released = released(client.lock(name()).acquire());
       eventually("handle is garbage collected", () -> {
         System.gc();
         return released.get() == null;
       });
       return null;
     });
+  }
+
+  /** Closes a handle, and returns a reference that lasts as long as the client's record of it. */
+  private static WeakReference<Owner> released(Handle handle) {
+    handle.close();
+    return new WeakReference<>(handle.owner());
+  }
+
+  @Test
+  void handOverHandLockingDoesNotRetainReleasedHandles() {
+    Handle first = client.lock(name()).acquire();
+    Handle second = client.lock(name()).acquire();
+    WeakReference<Owner> released = released(first);
+    first = client.lock(name()).acquire();
+    second.close();
+    eventually("handle is garbage collected", () -> {
+      System.gc();
+      return released.get() == null;
+    });
+    first.close();
   }
 
   @Test

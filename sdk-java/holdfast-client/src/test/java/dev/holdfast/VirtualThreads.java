@@ -34,8 +34,8 @@ final class VirtualThreads {
       for (int i = 0; i < THREADS; i++) {
         String name = "virtual/" + i % 4;
         threads.add(start(() -> {
-          try (Handle outer = client.lock(name).acquire(); Handle inner = client.lock(name).acquire()) {
-            if (outer.grantId() != inner.grantId() || !tokens.add(outer.token())) {
+          try (Handle outer = client.lock(name).acquire(); Handle inner = client.reentrantLock(name).acquire()) {
+            if (outer.token() != inner.token() || !tokens.add(outer.token())) {
               throw new IllegalStateException("expected a separate owner for each thread");
             }
             Thread.yield();

@@ -91,7 +91,7 @@ final class Commands {
     void run(Held held) throws Exception;
   }
 
-  /** Registers a command and returns its executor. A blocking acquire must be released on its thread. */
+  /** Registers a command and returns its executor. A view must be unlocked on its thread. */
   Executor register(Command c) {
     cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
     String handle = switch (c.getActionCase()) {
@@ -170,7 +170,7 @@ final class Commands {
     Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "auth", "lock-unlock-other", "thread-owner"));
+            "auth", "lock-unlock-other"));
     if (Runtime.version().feature() >= 21) {
       t.addFeatures("virtual-threads");
     }
@@ -333,7 +333,7 @@ final class Commands {
     }
     Executor thread = owningThreads.get(a.getInside());
     if (thread == null) {
-      throw new Rows.CommandException("UNSUPPORTED"); // only a handle that belongs to a thread has a block
+      throw new Rows.CommandException("UNSUPPORTED"); // only the handle of a plain blocking acquire has a block
     }
     return CompletableFuture.supplyAsync(acquire, thread).get();
   }

@@ -8,6 +8,7 @@ import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.EndReason;
 import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.DefaultText;
 import dev.holdfast.internal.common.Labels;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.common.TraceContext;
@@ -45,18 +46,22 @@ public final class AcquireCall implements PendingCall<Hold> {
   private final List<Claim> claims;
   private final AcquireOptions options;
   private final TraceContext trace;
+  private final Thread blocked; // the thread that waits for the outcome, or null
   private final CompletableFuture<Hold> outcome = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private final long startedAt;
   private volatile boolean moved; // the namespace has left the cluster of an earlier request
   private volatile boolean throttled; // the cluster was overloaded, so delays count against the wait limit
+  private volatile boolean reopened; // the first session had expired unnoticed (HF-11.40)
+  private volatile Session submittedIn; // null until there is a session
   private PendingCall<Session> sessionWait;
   private volatile Throttle pausedBy; // null unless the call is waiting for a pause to end
   private Op op;
   private HoldfastException abortError; // null while the caller is waiting
 
   private AcquireCall(ClientCore core, OwnerImpl owner, Nesting nesting, List<Claim> claims,
-      AcquireOptions options, TraceContext trace) {
+      AcquireOptions options, TraceContext trace, Thread blocked) {
+    this.blocked = blocked;
     this.core = core;
     this.owner = owner;
     this.claims = claims;
@@ -70,8 +75,8 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   /** Starts an acquire. It completes immediately if the owner already holds a covering grant. */
   static AcquireCall start(ClientCore core, OwnerImpl owner, Nesting nesting, List<Claim> claims,
-      AcquireOptions options, TraceContext trace) {
-    AcquireCall acquire = new AcquireCall(core, owner, nesting, claims, options, trace);
+      AcquireOptions options, TraceContext trace, Thread blocked) {
+    AcquireCall acquire = new AcquireCall(core, owner, nesting, claims, options, trace, blocked);
     validate(claims, options);
     if (core.refuses(acquire)) {
       throw ClientCore.closedError();
@@ -82,7 +87,7 @@ public final class AcquireCall implements PendingCall<Hold> {
     return acquire;
   }
 
-  /** Rejects requests that cannot be sent intact. The server validates everything else. */
+  /** Rejects requests that cannot be sent intact, or that would exclude nobody. The server validates the rest. */
   public static void validate(List<Claim> claims, AcquireOptions options) {
     if (claims.isEmpty()) {
       throw Reason.INVALID_ARGUMENT.exception(new Details()
@@ -93,6 +98,12 @@ public final class AcquireCall implements PendingCall<Hold> {
         throw Reason.INVALID_NAME.exception(new Details() // protobuf would substitute "?" and lock a different name
             .message("name: contains an unpaired surrogate").field("name", "valid Unicode")
             .hint("use Holdfast.escapeSegment to turn any string into one segment of a name"));
+      }
+      if (DefaultText.occursIn(c.name())) {
+        throw Reason.INVALID_ARGUMENT.exception(new Details().field("name", "no default text of an object")
+            .message("name: \"" + c.name() + "\" contains the default text of an object, which differs between "
+                + "processes")
+            .hint("build the name from a stable identifier, such as order.id()"));
       }
     }
     if (Op.maxSize(claims, options) > MAX_REQUEST_BYTES) {
@@ -180,6 +191,7 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   /** Submits the request after the pause that an overloaded cluster has asked for, if any (HF-11.18). */
   private void submit(Session session) {
+    submittedIn = session;
     Throttle throttle = session.rpc.throttle();
     if (throttle.isBusy()) {
       throttled = true;
@@ -220,6 +232,7 @@ public final class AcquireCall implements PendingCall<Hold> {
     }
     Op created = Op.acquire(ownerState, claims, options, remainingWait(), nesting.grants(session, claims));
     created.trace = trace;
+    created.blocked = blocked;
     lock.lock();
     try {
       if (abortError != null) {
@@ -248,7 +261,8 @@ public final class AcquireCall implements PendingCall<Hold> {
       Details details = created.error.details();
       fail(Reason.SELF_DEADLOCK.exception(details.message(Labels.of(claims) + ": " + details.message())
           .hint("to enter the lock, use client.reentrantLock(name) or AcquireOptions.parent(handle); "
-              + "to wait for it in the background, use AcquireOptions.transferable()")));
+              + "if another task releases it, acquire with AcquireOptions.transferable(); "
+              + "if join() ran this task on the holder's thread, use an executor other than a ForkJoinPool")));
     } else {
       fail(created.error);
     }
@@ -283,7 +297,8 @@ public final class AcquireCall implements PendingCall<Hold> {
   }
 
   private Duration remainingWait() {
-    return moved || throttled ? remainingWait(options, core.config.clock.now() - startedAt) : serverWait(options);
+    return moved || throttled || reopened
+        ? remainingWait(options, core.config.clock.now() - startedAt) : serverWait(options);
   }
 
   /** Returns the wait to request after the given nanoseconds. A positive limit never shrinks below 1 ms. */
@@ -295,15 +310,27 @@ public final class AcquireCall implements PendingCall<Hold> {
     return Collections.max(List.of(MIN_WAIT, wait.minusNanos(elapsed)));
   }
 
-  /** Fails the call, unless its namespace is moving. It then continues at the new home (HF-11.31). */
+  /**
+   * Fails the call, unless its namespace is moving or its session had expired while idle. It then continues in a new
+   * session (HF-11.31, HF-11.40).
+   */
   private void fail(Throwable e) {
     boolean waiting = moved && e instanceof UnavailableException && remainingWait().compareTo(MIN_WAIT) > 0;
+    boolean moving = endedByMove(e) || waiting;
+    Session session = submittedIn;
+    boolean idle = !reopened && session != null && session.expiredIdle
+        && core.config.clock.now() - startedAt < core.config.ttl.toNanos() / 2
+        && e instanceof HoldfastException known && known.reason() == Reason.SESSION_EXPIRED;
     // Work under a lock must fail with that lock instead of continuing in a new session.
-    if (!endedByMove(e) && !waiting || outerHandles().anyMatch(handle -> !handle.isReleased())) {
+    if (!moving && !idle || outerHandles().anyMatch(handle -> !handle.isReleased())) {
       outcome.completeExceptionally(e);
       return;
     }
-    moved = true;
+    if (moving) {
+      moved = true;
+    } else {
+      reopened = true;
+    }
     if (detachOp()) {
       core.execute(() -> { // the caller may hold this call's lock, which must not precede the core's
         try {

@@ -7,12 +7,14 @@ import dev.holdfast.Handle;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.internal.common.Labels;
-import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.Hold;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 
 /**
  * One call to acquire a lock: chooses the owner (HF-11.5), starts an {@link AcquireCall} and wraps the grant in a
@@ -25,41 +27,68 @@ final class Acquisition {
   private final String label;
   private final OwnerImpl owner;
   private final Nesting nesting;
-  private final Thread thread; // the thread that owns the handle, or null if any thread may release it
+  private final ThreadState calling;
+  private final boolean blocking;
+  private final Thread thread; // see HandleImpl.thread
   private final RunScope run; // null outside a run
   private final RunScope attempt; // see HandleImpl.attempt
   private final Telemetry.AcquireSpan span;
-  private AcquireCall call; // null until started
-  private HandleImpl handle; // null until granted
+  private final Delivery delivery = new Delivery();
+  /** The JVM decodes the stack trace only if it is logged. Null if a run releases the handle. */
+  private final Throwable site;
+  private volatile AcquireCall call; // null until started
+  private volatile HandleImpl handle; // null until granted
+  private volatile TrackedHandle tracked; // keeps the handle reachable for an election
+  private volatile CompletableFuture<?> future; // null for a blocking acquire
+  private volatile boolean withdrawn;
+  private boolean campaign;
 
-  /**
-   * Applies the rule of HF-11.5 on the calling thread.
-   *
-   * @param implicit the owner unless the options choose another, or null for a new one
-   */
-  Acquisition(LockImpl lock, AcquireOptions o, OwnerImpl implicit) {
+  /** Prepares a blocking acquire, which is a new owner unless the options name one. */
+  static Acquisition blocking(LockImpl lock, AcquireOptions o) {
+    return new Acquisition(lock, o, true, null);
+  }
+
+  /** Prepares the acquire of a view, whose thread is the given owner unless the options choose another. */
+  static Acquisition ofView(LockImpl lock, AcquireOptions o, OwnerImpl threadOwner) {
+    return new Acquisition(lock, o, true, threadOwner);
+  }
+
+  static Acquisition async(LockImpl lock, AcquireOptions o) {
+    return new Acquisition(lock, o, false, null);
+  }
+
+  /** Applies the rule of HF-11.5 on the calling thread. */
+  private Acquisition(LockImpl lock, AcquireOptions o, boolean blocking, OwnerImpl threadOwner) {
     core = lock.core();
     claims = lock.claims();
     label = Labels.of(claims);
+    this.blocking = blocking;
     validate(o);
-    ThreadState calling = core.threadState();
-    OwnerImpl caller = o.isTransferable() ? null : o.owner().map(core::owner).orElse(implicit);
+    calling = core.threadState();
+    OwnerImpl named = o.isTransferable() ? null : o.owner().map(core::owner).orElse(threadOwner);
     HandleImpl parent = o.parent().map(core::parent).orElse(null);
     // A view passes the owner of the child that it has already opened on this thread.
-    boolean newOwner = caller == null || parent != null && caller.parent != parent;
-    Nesting outer = !newOwner ? caller.nesting : parent == null ? Nesting.NONE : Nesting.under(parent);
-    if (!o.isTransferable() && (newOwner || caller != calling.owner)) {
-      outer = outer.inside(calling.owner);
+    OwnerImpl existing = named != null && (parent == null || named.parent == parent) ? named : null;
+    Nesting outer = existing != null ? existing.nesting() : parent == null ? Nesting.NONE : Nesting.under(parent);
+    if (!o.isTransferable()) {
+      outer = outer.inside(calling.handles.around(claims), existing);
     }
     nesting = lock.reentrant() ? outer.reenter(claims) : outer;
-    owner = newOwner ? new OwnerImpl(core, parent, nesting) : caller;
-    thread = owner == calling.owner && o.owner().isEmpty() ? Thread.currentThread() : null;
-    run = caller == null ? null : innermostRun(caller);
-    attempt = calling.attempt;
-    if (run != null && newOwner && owner.root != caller && parent.isHeld()) {
-      caller.hasOuterParent = true;
+    boolean byThread = blocking && !o.isTransferable() && o.owner().isEmpty();
+    thread = byThread && parent == null ? Thread.currentThread() : null;
+    OwnerImpl root = parent != null ? parent.owner().root : byThread ? calling.owner : null;
+    owner = existing != null ? existing : new OwnerImpl(core, parent, nesting.parents(), root);
+    if (existing == null) {
+      owner.enclosing = nesting.enclosing();
     }
-    options = declared(o, calling);
+    OwnerImpl runner = byThread ? calling.owner : named;
+    run = runner == null ? null : innermostRun(runner);
+    attempt = calling.attempt;
+    if (run != null && parent != null && owner.root != runner && parent.isHeld()) {
+      runner.hasOuterParent = true;
+    }
+    options = declared(o);
+    site = run != null && parent == null ? null : new Throwable("the lock was acquired here");
     span = core.telemetry.startAcquire(claims);
   }
 
@@ -84,18 +113,19 @@ final class Acquisition {
   }
 
   /** Adds the declaration of the parent, or else of the calling thread, unless the options have one (HF-11.28). */
-  private AcquireOptions declared(AcquireOptions o, ThreadState calling) {
+  private AcquireOptions declared(AcquireOptions o) {
     Declaration inherited = owner.parent == null ? null : owner.parent.hold.declaration;
     Declaration implicit = inherited == null ? calling.declaration : inherited;
     return implicit == null || o.declaration().isPresent() ? o : o.declaration(implicit);
   }
 
   /** Blocks until the lock is granted. */
-  HandleImpl await(boolean interruptible) {
+  TrackedHandle await(boolean interruptible) {
     try {
       if (interruptible && Thread.currentThread().isInterrupted()) {
         throw Reason.CANCELLED.exception(label + ": the thread was interrupted");
       }
+      delivery.expose();
       start();
       Duration timeout = AcquireCall.clientTimeout(core, options.waitLimit());
       return granted(interruptible ? core.await(call, label, timeout)
@@ -106,8 +136,16 @@ final class Acquisition {
     }
   }
 
-  /** Returns a future for the handle. Completing it by other means cancels the acquire. */
   CompletableFuture<Handle> toFuture() {
+    return toFuture(granted -> granted, null);
+  }
+
+  /**
+   * Returns a future for the handle. Completing it by other means cancels the acquire.
+   *
+   * @param ifBusy the result if the lock is held after the wait limit, or null to fail
+   */
+  <T> CompletableFuture<T> toFuture(Function<Handle, T> wrap, T ifBusy) {
     try {
       start();
       core.withTimeout(call, label, AcquireCall.clientTimeout(core, options.waitLimit()));
@@ -115,53 +153,71 @@ final class Acquisition {
       failed(e);
       throw e;
     }
-    return core.toFuture(new AcquireFuture<>(), new HandleCall(), label, HandleImpl::discard);
+    AcquireFuture<T> out = new AcquireFuture<>(core, delivery, this::cancelWait);
+    future = out;
+    call.outcome().thenApply(this::granted).whenComplete((granted, thrown) -> {
+      if (thrown == null) {
+        HandleImpl unused = granted.handle;
+        core.execute(() -> out.grant(wrap.apply(granted), () -> unused.startRelease(true)));
+        return;
+      }
+      Throwable e = thrown.getCause(); // a dependent stage wraps the failure in a CompletionException
+      failed(e);
+      core.execute(ifBusy != null && e instanceof WaitLimitException
+          ? () -> out.complete(ifBusy) : () -> out.completeExceptionally(e));
+    });
+    return out;
   }
 
-  /** Maps the result of an asynchronous acquire to a handle. */
-  private final class HandleCall implements PendingCall<Handle> {
-    private final CompletableFuture<Handle> outcome = new CompletableFuture<>();
-
-    HandleCall() {
-      call.outcome().whenComplete((hold, e) -> {
-        try {
-          if (e == null) {
-            outcome.complete(granted(hold));
-          } else {
-            fail(e);
-          }
-        } catch (Throwable thrown) {
-          fail(thrown);
-        }
-      });
+  private void cancelWait() {
+    AcquireCall started = call;
+    if (started != null && !started.outcome().isDone()) {
+      started.abort(Reason.CANCELLED.exception(label));
     }
+  }
 
-    private void fail(Throwable e) {
-      failed(e);
-      outcome.completeExceptionally(e);
+  /** Cancels the wait from any thread, and returns the handle to release, if there is one (HF-11.38). */
+  Optional<HandleImpl> withdraw() {
+    withdrawn = true; // written before the reads below, so that start and granted either see it or are seen
+    if (future != null) {
+      future.cancel(false);
     }
+    cancelWait();
+    return Optional.ofNullable(handle);
+  }
 
-    @Override
-    public CompletableFuture<Handle> outcome() {
-      return outcome;
-    }
+  /** Reports whether the acquire has failed, or its handle is no longer held. */
+  boolean isOver() {
+    return handle != null ? !handle.isHeld() : call != null && call.outcome().isCompletedExceptionally();
+  }
 
-    @Override
-    public void abort(HoldfastException error) {
-      call.abort(error);
-    }
+  /** Marks the handle as that of an election. Call it before the acquire starts. */
+  Acquisition asCampaign() {
+    campaign = true;
+    return this;
   }
 
   private void start() {
-    call = AcquireCall.start(core, owner, nesting, claims, options, span.trace());
+    call = AcquireCall.start(core, owner, nesting, claims, options, span.trace(),
+        blocking ? Thread.currentThread() : null);
     core.track(call);
     if (run != null) {
       run.add(call);
     }
+    if (withdrawn) {
+      cancelWait();
+    }
   }
 
-  private HandleImpl granted(Hold hold) {
+  private TrackedHandle granted(Hold hold) {
     handle = new HandleImpl(core, hold, owner, nesting, thread);
+    handle.leadership = campaign;
+    if (withdrawn) {
+      throw Reason.CANCELLED.exception(label);
+    }
+    if (thread != null) {
+      handle.enclose(calling.handles);
+    }
     if (!core.openHandles.add(handle)) {
       throw ClientCore.closedError();
     }
@@ -171,17 +227,19 @@ final class Acquisition {
       throw RunScope.endedError();
     }
     span.granted(hold.token);
-    return handle;
+    tracked = new TrackedHandle(handle, delivery);
+    if (site != null) {
+      core.handleWatcher.watch(tracked, delivery, options, site);
+    }
+    return tracked;
   }
 
   /** Cancels the request, and releases a grant that has already arrived. */
   private void failed(Throwable e) {
     if (call != null) {
-      if (!call.outcome().isDone()) {
-        call.abort(Reason.CANCELLED.exception(label));
-      }
+      cancelWait();
       call.outcome().thenAccept(hold ->
-          HandleImpl.discard(handle != null ? handle : new HandleImpl(core, hold, owner, nesting, thread)));
+          (handle != null ? handle : new HandleImpl(core, hold, owner, nesting, thread)).startRelease(true));
     }
     Telemetry.report(() -> span.failed(e instanceof HoldfastException known ? known.reason() : Reason.INTERNAL));
   }

@@ -114,7 +114,7 @@ public final class Await {
 
   /**
    * Blocks without running other tasks. In {@code CompletableFuture.get}, a ForkJoinPool worker may run queued
-   * tasks, which would share the thread's owner and re-enter its locks.
+   * tasks, which could not wait for the locks that this thread holds.
    */
   private static final class FutureBlocker implements ForkJoinPool.ManagedBlocker {
     private final CountDownLatch done = new CountDownLatch(1);

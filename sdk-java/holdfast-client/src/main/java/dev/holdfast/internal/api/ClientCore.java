@@ -1,5 +1,6 @@
 package dev.holdfast.internal.api;
 
+import dev.holdfast.Claim;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
@@ -20,8 +21,10 @@ import dev.holdfast.internal.transport.Router;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -56,7 +59,10 @@ public final class ClientCore {
   private final Executor executor;
   private final ExecutorService defaultExecutor; // null if the user supplied an executor
   final ReentrantLock lock = new ReentrantLock();
+  final HandleWatcher handleWatcher = new HandleWatcher(this);
   private final PerThread<ThreadState> threads = new PerThread<>();
+  /** Unlike {@link #threads}, it ends with its thread, so that the locks of a thread that has died are collected. */
+  final ThreadLocal<Map<List<Claim>, Deque<LockViewImpl.Locked>>> viewLocks = new ThreadLocal<>();
   /** Calls to abort when the client closes. */
   private final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet();
   private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
@@ -135,7 +141,7 @@ public final class ClientCore {
   Session liveSession() {
     SessionFuture future = current;
     Session session = future == null ? null : future.sessionOrNull();
-    return session == null || session.hasEnded() ? null : session;
+    return session == null || !session.isLive() ? null : session;
   }
 
   /**
@@ -296,8 +302,8 @@ public final class ClientCore {
   }
 
   HandleImpl parent(dev.holdfast.Handle supplied) {
-    if (supplied instanceof HandleImpl handle && handle.owner().core == this) {
-      return handle;
+    if (supplied instanceof TrackedHandle tracked && tracked.handle.owner().core == this) {
+      return tracked.handle;
     }
     throw Reason.INVALID_ARGUMENT.exception(new Details()
         .message("parent: the handle belongs to another client").field("parent", "a handle of this client"));

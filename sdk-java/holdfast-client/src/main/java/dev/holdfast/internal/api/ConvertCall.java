@@ -13,6 +13,7 @@ import dev.holdfast.internal.session.Session;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.Stream;
 
 /**
  * A mode conversion in progress. Conversions of one hold are serialized: the next starts only when the previous
@@ -42,12 +43,15 @@ final class ConvertCall implements PendingCall<Void> {
     this.options = options;
   }
 
+  /** Starts a conversion. The handles of a thread that blocks on it enclose it, for deadlock detection (HF-5.5). */
   static ConvertCall start(ClientCore core, HandleImpl handle, String name, Mode mode,
-      ConvertOptions options) {
+      ConvertOptions options, ThreadHandles blocked) {
     ConvertCall conversion = new ConvertCall(core, handle, name, mode, options);
     try {
-      options.parent().map(core::parent).ifPresent(parent ->
-          conversion.parents = Nesting.under(parent).grants(handle.hold.session, handle.claims()).parents());
+      Nesting under = options.parent().map(core::parent).map(Nesting::under).orElse(Nesting.NONE);
+      Op.Outer outer = new Nesting(under.parents(), List.of()).inside(blocked.around(handle.claims()), handle.owner())
+          .grants(handle.hold.session, handle.claims());
+      conversion.parents = Stream.concat(outer.parents().stream(), outer.enclosing().stream()).toList();
       conversion.queue();
     } catch (InvalidArgumentException e) {
       conversion.outcome.completeExceptionally(e);

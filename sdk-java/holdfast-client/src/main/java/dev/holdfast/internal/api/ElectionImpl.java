@@ -17,16 +17,18 @@ import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.ConcurrentHashMap;
 
 /** Implements {@link Election} with an exclusive lock on the election's name. */
 final class ElectionImpl implements Election {
   private final ClientImpl client;
   private final LockImpl lock;
   private final String name;
-  /** The handle won through this object, or null. */
-  private final AtomicReference<Handle> leadership = new AtomicReference<>();
+  /** The campaigns that are pending or have won, and some that are over. */
+  private final Set<Acquisition> campaigns = ConcurrentHashMap.newKeySet();
+  private volatile boolean closed;
 
   ElectionImpl(ClientImpl client, ClientCore core, String name, AcquireOptions options) {
     this.client = client;
@@ -39,35 +41,53 @@ final class ElectionImpl implements Election {
     return lock.options().metadata(value).transferable();
   }
 
+  private Acquisition enter(Acquisition campaign) {
+    campaigns.removeIf(Acquisition::isOver);
+    campaigns.add(campaign.asCampaign());
+    if (closed) { // read after the addition, so that close either sees the campaign or is seen
+      campaigns.remove(campaign);
+      throw Reason.CLOSED.exception("the election " + name + " is closed");
+    }
+    return campaign;
+  }
+
   @Override
   public Handle campaign(String value) {
-    return elected(lock.acquire(campaignOptions(value)));
+    return enter(Acquisition.blocking(lock, campaignOptions(value))).await(true);
   }
 
   @Override
   public CompletableFuture<Handle> campaignAsync(String value) {
-    return Reads.mapped(lock.acquireAsync(campaignOptions(value)), this::elected, HandleImpl::discard);
+    try {
+      return enter(Acquisition.async(lock, campaignOptions(value))).toFuture();
+    } catch (RuntimeException e) {
+      return CompletableFuture.failedFuture(e);
+    }
   }
 
-  /** Records a win before the caller learns of it, since the caller may resign immediately. */
-  private Handle elected(Handle handle) {
-    ((HandleImpl) handle).leadership = true;
-    leadership.set(handle);
-    return handle;
+  /** Withdraws every campaign before any handle is released, which would elect the next (HF-11.38). */
+  private List<HandleImpl> withdraw() {
+    List<Acquisition> all = List.copyOf(campaigns);
+    List<HandleImpl> won = all.stream().flatMap(campaign -> campaign.withdraw().stream()).toList();
+    all.forEach(campaigns::remove);
+    return won;
   }
 
   @Override
   public void resign() {
-    Handle handle = leadership.getAndSet(null);
-    if (handle != null) {
-      handle.release();
-    }
+    withdraw().forEach(HandleImpl::release);
   }
 
   @Override
   public CompletableFuture<Void> resignAsync() {
-    Handle handle = leadership.getAndSet(null);
-    return handle == null ? CompletableFuture.completedFuture(null) : handle.releaseAsync();
+    return CompletableFuture.allOf(withdraw().stream().map(HandleImpl::releaseAsync)
+        .toArray(CompletableFuture<?>[]::new));
+  }
+
+  @Override
+  public void close() {
+    closed = true;
+    resign();
   }
 
   @Override

@@ -14,6 +14,9 @@ import java.util.Set;
  *       except leaderships and those of threads that have ended. Waiting would not end those.
  * </ul>
  *
+ * <p>In the first two cases, it finally releases all other locks if no thread is left in the program's code. Until
+ * then, it also keeps a handle that a second thread has used.
+ *
  * <p>It waits for at most the close timeout, and the locks that remain expire. It never closes the client, because
  * the hooks of frameworks run at the same time and may still need it.
  */
@@ -53,20 +56,42 @@ final class ExitHook extends Thread {
   public void run() {
     Set<HandleImpl> held = Set.copyOf(core.openHandles.list()); // a busy program never stops acquiring others
     core.openHandles.list().stream().filter(this::isUnused).forEach(handle -> handle.startRelease(false));
-    core.openHandles.awaitNone(handle -> held.contains(handle) && isRunning(handle),
-        Await.saturatedNanos(core.config.closeTimeout));
+    long timeout = Await.saturatedNanos(core.config.closeTimeout);
+    core.openHandles.awaitNone(handle -> held.contains(handle) && isRunning(handle), timeout);
+    if (!isSignalled() && !core.openHandles.isEmpty() && isLastToRun(timeout)) {
+      core.openHandles.list().forEach(handle -> handle.startRelease(false));
+    }
     core.flush();
+  }
+
+  private boolean isLastToRun(long timeout) {
+    try {
+      if (isFinished()) {
+        AppThreads.awaitHooks(initiator, timeout);
+      }
+      return !AppThreads.anyWorking(initiator);
+    } catch (InterruptedException e) {
+      interrupt();
+      return false;
+    }
+  }
+
+  private boolean isFinished() {
+    return initiator.getName().startsWith("DestroyJavaVM");
+  }
+
+  private boolean isSignalled() {
+    return initiator.getName().startsWith("SIG"); // such as "SIGTERM handler"
   }
 
   private boolean isUnused(HandleImpl handle) {
     // While other threads run, they may rely on a lock that was taken for the whole process by a thread that ended.
-    boolean finished = initiator.getName().startsWith("DestroyJavaVM");
-    return handle.thread == initiator || finished && handle.isAbandoned();
+    return handle.thread != null && !handle.shared
+        && (handle.thread == initiator || isFinished() && !handle.thread.isAlive());
   }
 
   private boolean isRunning(HandleImpl handle) {
-    boolean signalled = initiator.getName().startsWith("SIG"); // such as "SIGTERM handler"
     return !handle.leadership && !handle.isAbandoned()
-        && (signalled || handle.thread != null && !handle.thread.isDaemon());
+        && (isSignalled() || handle.thread != null && handle.thread != initiator && !handle.thread.isDaemon());
   }
 }

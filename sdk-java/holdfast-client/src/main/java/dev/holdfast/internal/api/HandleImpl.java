@@ -25,15 +25,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Implements {@link Handle} as one counted reference to a {@link Hold}. Thread-safe. */
+/** Implements {@link Handle} as one counted reference to a {@link Hold}. See {@link TrackedHandle}. Thread-safe. */
 final class HandleImpl implements Handle {
   private static final AtomicLong NEXT_SEQUENCE = new AtomicLong();
 
   final Hold hold;
   /** Orders an owner's handles: earlier ones enclose later ones. */
   final long sequence = NEXT_SEQUENCE.getAndIncrement();
-  final Nesting nesting;
-  /** The thread that owns the handle, or null if any thread may release it. */
+  volatile Nesting nesting;
+  /** The thread that is presumed to work under the handle, because it made a plain blocking acquire, or null. */
   final Thread thread;
   private final ClientCore core;
   private final OwnerImpl owner;
@@ -43,6 +43,12 @@ final class HandleImpl implements Handle {
   volatile RunScope run; // the enclosing run, or null
   volatile RunScope attempt; // the outermost blocking run of the acquiring thread, or null
   volatile boolean leadership; // won in an election, so it may be held for the life of the process
+  volatile boolean shared; // a thread other than the acquiring one has used it
+  volatile boolean observed; // the program listens for its loss, and may rely on the lock without keeping the handle
+  volatile long promisedUntil = Long.MIN_VALUE; // the last deadline that the program has seen
+  volatile boolean unreachable; // the program has dropped it
+  volatile Abandonment abandonment; // only a reachable reference is enqueued; null if the handle is not watched
+  private volatile ThreadHandles enclosed; // null without a thread
   private volatile boolean released; // written under the session's lock
 
   HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Nesting nesting, Thread thread) {
@@ -53,16 +59,46 @@ final class HandleImpl implements Handle {
     this.thread = thread;
     listeners = hold.addListeners();
     owner.handles.put(sequence, this);
-    listeners.loss.thenRun(() -> owner.handles.remove(sequence));
+    listeners.loss.thenRun(this::unlink);
+  }
+
+  /** Makes the handle enclose the later acquires of its thread. */
+  void enclose(ThreadHandles ofThread) {
+    enclosed = ofThread;
+    ofThread.add(this);
+    if (listeners.loss.isDone()) {
+      unlink();
+    }
+  }
+
+  /** Also forgets what enclosed the handle. Otherwise hand-over-hand locking would build an endless chain. */
+  private void unlink() {
+    owner.handles.remove(sequence);
+    if (enclosed != null) {
+      enclosed.remove(this);
+    }
+    if (!nesting.enclosing().isEmpty()) {
+      nesting = new Nesting(nesting.parents(), List.of());
+    }
+    if (owner.handles.isEmpty()) {
+      owner.enclosing = List.of();
+    }
+  }
+
+  /** Records that nothing can release the handle, so neither its thread nor a closing client counts on that. */
+  void markUnreachable() {
+    unreachable = true;
+    unlink();
+    core.openHandles.recheck();
   }
 
   void startSpan(Telemetry.AcquireSpan acquire) {
     span = acquire.startHold(hold, listeners.loss);
   }
 
-  /** Reports whether the only thread that could release the handle has ended. */
+  /** Reports whether waiting for a release is pointless, because the handle was dropped or its thread has ended. */
   boolean isAbandoned() {
-    return thread != null && !thread.isAlive();
+    return unreachable || thread != null && !thread.isAlive();
   }
 
   /** Reports whether the handle was released. It takes no lock. */
@@ -211,29 +247,13 @@ final class HandleImpl implements Handle {
 
   // Release.
 
-  /** Releases, in the background, a handle that the application never received (HF-11.26). */
-  static void discard(Handle handle) {
-    ((HandleImpl) handle).startRelease(true);
-  }
-
   @Override
   public void release() {
-    checkThread();
     Await.uninterruptibly(startRelease(false), releaseTimeout(), this::releaseTimeoutError);
-  }
-
-  /** The owning thread may have re-entered the lock, so no other thread can know that its work is done (HF-11.5). */
-  private void checkThread() {
-    if (thread != null && thread != Thread.currentThread() && isHeld()) {
-      throw new IllegalMonitorStateException(hold.name + " belongs to the thread \"" + thread.getName()
-          + "\" and is still held; to release a lock on another thread, acquire it with "
-          + "AcquireOptions.transferable() or acquireAsync");
-    }
   }
 
   @Override
   public CompletableFuture<Void> releaseAsync() {
-    checkThread();
     CompletableFuture<Void> out = new CompletableFuture<>();
     CompletableFuture<Void> done = startRelease(false);
     Cancellable timeoutTimer = done.isDone() ? Cancellable.NOOP
@@ -259,7 +279,7 @@ final class HandleImpl implements Handle {
     return CallErrors.timeout("release " + hold.name + ": timed out", core.router.lastError());
   }
 
-  /** Drops this handle's reference to the hold, and sends a release if one is due. */
+  /** Drops this handle's reference to the hold, and sends a release if one is due. See {@link Op#unused}. */
   CompletableFuture<Void> startRelease(boolean discarded) {
     CompletableFuture<Void> done = new CompletableFuture<>();
     Session session = hold.session;
@@ -269,7 +289,7 @@ final class HandleImpl implements Handle {
       if (!released) {
         released = true;
         hold.listeners.remove(listeners);
-        owner.handles.remove(sequence);
+        unlink();
         if ((run != null || owner.parent != null) && hold.lost != null && hold.lost.lostReason() == LostReason.VICTIM) {
           owner.root.victim = true;
         }
@@ -288,6 +308,7 @@ final class HandleImpl implements Handle {
       session.unlock();
     }
     core.openHandles.remove(this);
+    abandonment = null;
     if (run != null) {
       run.remove(this);
     }
@@ -420,7 +441,7 @@ final class HandleImpl implements Handle {
   /** Converts one claim, or drops it if the mode is null. */
   private void change(String name, Mode mode, ConvertOptions options) {
     check();
-    core.await(ConvertCall.start(core, this, name, mode, options), "convert " + name,
+    core.await(ConvertCall.start(core, this, name, mode, options, core.threadState().handles), "convert " + name,
         AcquireCall.clientTimeout(core, options.waitLimit()));
   }
 
@@ -441,7 +462,7 @@ final class HandleImpl implements Handle {
     } catch (HoldfastException lost) {
       return CompletableFuture.failedFuture(lost);
     }
-    ConvertCall conversion = core.withTimeout(ConvertCall.start(core, this, name, mode, options),
+    ConvertCall conversion = core.withTimeout(ConvertCall.start(core, this, name, mode, options, new ThreadHandles()),
         "convert " + name, AcquireCall.clientTimeout(core, options.waitLimit()));
     CompletableFuture<Void> out = core.toFuture(conversion.newFuture(), conversion, "convert " + name,
         done -> conversion.undo());

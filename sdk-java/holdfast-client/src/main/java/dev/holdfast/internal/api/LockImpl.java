@@ -12,6 +12,8 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
 
 /** Implements {@link HoldfastLock}. Each acquire is an {@link Acquisition}. */
 record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireOptions options)
@@ -29,7 +31,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
 
   @Override
   public Handle acquire(AcquireOptions o) {
-    return new Acquisition(this, o, core.threadState().owner).await(true);
+    return Acquisition.blocking(this, o).await(true);
   }
 
   @Override
@@ -44,7 +46,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
   @Override
   public CompletableFuture<Handle> acquireAsync(AcquireOptions o) {
     try {
-      return new Acquisition(this, o, null).toFuture();
+      return Acquisition.async(this, o).toFuture();
     } catch (RuntimeException e) {
       return CompletableFuture.failedFuture(e);
     }
@@ -52,19 +54,17 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
 
   @Override
   public CompletableFuture<Optional<Handle>> tryAcquireAsync() {
-    CompletableFuture<Handle> acquiring = acquireAsync(options.waitLimit(Duration.ZERO));
-    CompletableFuture<Optional<Handle>> out = new AcquireFuture<>();
-    acquiring.whenComplete((handle, e) -> {
-      if (e instanceof WaitLimitException) {
-        out.complete(Optional.empty());
-      } else if (e != null) {
-        out.completeExceptionally(e);
-      } else if (!out.complete(Optional.of(handle))) {
-        HandleImpl.discard(handle);
-      }
-    });
-    out.whenComplete((handle, e) -> acquiring.cancel(false)); // no effect if already complete
-    return out;
+    try {
+      return Acquisition.async(this, options.waitLimit(Duration.ZERO)).toFuture(Optional::of, Optional.empty());
+    } catch (RuntimeException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+  }
+
+  @Override
+  public <T> CompletableFuture<T> withLockAsync(Function<? super Handle, ? extends CompletionStage<T>> work) {
+    Objects.requireNonNull(work, "work");
+    return AsyncBlock.run(acquireAsync(), work);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package dev.holdfast.internal.api;
 
 import dev.holdfast.AcquireOptions;
+import dev.holdfast.Claim;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
@@ -13,18 +14,22 @@ import dev.holdfast.internal.common.Labels;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReadWriteLock;
 
-/** Implements {@link LockView} with a stack of handles per thread, stored in {@link ThreadState}. */
+/** Implements {@link LockView} with a stack of handles per thread, stored in {@link ClientCore#viewLocks}. */
 final class LockViewImpl implements LockView {
   private final ClientCore core;
   private final LockImpl lock;
 
   /** An open handle and the view that acquired it. */
-  record Locked(LockViewImpl view, HandleImpl handle) {}
+  record Locked(LockViewImpl view, TrackedHandle handle) {}
 
   LockViewImpl(ClientCore core, LockImpl lock) {
     this.core = core;
@@ -38,26 +43,34 @@ final class LockViewImpl implements LockView {
     }
   }
 
+  /** Returns the thread's open view handles for each lock, most recent first. */
+  private Map<List<Claim>, Deque<Locked>> locked() {
+    return Objects.requireNonNullElseGet(core.viewLocks.get(), HashMap::new);
+  }
+
   /** Returns the thread's latest entry from this view or, failing that, from another view of the same lock. */
   private Optional<Locked> last() {
-    return Optional.ofNullable(core.threadState().locked.get(lock.claims()))
+    return Optional.ofNullable(locked().get(lock.claims()))
         .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
   }
 
   /** Returns the thread's owner, or the child that its views have already opened under the same parent. */
   private OwnerImpl owner() {
-    return lock.options().parent().flatMap(parent -> core.threadState().locked.values().stream().flatMap(Deque::stream)
-        .map(locked -> locked.handle.owner()).filter(owner -> owner.parent == parent).findAny())
+    return lock.options().parent().map(core::parent)
+        .flatMap(parent -> locked().values().stream().flatMap(Deque::stream)
+            .map(locked -> locked.handle.handle.owner()).filter(owner -> owner.parent == parent).findAny())
         .orElseGet(() -> core.threadState().owner);
   }
 
   private void acquire(AcquireOptions options, boolean interruptible) {
-    if (last().filter(l -> l.view == this).map(l -> l.handle.notHeldError())
+    if (last().filter(l -> l.view == this).map(l -> l.handle.handle.notHeldError())
         .orElse(null) instanceof LostException lost) {
       throw Await.withCallerStack(lost); // the caller expects re-entry, and a new grant would hide the loss (HF-11.3)
     }
-    Locked locked = new Locked(this, new Acquisition(lock, options, owner()).await(interruptible));
-    core.threadState().locked.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
+    Locked locked = new Locked(this, Acquisition.ofView(lock, options, owner()).await(interruptible));
+    Map<List<Claim>, Deque<Locked>> all = locked();
+    all.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
+    core.viewLocks.set(all);
   }
 
   @Override
@@ -116,10 +129,13 @@ final class LockViewImpl implements LockView {
   public void unlock() {
     Locked last = last().orElseThrow(
         () -> new IllegalMonitorStateException(Labels.of(lock.claims()) + " is not held by this thread"));
-    core.threadState().locked.computeIfPresent(lock.claims(), (claims, stack) -> {
+    locked().computeIfPresent(lock.claims(), (claims, stack) -> {
       stack.remove(last);
       return stack.isEmpty() ? null : stack;
     });
+    if (locked().isEmpty()) {
+      core.viewLocks.remove(); // a pool thread must not retain a closed client
+    }
     last.handle.close();
   }
 

@@ -21,6 +21,7 @@ import java.util.stream.Stream;
 record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
   static final Nesting NONE = new Nesting(List.of(), List.of());
   private static final int MAX_GRANTS = 256; // in both lists together
+  private static final int MAX_REQUEST_SIZE = 16_384; // HF-12.2
 
   /** Returns the nesting of a child. It enters the parent, and what the parent's owner had acquired before it. */
   static Nesting under(HandleImpl parent) {
@@ -30,10 +31,10 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
     return new Nesting(unreleased(entered.stream()), unreleased(parent.nesting.enclosing.stream()));
   }
 
-  /** Adds the handles of an owner as enclosing. */
-  Nesting inside(OwnerImpl holder) {
-    return holder.handles.isEmpty() ? this : new Nesting(parents,
-        unreleased(Stream.concat(holder.handles.descendingMap().values().stream(), enclosing.stream())));
+  /** Adds a thread's handles as enclosing, except those of the requesting owner, which may be null. */
+  Nesting inside(List<HandleImpl> ofThread, OwnerImpl requester) {
+    return ofThread.isEmpty() ? this : new Nesting(parents, unreleased(
+        Stream.concat(ofThread.stream().filter(handle -> handle.owner() != requester), enclosing.stream())));
   }
 
   /** Enters the enclosing handles that overlap the request, and their parents. */
@@ -58,11 +59,13 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
     }
     List<Hold> held = handles().filter(handle -> handle.hold.session == session && handle.isHeld())
         .map(handle -> handle.hold).distinct().collect(Collectors.toCollection(ArrayList::new));
-    if (held.size() > MAX_GRANTS) {
+    int segments = request.stream().mapToInt(claim -> claim.name().split("/", -1).length).sum();
+    int max = Math.min(MAX_GRANTS, MAX_REQUEST_SIZE / segments - 1);
+    if (held.size() > max) {
       held.sort(Comparator.comparing(hold -> !hold.overlaps(request))); // stable
       // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
       int overlapping = (int) held.stream().filter(hold -> hold.overlaps(request)).count();
-      held = held.subList(0, Math.max(MAX_GRANTS, overlapping));
+      held = held.subList(0, Math.max(max, overlapping));
     }
     Set<Hold> entered = parents.stream().filter(handle -> !handle.isReleased()).map(handle -> handle.hold)
         .collect(Collectors.toSet());

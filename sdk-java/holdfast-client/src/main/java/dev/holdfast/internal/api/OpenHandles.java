@@ -39,6 +39,25 @@ final class OpenHandles {
     }
   }
 
+  /** Makes {@link #awaitNone} test its condition again. */
+  void recheck() {
+    lock.lock();
+    try {
+      removed.signalAll();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  boolean isEmpty() {
+    lock.lock();
+    try {
+      return handles.isEmpty();
+    } finally {
+      lock.unlock();
+    }
+  }
+
   List<HandleImpl> list() {
     lock.lock();
     try {

@@ -5,6 +5,7 @@ import dev.holdfast.internal.session.OwnerState;
 import dev.holdfast.internal.session.Session;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.List;
 import java.util.NavigableMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 
@@ -16,8 +17,8 @@ final class OwnerImpl implements Owner {
   final ClientCore core;
   /** The explicit parent of the acquire that created this owner, or null. */
   final HandleImpl parent;
-  /** The nesting of the acquire that created this owner, which its later acquires keep. */
-  final Nesting nesting;
+  /** The handles that the acquire which created this owner has entered, as its later acquires do. */
+  private final List<HandleImpl> entered;
   /** The owner whose run is retried if this one is a deadlock victim. May be this owner. */
   final OwnerImpl root;
   /** Handles that are neither released nor known to be lost, by {@link HandleImpl#sequence}. Thread-safe. */
@@ -28,17 +29,25 @@ final class OwnerImpl implements Owner {
   volatile boolean victim;
   /** Its outermost run has acquired under a parent that the run cannot release, so a retry would deadlock again. */
   volatile boolean hasOuterParent;
+  /** What enclosed the acquire that created this owner. Cleared when the owner's last handle ends. */
+  volatile List<HandleImpl> enclosing = List.of();
   private OwnerState ownerState;
 
   OwnerImpl(ClientCore core) {
-    this(core, null, Nesting.NONE);
+    this(core, null, List.of(), null);
   }
 
-  OwnerImpl(ClientCore core, HandleImpl parent, Nesting nesting) {
+  /** Creates an owner, which is its own root if {@code root} is null. */
+  OwnerImpl(ClientCore core, HandleImpl parent, List<HandleImpl> entered, OwnerImpl root) {
     this.core = core;
     this.parent = parent;
-    this.nesting = nesting;
-    root = parent == null ? this : parent.owner().root;
+    this.entered = entered;
+    this.root = root == null ? this : root;
+  }
+
+  /** Returns the nesting that a further acquire for this owner starts with. */
+  Nesting nesting() {
+    return new Nesting(entered, enclosing);
   }
 
   /** Returns the owner's state in the current session, or null if there is none or it is retired. */

@@ -44,18 +44,13 @@ final class Reads {
 
   /** Like {@code thenApply}, but cancelling the result also cancels the call. */
   static <A, B> CompletableFuture<B> mapped(CompletableFuture<A> call, Function<A, B> mapper) {
-    return mapped(call, mapper, unread -> { });
-  }
-
-  /** Also passes a value that arrives after cancellation to {@code discard}. */
-  static <A, B> CompletableFuture<B> mapped(CompletableFuture<A> call, Function<A, B> mapper, Consumer<A> discard) {
     CompletableFuture<B> out = call.newIncompleteFuture();
     call.whenComplete((a, e) -> {
       if (e != null) {
         out.completeExceptionally(e instanceof CompletionException c && c.getCause() != null
             ? c.getCause() : e);
-      } else if (!out.complete(mapper.apply(a))) {
-        discard.accept(a);
+      } else {
+        out.complete(mapper.apply(a));
       }
     });
     out.whenComplete((b, e) -> call.cancel(false));

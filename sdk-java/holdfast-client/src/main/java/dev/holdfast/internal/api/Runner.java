@@ -4,6 +4,7 @@ import dev.holdfast.Owner;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.LostException;
+import dev.holdfast.internal.common.LazyResults;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.OwnerState;
 import dev.holdfast.internal.transport.Backoff;
@@ -67,7 +68,7 @@ final class Runner {
     RunScope outer = calling.attempt;
     for (int failures = 1;; failures++) {
       RunScope run = new RunScope();
-      boolean outermost = start(owner, run);
+      boolean outermost = start(owner, run) && calling.handles.around(List.of()).isEmpty();
       calling.attempt = outer == null ? run : outer;
       try {
         return runOnce(owner, run, work);
@@ -94,13 +95,13 @@ final class Runner {
   }
 
   /**
-   * Runs one attempt, then releases the handles that belong to this thread, in reverse order. Another task may be using
-   * the rest (HF-11.7). A failed release never hides the work's exception.
+   * Runs one attempt, then releases the handles of this thread's plain acquires, in reverse order. Another task may be
+   * using the rest (HF-11.7). A failed release never hides the work's exception.
    */
   private <T> T runOnce(OwnerImpl owner, RunScope run, Callable<T> work) throws Exception {
     Throwable failed = null;
     try {
-      return work.call();
+      return LazyResults.requireComplete(work.call());
     } catch (Throwable e) {
       failed = e;
       throw e;
@@ -161,7 +162,8 @@ final class Runner {
     out.whenComplete((value, e) -> run.cancel()); // no effect if the run has ended
     CompletionStage<T> working;
     try {
-      working = Objects.requireNonNull(work.apply(owner), "work returned null instead of a CompletionStage");
+      working = Objects.requireNonNull(work.apply(owner), "work returned null instead of a CompletionStage")
+          .thenApply(LazyResults::requireComplete);
     } catch (RuntimeException | Error e) {
       working = CompletableFuture.failedFuture(e);
     }

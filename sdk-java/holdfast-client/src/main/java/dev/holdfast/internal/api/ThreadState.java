@@ -1,18 +1,12 @@
 package dev.holdfast.internal.api;
 
-import dev.holdfast.Claim;
 import dev.holdfast.Declaration;
-import java.util.Deque;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
 
-/** What a client knows about one thread. Only that thread uses it. */
+/** What a client knows about one thread. Only that thread uses the mutable fields. */
 final class ThreadState {
-  /** The owner of the thread's blocking acquires (HF-11.5). */
+  /** The owner of the thread's view locks. It also tracks the thread's blocking runs. */
   final OwnerImpl owner;
-  /** The thread's open view handles for each lock, most recent first. */
-  final Map<List<Claim>, Deque<LockViewImpl.Locked>> locked = new HashMap<>(0);
+  final ThreadHandles handles = new ThreadHandles();
   /** The outermost declaration that the thread is running under, or null. */
   Declaration declaration;
   /** The current attempt of the thread's outermost blocking run, or null. */

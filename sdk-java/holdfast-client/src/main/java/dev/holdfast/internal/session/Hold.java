@@ -34,6 +34,7 @@ public final class Hold {
   public final long id;
   public final String name; // label for messages, from the original claims
   final long grantedAt; // log index
+  final Thread acquiredBy; // null after an asynchronous acquire
   public final Declaration declaration; // null if the acquire had none
 
   public volatile long token;
@@ -71,6 +72,7 @@ public final class Hold {
     id = grant.getId();
     name = op.label;
     grantedAt = at;
+    acquiredBy = op.blocked;
     declaration = op.options.declaration().orElse(null);
     used = grant.getDepth() > 1;
     claims = op.claims; // the response omits the claims if the grant has already ended

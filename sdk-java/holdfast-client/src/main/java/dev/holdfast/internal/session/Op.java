@@ -60,6 +60,7 @@ public final class Op {
   private RenewOptions renewal = RenewOptions.defaults(); // renewal only
   public boolean unused; // release only: the application never received the grant (HF-11.26)
   long grantId; // release and renewal only
+  public Thread blocked; // acquire only: the thread that waits for the outcome, or null
   public TraceContext trace = TraceContext.NONE;
 
   long id;

@@ -172,7 +172,7 @@ public final class Outcomes {
   private void apply(Op op, Outcome outcome) {
     switch (outcome.kind) {
       case OUTCOME_QUEUED -> {
-        if (!op.waiting && op.kind == Op.Kind.ACQUIRE && !op.options.isTransferable()) {
+        if (!op.waiting && op.kind == Op.Kind.ACQUIRE && (!op.options.isTransferable() || op.blocked != null)) {
           Cancellable warning = session.timers.schedule(WARN_AFTER, () -> warnIfBlockedByOwnClient(op));
           op.done.thenRun(warning::cancel);
         }
@@ -203,7 +203,9 @@ public final class Outcomes {
         return;
       }
       for (Hold hold : session.holdsByName.overlapping(op.claims)) {
-        if (!hold.reportedAsBlocker && hold.ownerState != op.ownerState && hold.blocks(op.claims)
+        // A background acquire is expected to wait, unless it blocks the thread that took the lock.
+        boolean suspect = !op.options.isTransferable() || hold.acquiredBy == op.blocked;
+        if (suspect && !hold.reportedAsBlocker && hold.ownerState != op.ownerState && hold.blocks(op.claims)
             && op.parents.stream().noneMatch(parent -> parent.hold() == hold)) {
           hold.reportedAsBlocker = true;
           Log.async(System.Logger.Level.WARNING, op.label + " has waited for 3 s while this client holds " + hold.name
@@ -290,8 +292,8 @@ public final class Outcomes {
     Hold hold = new Hold(op, outcome.grant, outcome.stamp.getIndex());
     hold.update(outcome.grant, outcome.stamp);
     session.holds.put(id, hold);
-    session.holdsByName.add(hold);
-    op.ownerState.holds.add(hold);
+    session.holdsByName.add(hold, hold.claims);
+    op.ownerState.holds.add(hold, hold.claims);
     EventsResponse early = earlyEvents.getOrDefault(id, EventsResponse.getDefaultInstance());
     if (isLoss(early)) {
       hold.lose(ProtoConv.toLostReason(early.getEnded()), early.getDetail());

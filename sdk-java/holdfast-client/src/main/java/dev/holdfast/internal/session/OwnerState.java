@@ -1,13 +1,14 @@
 package dev.holdfast.internal.session;
 
 import dev.holdfast.Claim;
+import dev.holdfast.internal.common.ClaimIndex;
 import java.util.List;
 
 /** An owner's key and holds within one session. */
 public final class OwnerState {
   public final Session session;
   final String key; // from a counter, because thread IDs can be reused (HF-11.5)
-  final HoldIndex holds = new HoldIndex(); // guarded by the session's lock
+  final ClaimIndex<Hold> holds = new ClaimIndex<>(); // guarded by the session's lock
   boolean hadLoss; // guarded by the session's lock
 
   OwnerState(Session session, String key) {

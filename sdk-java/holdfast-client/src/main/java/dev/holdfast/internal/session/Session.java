@@ -6,6 +6,7 @@ import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.EndReason;
 import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.ClaimIndex;
 import dev.holdfast.internal.common.Clock;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Log;
@@ -70,8 +71,9 @@ public final class Session {
   private List<Runnable> deferred = new ArrayList<>();
 
   public volatile HoldfastException ended; // null until the session ends
+  public volatile boolean expiredIdle; // it held no lock when it expired
   final Map<Long, Hold> holds = new HashMap<>();
-  final HoldIndex holdsByName = new HoldIndex();
+  final ClaimIndex<Hold> holdsByName = new ClaimIndex<>();
   /** Holds with a lease or maximum hold time, earliest deadline first. Remove a hold before changing its deadlines. */
   final SortedSet<Hold> timedHolds =
       new TreeSet<>(Comparator.comparingLong(Hold::deadlineMs).thenComparingLong(h -> h.id));
@@ -163,6 +165,19 @@ public final class Session {
     lock();
     try {
       return ended != null;
+    } finally {
+      unlock();
+    }
+  }
+
+  /** Reports whether the session is usable. After a pause, its deadline may have passed before the timer fires. */
+  public boolean isLive() {
+    lock();
+    try {
+      if (ended == null && localDeadline(deadlineMs) <= clock.now()) {
+        expire();
+      }
+      return ended == null;
     } finally {
       unlock();
     }
@@ -388,7 +403,8 @@ public final class Session {
     end(Reason.SESSION_EXPIRED.exception(new Details()
         .message("session " + id + " is lost: " + reason + ": " + detail)), reason, detail);
     if (reason != LostReason.CLOSED) {
-      Log.async(System.Logger.Level.ERROR, "session " + id + " is lost: " + reason + ": " + detail, null);
+      Log.async(expiredIdle ? System.Logger.Level.INFO : System.Logger.Level.ERROR,
+          "session " + id + " is lost: " + reason + ": " + detail, null);
     }
     if (notifyServer) {
       CompletableFuture<Void> abandoning = new CompletableFuture<>();
@@ -400,6 +416,7 @@ public final class Session {
 
   /** Ends the session locally. The caller must hold the lock. */
   private void end(HoldfastException error, LostReason reason, String detail) {
+    expiredIdle = reason == LostReason.EXPIRED && holds.isEmpty();
     ended = error;
     List.copyOf(holds.values()).forEach(h -> h.lose(reason, detail));
     batcher.failAll(error);

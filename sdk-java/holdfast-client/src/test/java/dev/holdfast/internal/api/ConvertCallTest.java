@@ -225,7 +225,7 @@ class ConvertCallTest {
   private AcquireCall acquire() {
     AcquireCall acquire = AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)),
         AcquireOptions.defaults(),
-        AcquireSpan.NONE.trace());
+        AcquireSpan.NONE.trace(), null);
     env.time.advance(10 * MS); // makes the first batch overdue, so that a second is sent
     return acquire;
   }
@@ -277,7 +277,7 @@ class ConvertCallTest {
   void acquireDuringUndoAndReleaseIsResubmitted() {
     startUndo();
     AcquireCall.start(core, another, Nesting.NONE, List.of(new Claim("a", Mode.EXCLUSIVE)), AcquireOptions.defaults(),
-        AcquireSpan.NONE.trace());
+        AcquireSpan.NONE.trace(), null);
     handle.releaseAsync();
     env.time.advance(10 * MS);
     respondToNewest();
@@ -339,7 +339,7 @@ class ConvertCallTest {
   }
 
   private ConvertCall start(Mode mode) {
-    return ConvertCall.start(core, handle, "a", mode, NONE);
+    return ConvertCall.start(core, handle, "a", mode, NONE, new ThreadHandles());
   }
 
   /** The second conversion is aborted just as it receives the slot. The third must start, and the fourth must wait. */

@@ -26,10 +26,12 @@ import org.junit.jupiter.api.parallel.Isolated;
 @Isolated("reads the shared log")
 class WarningTest {
   private final SessionFixture env = new SessionFixture();
+  private Thread blocked;
 
   private Op submit(String name, Mode mode, AcquireOptions options, List<Hold> parents) {
     Op op = Op.acquire(env.session.newOwnerState(), List.of(new Claim(name, mode)), options, Duration.ofHours(1),
         new Op.Outer(parents, List.of()));
+    op.blocked = blocked;
     env.session.batcher.submit(op);
     env.time.runDue();
     return op;
@@ -65,6 +67,19 @@ class WarningTest {
       logger.removeHandler(handler);
     }
     return messages.stream().filter(m -> m.contains("has waited")).map(m -> m.substring(0, m.indexOf(" ("))).toList();
+  }
+
+  @Test
+  void warnsAboutABackgroundAcquireThatBlocksItsHoldersThread() {
+    AcquireOptions background = AcquireOptions.defaults().transferable();
+    blocked = Thread.currentThread();
+    submit("orders", Mode.EXCLUSIVE, background, List.of());
+    env.server.respondToBatch(r -> results(granted(Grant.newBuilder().setId(1).setToken(1), 2)));
+    blocked = new Thread();
+    queue("orders/1", Mode.EXCLUSIVE, background);
+    blocked = Thread.currentThread();
+    queue("orders/2", Mode.EXCLUSIVE, background);
+    assertEquals(List.of("orders/2 has waited for 3 s while this client holds orders"), warningsDuring(4 * SECOND));
   }
 
   @Test

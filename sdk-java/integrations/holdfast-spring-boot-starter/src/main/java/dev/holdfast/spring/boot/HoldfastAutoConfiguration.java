@@ -51,6 +51,11 @@ public final class HoldfastAutoConfiguration {
     HoldfastLockProvider holdfastLockProvider(HoldfastClient client, HoldfastProperties properties) {
       return new HoldfastLockProvider(client, properties.shedlock().prefix());
     }
+
+    @Bean
+    LazyJobCheck holdfastLazyJobCheck(ConfigurableListableBeanFactory beans) {
+      return new LazyJobCheck(beans);
+    }
   }
 
   @Configuration(proxyBeanMethods = false)

@@ -15,10 +15,12 @@ import io.opentelemetry.sdk.testing.junit5.OpenTelemetryExtension;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -27,6 +29,7 @@ import org.springframework.boot.test.context.FilteredClassLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
+import org.springframework.scheduling.annotation.Async;
 
 @Timeout(120)
 class HoldfastAutoConfigurationTest {
@@ -51,6 +54,28 @@ class HoldfastAutoConfigurationTest {
           });
       assertThat(observer.listSessions()).isEmpty();
     }
+  }
+
+  static class LazyJob {
+    @SchedulerLock(name = "lazy")
+    public CompletableFuture<Void> run() {
+      return new CompletableFuture<>();
+    }
+  }
+
+  static class AsyncJob {
+    @Async
+    @SchedulerLock(name = "async")
+    public CompletableFuture<Void> run() {
+      return CompletableFuture.completedFuture(null);
+    }
+  }
+
+  /** HF-11.36. */
+  @Test
+  void jobWhoseWorkOutlivesItsLockIsRefused() {
+    runner.withBean(LazyJob.class).run(context -> assertThat(context).getFailure().hasMessageContaining("LazyJob.run"));
+    runner.withBean(AsyncJob.class).run(context -> assertThat(context).hasNotFailed());
   }
 
   /** Records whether the application still led when Spring stopped its executor. */

@@ -16,7 +16,7 @@ import org.springframework.integration.util.CheckedRunnable;
  * A lock registry for Spring Integration 6.2 and later that keeps its locks in Holdfast. Thread-safe.
  *
  * <p>The client renews a lock automatically unless it was acquired with a TTL. The registry caches nothing, so unused
- * keys need no cleanup.
+ * keys need no cleanup. The result of {@code executeLocked} must pass {@link Holdfast#requireComplete}.
  */
 public final class HoldfastLockRegistry implements RenewableLockRegistry {
   /** The default prefix of the lock names. */
@@ -94,7 +94,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry {
   @Override
   public <T, E extends Throwable> T executeLocked(Object lockKey, CheckedCallable<T, E> callable)
       throws E, InterruptedException {
-    return RenewableLockRegistry.super.executeLocked(lockKey, callable);
+    return Holdfast.requireComplete(RenewableLockRegistry.super.executeLocked(lockKey, callable));
   }
 
   @Override
@@ -106,7 +106,7 @@ public final class HoldfastLockRegistry implements RenewableLockRegistry {
   @Override
   public <T, E extends Throwable> T executeLocked(Object lockKey, Duration wait, CheckedCallable<T, E> callable)
       throws E, InterruptedException, TimeoutException {
-    return RenewableLockRegistry.super.executeLocked(lockKey, wait, callable);
+    return Holdfast.requireComplete(RenewableLockRegistry.super.executeLocked(lockKey, wait, callable));
   }
 
   private void renew(Object lockKey, RenewOptions options) {

@@ -15,6 +15,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -60,6 +61,16 @@ class HoldfastLockRegistryTest {
     RegistryLock lock = registry.obtain("frozen");
     assertThatThrownBy(lock::tryLock).isInstanceOf(UnavailableException.class);
     assertThatThrownBy(() -> lock.tryLock(1, TimeUnit.MILLISECONDS)).isInstanceOf(UnavailableException.class);
+  }
+
+  /** HF-11.36. */
+  @Test
+  void lazyResultsAndDefaultTextAreRefused() {
+    assertThatThrownBy(() -> registry.executeLocked("a", () -> Stream.of(1))).hasMessageContaining("lazily");
+    assertThatThrownBy(() -> registry.executeLocked("a", Duration.ofSeconds(20), () -> new CompletableFuture<>()))
+        .hasMessageContaining("not completed");
+    assertThat(registry.obtain("a").handle()).isEmpty();
+    assertThatThrownBy(registry.obtain("order-com.example.Order@5ca881b5")::lock).hasMessageContaining("default text");
   }
 
   @Test

@@ -1,0 +1,55 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.Claim;
+import dev.holdfast.internal.common.ClaimIndex;
+import java.util.Comparator;
+import java.util.List;
+import java.util.NavigableSet;
+import java.util.TreeSet;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.Stream;
+
+/**
+ * The open handles that a thread is presumed to keep while it waits for another lock (HF-11.5). Thread-safe, because
+ * any thread may release them.
+ */
+final class ThreadHandles {
+  /** Bounds the cost of an acquire, at the client and the server, for a thread that holds thousands of locks. */
+  private static final int MAX_RECENT = 64;
+
+  private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
+  private final NavigableSet<HandleImpl> newestFirst =
+      new TreeSet<>(Comparator.comparingLong(handle -> -handle.sequence));
+  private final ClaimIndex<HandleImpl> byName = new ClaimIndex<>();
+
+  void add(HandleImpl handle) {
+    lock.lock();
+    try {
+      newestFirst.add(handle);
+      byName.add(handle, handle.claims());
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  void remove(HandleImpl handle) {
+    lock.lock();
+    try {
+      newestFirst.remove(handle);
+      byName.remove(handle);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Returns the newest handles, followed by older ones that overlap the request. */
+  List<HandleImpl> around(List<Claim> request) {
+    lock.lock();
+    try {
+      return newestFirst.size() <= MAX_RECENT ? List.copyOf(newestFirst)
+          : Stream.concat(newestFirst.stream().limit(MAX_RECENT), byName.overlapping(request).stream()).toList();
+    } finally {
+      lock.unlock();
+    }
+  }
+}
