@@ -2691,6 +2691,7 @@ components:
         - HISTORY_GAP_REASON_DROPPED
         - HISTORY_GAP_REASON_NOT_APPLIED
         - HISTORY_GAP_REASON_MOVED
+        - HISTORY_GAP_REASON_CLOCK_STEP
       description: HistoryGapReason is the reason why a node has no records of a period.
     holdfast.v1.HistoryInterval:
       type: object
@@ -2975,7 +2976,8 @@ components:
       additionalProperties: false
       description: |-
         ListAuditRecordsRequest selects a page of records. A record must match every filter that is set,
-         except that `audit.gap` records are subject only to `start_time`.
+         except that `audit.gap` records are subject only to `start_time`, and that a search by time returns every
+         `audit.clock` record that it passes.
     holdfast.v1.ListAuditRecordsResponse:
       type: object
       properties:

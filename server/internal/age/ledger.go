@@ -6,23 +6,15 @@
 package age
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"hash/crc32"
 	"slices"
 	"sync"
 	"time"
 )
 
-const (
-	formatVersion = 1
-	// precision bounds the size of a ledger: it may understate an age by 1/32. A position that is observed
-	// every second for ten years needs fewer than 1,000 marks.
-	precision = 32
-)
+// precision bounds the size of a ledger: it may understate an age by 1/32. A position that is observed
+// every second for ten years needs about 1,000 marks.
+const precision = 32
 
 // mark states that all positions up to Position had been written when the ledger's clock read At.
 type mark struct {
@@ -83,6 +75,24 @@ func (l *Ledger) Age(position uint64) time.Duration {
 	return 0
 }
 
+// Expired reports whether a record with the given date has certainly reached an age. It also believes a date
+// that shows the record to be younger, so that a forged ledger alone deletes nothing. A date in the future
+// shows nothing, and a wrong one therefore at most doubles the retention.
+func (l *Ledger) Expired(position uint64, date time.Time, limit time.Duration) bool {
+	apparent := time.Since(date)
+	return l.Age(position) > limit && (apparent > limit || apparent < 0)
+}
+
+// End returns the last observed position.
+func (l *Ledger) End() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.marks) == 0 {
+		return 0
+	}
+	return l.marks[len(l.marks)-1].Position
+}
+
 // IsEmpty reports whether no position has been observed.
 func (l *Ledger) IsEmpty() bool {
 	l.mu.Lock()
@@ -96,30 +106,19 @@ func (l *Ledger) search(position uint64) int {
 	return i
 }
 
-type stored struct {
-	Version int           `json:"version"`
-	Now     time.Duration `json:"now_ns"`
-	Marks   []mark        `json:"marks"`
-}
-
 // Encode returns the stored form of the ledger.
 func (l *Ledger) Encode() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	data, _ := json.Marshal(stored{formatVersion, time.Since(l.started), l.marks}) // integers always encode
-	return fmt.Appendf(data, "\n%08x\n", crc32.ChecksumIEEE(data))
+	return encode(stored{Version: formatVersion, Now: time.Since(l.started), Marks: l.marks})
 }
 
 // Decode continues a ledger from its stored form. The time since Encode does not count, so any copy may be
 // continued, on any machine, however old it is.
 func Decode(data []byte) (*Ledger, error) {
-	text, checksum, _ := bytes.Cut(data, []byte("\n"))
-	var s stored
-	if string(checksum) != fmt.Sprintf("%08x\n", crc32.ChecksumIEEE(text)) || json.Unmarshal(text, &s) != nil {
-		return nil, errors.New("the age ledger is damaged")
-	}
-	if s.Version != formatVersion {
-		return nil, fmt.Errorf("the age ledger has format version %d, but this program reads version %d", s.Version, formatVersion)
+	s, err := decode(data)
+	if err != nil {
+		return nil, err
 	}
 	return &Ledger{started: time.Now().Add(-s.Now), marks: s.Marks}, nil
 }

@@ -94,6 +94,15 @@ func (s authService) CreateToken(ctx context.Context, req *v1.CreateTokenRequest
 	if err != nil {
 		return nil, apierror.ToConnect(err)
 	}
+	if err := runCheck(s.CheckTokenDate); err != nil {
+		if _, denied := s.authorize(ctx, guard.Requirement{Action: policy.Admin}); denied != nil {
+			return nil, apierror.ToConnect(denied)
+		}
+		return nil, apierror.ToConnect(&v1.Error{
+			Reason: apierror.NoQuorum, Message: "cannot date the token, because " + err.Error(),
+			Hint: "use another node, or correct the clock; if it is right, wait for an hour",
+		})
+	}
 	token, now := authn.GenerateToken(), time.Now().UnixMilli()
 	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_CreateToken{CreateToken: &peerv1.CreateToken{
 		Id: token.ID, Name: req.GetName(), Hash: token.Hash[:], CreateTimeMs: now, ExpireTimeMs: now + ttl,

@@ -91,6 +91,10 @@ type Config struct {
 	RecordActions bool
 	// Ready reports whether the node knows a leader and has caught up with it.
 	Ready func() bool
+	// CheckClock, if set, returns the evidence that the node's clock is wrong, or nil.
+	CheckClock func() error
+	// CheckTokenDate, if set, returns the reason why the node's clock must not date a new API token, or nil.
+	CheckTokenDate func() error
 	// Encryption manages the keys for encryption at rest.
 	Encryption Encryption
 	// Doctor diagnoses the cluster.
@@ -206,4 +210,12 @@ func respond[R response](s *Services, resp R, err *v1.Error) (R, error) {
 		protoconv.SetExpiresIn(granted.GetGrant(), granted.GetStamp().GetTimeMs())
 	}
 	return resp, nil
+}
+
+// runCheck runs an optional check.
+func runCheck(check func() error) error {
+	if check == nil {
+		return nil
+	}
+	return check()
 }

@@ -31,6 +31,7 @@ func (s statsService) GetStats(ctx context.Context, req *v1.GetStatsRequest) (*v
 	}
 	resp := protoconv.StatsReport(s.Stats.Report(time.Now(), query, s.Node.View))
 	resp.NodeId, resp.Cluster = s.NodeID, s.router.ClusterRef()
+	resp.Truncated = resp.GetTruncated() || runCheck(s.CheckClock) != nil
 	return resp, nil
 }
 
@@ -48,6 +49,7 @@ func (s statsService) ListInversions(ctx context.Context, req *v1.ListInversions
 	}
 	resp := protoconv.InversionReport(s.LockOrder.Report(time.Now(), namespace, visible))
 	resp.Cluster = s.router.ClusterRef()
+	resp.Incomplete = resp.GetIncomplete() || runCheck(s.CheckClock) != nil
 	return resp, nil
 }
 

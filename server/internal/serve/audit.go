@@ -3,6 +3,7 @@ package serve
 import (
 	"crypto/ed25519"
 	"fmt"
+	"path/filepath"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
@@ -32,6 +33,7 @@ func (s *Server) openAudit(dir *datadir.Dir) error {
 	}
 	log, err := audit.Open(audit.Config{
 		Dir: settings.Directory(s.config.Dir), ClusterID: dir.ClusterID(), NodeID: dir.NodeID(), Key: key,
+		AgesDir: filepath.Join(dir.Path(), datadir.AgesDir), Clock: s.clock,
 		MaxBytes: settings.MaxSizeMiB << 20, MaxAge: settings.MaxAge, Logger: s.log, OnFatal: s.fail,
 	})
 	if err != nil {

@@ -2,11 +2,15 @@ package serve
 
 import (
 	"context"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
@@ -17,7 +21,13 @@ func (s *Server) openAuthenticator() (err error) {
 		return nil
 	}
 	config := s.config.Auth.Authenticator()
-	config.Tokens = tokenStore{s}
+	path := filepath.Join(s.config.Dir, datadir.AgesDir, "api-tokens")
+	if info, err := os.Stat(path); err == nil { // It is saved every minute.
+		s.lastRan = info.ModTime()
+	}
+	tokens := tokenStore{s, age.OpenSet(path, s.log)}
+	s.tasks.Go(func() { tokens.observe(s.background) })
+	config.Tokens, config.Clock = tokens, s.clock
 	config.KeyCache = keyCache(s.config.Dir)
 	config.IsNodeCertificate = s.config.TLS.NodeIdentities().Match
 	config.Logger = s.log
@@ -27,11 +37,39 @@ func (s *Server) openAuthenticator() (err error) {
 }
 
 // tokenStore implements authn.TokenStore without locking the table.
-type tokenStore struct{ server *Server }
+type tokenStore struct {
+	server *Server
+	ages   *age.Set // by token ID
+}
+
+// observe dates each new token, until ctx is done.
+func (t tokenStore) observe(ctx context.Context) {
+	defer t.ages.Close()
+	var observed *catalog.TokenSet
+	for {
+		state, changed := t.server.authState.Watch()
+		if state.Tokens != observed {
+			observed = state.Tokens
+			tokens, _ := observed.List("", math.MaxInt32)
+			ids := make([]string, len(tokens))
+			for i, token := range tokens {
+				ids[i] = token.ID
+			}
+			t.ages.Observe(ids)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 func (t tokenStore) Token(id string) (authn.StoredToken, bool) {
 	token, ok := t.server.authState.Load().Tokens.Get(id)
-	return authn.StoredToken{Name: token.Name, Hash: token.Hash, Expiry: time.UnixMilli(token.ExpiresAt)}, ok
+	return authn.StoredToken{
+		Name: token.Name, Hash: token.Hash, Created: time.UnixMilli(token.CreatedAt), Expiry: time.UnixMilli(token.ExpiresAt), Age: t.ages.Age(id),
+	}, ok
 }
 
 func (t tokenStore) Sync(ctx context.Context) error {

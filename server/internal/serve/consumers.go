@@ -53,6 +53,7 @@ func (s *Server) openConsumers(dir *datadir.Dir) error {
 		s.history = history.Open(history.Config{
 			Dir: filepath.Join(dir.Path(), "history"), NodeID: dir.NodeID(), Cipher: dir.Cipher(),
 			MaxBytes: settings.MaxSizeMiB << 20, MaxAge: settings.MaxAge, Logger: s.log,
+			AgesFile: filepath.Join(dir.Path(), datadir.AgesDir, "history"),
 		})
 		s.metrics.Registry().MustRegister(s.history.Collectors()...)
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 // maxAdminConnections bounds the file descriptors that the admin port can use (HF-10.6).
@@ -47,6 +48,8 @@ type Server struct {
 	config  Config
 	log     *slog.Logger
 	started time.Time
+	clock   *wallclock.Clock
+	lastRan time.Time // when the previous process last ran with API tokens; zero if unknown
 
 	// Listeners and access control.
 	clientURL                     string
@@ -114,6 +117,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		config:  config,
 		log:     config.Logger,
 		started: time.Now(),
+		clock:   wallclock.New(time.Now),
 		budget:  admission.NewBudget(config.MemoryLimit),
 		stopped: make(chan struct{}),
 		failed:  make(chan error, 1),
@@ -270,14 +274,16 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Cluster:  func() (string, uint32) { return node.ClusterID(), node.Incarnation().Epoch },
 		Ready:    s.Ready,
 
-		Encryption: s.rotator,
-		Doctor:     s.doctor,
-		Directory:  s.sharding,
-		Locate:     s.sharding.Locate,
-		Standby:    s.openStandby(),
-		OIDCSignIn: s.config.oidcSignIn(),
-		Stats:      s.stats,
-		LockOrder:  s.lockOrder,
+		CheckClock:     s.checkClock,
+		CheckTokenDate: s.checkTokenDate,
+		Encryption:     s.rotator,
+		Doctor:         s.doctor,
+		Directory:      s.sharding,
+		Locate:         s.sharding.Locate,
+		Standby:        s.openStandby(),
+		OIDCSignIn:     s.config.oidcSignIn(),
+		Stats:          s.stats,
+		LockOrder:      s.lockOrder,
 
 		History:       s.history,
 		WriteBackup:   s.saveBackup,

@@ -23,7 +23,7 @@ func newSharding(s *Server) *sharding {
 	sh := &sharding{server: s, transport: directory.NewHTTPTransport(settings)}
 	sh.Node = directory.New(directory.Config{
 		Name: settings.Name, Clusters: settings.Endpoints(), Directory: settings.Directory, Authenticates: s.config.Authenticate,
-		Local: sh, Transport: sh.transport, Logger: s.log, Now: time.Now,
+		Local: sh, Transport: sh.transport, Logger: s.log, Now: time.Now, CheckClock: s.checkClock,
 	})
 	return sh
 }

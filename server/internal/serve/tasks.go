@@ -25,6 +25,7 @@ func (s *Server) startTasks() {
 	s.tasks.Go(func() { s.rotator.Run(s.background) })
 	s.tasks.Go(func() { s.runBackups(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
+	s.tasks.Go(func() { s.watchClock(s.background) })
 	s.tasks.Go(func() { s.sharding.run(s.background) })
 	s.tasks.Go(func() { s.guard.Run(s.background) })
 	if s.standby != nil {

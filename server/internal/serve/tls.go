@@ -18,6 +18,7 @@ func (s *Server) openTLS() (err error) {
 	}
 	interval := cmp.Or(s.config.TLS.ReloadInterval, defaultTLSReloadInterval)
 	for _, store := range slices.Compact([]*certstore.Store{s.clientTLS, s.peerTLS}) {
+		store.Clock = s.clock
 		s.tasks.Go(func() { store.Run(s.background, interval, s.log) })
 	}
 	return nil

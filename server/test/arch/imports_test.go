@@ -48,7 +48,7 @@ var layers = [][]string{
 	{"internal/policy"},
 	{"internal/lockname"},
 	{"internal/security/encryption"},
-	{"internal/age"},
+	{"internal/age", "internal/wallclock"},
 	{"internal/fsutil"},
 	{"internal/dev/clockshift", "internal/dev/failpoint", "internal/dev/memnet", "internal/dev/ports"},
 }

@@ -17,6 +17,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
@@ -24,22 +25,25 @@ import (
 
 var binary string
 
-func TestMain(m *testing.M) { testbinary.Main(m, &binary) }
+func TestMain(m *testing.M) { testbinary.Main(m, &binary, clockshift.Tag) }
 
 type cluster struct {
 	*devcluster.Cluster
 	t      *testing.T
 	ctx    context.Context
 	client *holdfast.Client
+	clocks string // control directory of package clockshift
 }
 
 func startCluster(t *testing.T, nodes int, args ...string) *cluster {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	c := &cluster{t: t, ctx: ctx}
+	c := &cluster{t: t, ctx: ctx, clocks: t.TempDir()}
 	var err error
-	c.Cluster, err = devcluster.New(devcluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: nodes, Secure: true, ServerArgs: args})
+	c.Cluster, err = devcluster.New(devcluster.Config{
+		Binary: binary, Dir: t.TempDir(), Nodes: nodes, Secure: true, ServerArgs: args, Env: append(os.Environ(), clockshift.DirEnv+"="+c.clocks),
+	})
 	c.check(err)
 	t.Cleanup(c.kill)
 	c.check(c.Start(ctx))

@@ -172,6 +172,7 @@ var gapExplanations = map[holdfastv1.HistoryGapReason]string{
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_SNAPSHOT:    "it caught up from a snapshot; another node may have them",
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_CORRUPTION:  "they are corrupt; another node may have them",
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_DROPPED:     "its disk was full, failing or too slow; another node may have them",
+	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_CLOCK_STEP:  "the leader's clock was wrong, so they have other dates; search without a period",
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_NOT_APPLIED: "it has applied nothing later",
 	holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_MOVED:       "the namespace has moved here from another cluster",
 }
@@ -182,7 +183,7 @@ func printGaps(env *cmdutil.Env, req *holdfastv1.GetHistoryRequest, res *holdfas
 		fmt.Fprintf(env.Stdout, "gap: node %s has no records %s: %s\n",
 			output.Printable(res.NodeId), formatHistoryPeriod(g.StartTime, g.EndTime), gapExplanations[g.Reason])
 	}
-	if len(res.Gaps) == 2 && res.Gaps[0].EndTime.AsTime().Before(req.StartTime.AsTime()) {
+	if len(res.Gaps) == 2 && res.Gaps[1].Reason != holdfastv1.HistoryGapReason_HISTORY_GAP_REASON_CLOCK_STEP && res.Gaps[0].EndTime.AsTime().Before(req.StartTime.AsTime()) {
 		fmt.Fprintln(env.Stdout, "only a hold or wait that lasted from the first gap to the second can be missing")
 	}
 	if res.OpenTruncated {

@@ -19,7 +19,7 @@ import (
 //
 // An undecided move has one expiry, at which the directory aborts it. That is at first the deadline of the
 // drain. It becomes later when both clusters pass the check, and earlier while they cannot be checked. A wrong
-// clock affects only when a move ends.
+// clock can end a move early or late, but one that is known to be wrong neither starts a move nor revokes a grant.
 
 const (
 	// responseTimeout is how long a move waits for a cluster that it needs for its next step. It covers an election.

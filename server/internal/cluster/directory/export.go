@@ -203,7 +203,27 @@ func (n *Node) importExport(ctx context.Context, command *locktable.SetPlacement
 
 // ageOf returns the milliseconds that have certainly passed since an export.
 func (n *Node) ageOf(export *dirv1.Export) int64 {
+	if n.CheckClock() != nil {
+		return 0
+	}
 	return max(0, n.Now().Sub(export.GetTime().AsTime().Add(clockMargin)).Milliseconds())
+}
+
+// seenExport is when this node first saw an export.
+type seenExport struct {
+	generation uint64
+	at         time.Time
+}
+
+// hasOutlived reports whether this node has known an export for as long as its tombstones last. Unlike its date,
+// that does not depend on the wall clock.
+func (n *Node) hasOutlived(namespace string, export *dirv1.Export) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.exportSeen[namespace].generation != export.GetGeneration() {
+		n.exportSeen[namespace] = seenExport{export.GetGeneration(), n.Now()}
+	}
+	return n.Now().Sub(n.exportSeen[namespace].at).Milliseconds() >= export.GetLongestTombstoneMs()
 }
 
 // sweepExports deletes the pages of expired tombstones and of abandoned exports, at most once per sweepInterval.
@@ -232,7 +252,7 @@ func (n *Node) obsoletePages(t *locktable.Table, namespace string) (records []ca
 	if inProgress(entry.GetMove()) {
 		return nil
 	}
-	if export := stored.GetComplete(); export.GetPages() > 1 && n.ageOf(export) >= export.GetLongestTombstoneMs() {
+	if export := stored.GetComplete(); export.GetPages() > 1 && n.hasOutlived(namespace, export) && n.ageOf(export) >= export.GetLongestTombstoneMs() {
 		records, export.Pages = deletePages(namespace, export, 1, export.GetPages()), 1
 	}
 	if export := stored.GetPartial(); export != nil && export.GetGeneration() != entry.GetArrival() {

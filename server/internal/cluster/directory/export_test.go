@@ -145,6 +145,11 @@ func TestUnneededPagesAreDeleted(t *testing.T) {
 	wantPages(1, 0)
 	wantPages(3, 3*3)
 	w.advance(jobHold + clockMargin)
+	for _, c := range w.clusters() { // A process cannot tell this from a start with a fast clock.
+		c.restart()
+	}
+	wantPages(3, 3*3)
+	w.advance(jobHold)
 	wantPages(3, 3*1)
 
 	w.restore("west", backups["west"])

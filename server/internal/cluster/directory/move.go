@@ -102,6 +102,9 @@ func (n *Node) startMove(ctx context.Context, principal string, req *v1.MoveName
 	case listed && req.GetCreate():
 		return nil, invalidf("namespace", "%s already exists in cluster %s; move it instead", namespace, seen.GetHome())
 	default:
+		if err := n.CheckClock(); err != nil {
+			return nil, unavailablef(namespace, "its deadline cannot be dated, because %v", err)
+		}
 		if err := n.preflight(ctx, s, seen.GetHome(), req); err != nil {
 			return nil, err
 		}
@@ -201,7 +204,7 @@ func (n *Node) inspectReady(ctx context.Context, s state, req *dirv1.InspectRequ
 // refuses the step, the caller aborts the move.
 func (r *round) advanceMove(ctx context.Context, entry *dirv1.Entry, have *dirv1.Placement) error {
 	namespace, move := have.GetNamespace(), entry.GetMove()
-	mustRevoke := move.GetRevoke() && !entry.GetChecked() && !r.node.Now().Before(move.GetDeadline().AsTime())
+	mustRevoke := move.GetRevoke() && !entry.GetChecked() && !r.node.Now().Before(move.GetDeadline().AsTime()) && r.node.CheckClock() == nil
 	switch {
 	case !inProgress(move):
 		return nil

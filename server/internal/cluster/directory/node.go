@@ -53,6 +53,8 @@ type Config struct {
 	Transport Transport
 	Logger    *slog.Logger
 	Now       func() time.Time
+	// CheckClock returns the evidence that the date of Now is wrong, or nil.
+	CheckClock func() error
 }
 
 // Node is one node's part in sharding. It is safe for concurrent use.
@@ -78,6 +80,7 @@ type Node struct {
 	aborts      map[string]abortDetail // by namespace
 	lastContact time.Time
 	lastSweep   time.Time
+	exportSeen  map[string]seenExport // by namespace
 }
 
 // New returns a Node. The caller must also call Run.
@@ -86,6 +89,7 @@ func New(config Config) *Node {
 	return &Node{
 		Config: config, moves: newMoveCounter(), startup: startup, endStartup: endStartup, pageBytes: locktable.ExportPageBytes,
 		changed: make(chan struct{}), polls: map[string]pollResult{}, lossSeen: map[uint64]time.Time{}, aborts: map[string]abortDetail{},
+		exportSeen: map[string]seenExport{},
 	}
 }
 

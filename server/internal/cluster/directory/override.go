@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -116,11 +117,14 @@ func (n *Node) settleLosses(ctx context.Context, s state) error {
 			continue
 		}
 		// Like a recovery, this takes the epoch from the clock and waits until that second is over (HF-23.4).
-		since := n.firstSeen(loss)
-		if n.Now().Sub(since) < max(loss.GetGrace().AsDuration(), time.Second) {
+		since, now := n.firstSeen(loss), n.Now()
+		if now.Sub(since) < max(loss.GetGrace().AsDuration(), time.Second) {
 			continue
 		}
-		epoch, err := recovery.EpochAt(since)
+		if err := n.CheckClock(); err != nil {
+			return fmt.Errorf("cannot choose the tokens that follow those of cluster %s, because %w", name, err)
+		}
+		epoch, err := recovery.EpochAt(now.Add(-now.Sub(since))) // The date of since may have been wrong.
 		if err != nil {
 			return err
 		}

@@ -77,6 +77,8 @@ type cluster struct {
 	origin time.Time // cluster time 0
 	node   *Node
 	down   bool // it commits nothing
+
+	clockErr error
 }
 
 type task struct {
@@ -159,6 +161,7 @@ func (w *world) newCluster(name string, table *locktable.Table) *cluster {
 func (c *cluster) restart() {
 	config := Config{
 		Name: c.name, Local: c, Transport: c.world, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return c.world.now },
+		CheckClock: func() error { return c.clockErr },
 	}
 	if c.name == hub {
 		config.Clusters = map[string][]string{"east": {"east"}, hub: {hub}, "west": {"west"}}

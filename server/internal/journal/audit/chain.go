@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 )
@@ -28,7 +29,6 @@ type head struct {
 	bytes      int64      // size of all lines ever written
 	file       uint64     // first sequence number of the active file
 	size       int64      // size of the active file
-	created    time.Time  // when the active file was started
 }
 
 // chain writes the files of one category. Only head may be used concurrently.
@@ -42,6 +42,7 @@ type chain struct {
 	active   file // nil while a rotation is unfinished
 	dirty    bool // a failed write may have left bytes after head.size
 	buf      []byte
+	ages     *age.File // by sequence number; may be used concurrently
 
 	usage    ledger                // of the active file, up to head
 	closed   map[uint64]closedFile // cache, by first sequence number
@@ -101,6 +102,7 @@ func (c *chain) commit(h head, records []byte) error {
 		c.usage.charge(l)
 	}
 	c.head.Store(next)
+	c.ages.Observe(next.seq)
 	return nil
 }
 
@@ -132,7 +134,7 @@ func (c *chain) rotateIfDue() error {
 
 func (c *chain) isFull() bool {
 	h := c.head.Load()
-	return c.active == nil || h.size >= c.fileBytes() || time.Since(h.created) >= c.fileAge()
+	return c.active == nil || h.size >= c.fileBytes() || c.ages.Age(h.file) >= c.fileAge()
 }
 
 func (c *chain) rotate() error {
@@ -141,7 +143,7 @@ func (c *chain) rotate() error {
 		return err
 	}
 	c.close()
-	h.file, h.size, h.created = h.seq+1, 0, now()
+	h.file, h.size = h.seq+1, 0
 	first, next := c.seal(h, nil, c.usage.summarize(c.minAccountBytes()))
 	path := filePath(c.Dir, c.category, h.file)
 	if err := fsutil.WriteFileAtomic(c.Dir, filepath.Base(path), first); err != nil {
@@ -153,6 +155,7 @@ func (c *chain) rotate() error {
 	}
 	c.active, c.usage = active, ledger{}
 	c.head.Store(next)
+	c.ages.Observe(next.seq)
 	return nil
 }
 

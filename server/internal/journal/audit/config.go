@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 // Default retention limits of each category.
@@ -35,7 +36,10 @@ type Config struct {
 	// MaxBytes and MaxAge limit the files of each category (default: 1 GiB and 365 days).
 	MaxBytes int64
 	MaxAge   time.Duration
-	Logger   *slog.Logger
+	// AgesDir keeps the ages of records across restarts. It must be outside Dir, and is optional.
+	AgesDir string
+	Clock   *wallclock.Clock // optional
+	Logger  *slog.Logger
 	// OnFatal is called once if records can be neither written nor buffered. It must stop the node
 	// without blocking (HF-17.6).
 	OnFatal func(error)

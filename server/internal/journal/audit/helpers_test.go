@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 )
 
@@ -60,7 +62,7 @@ func newNode(t testing.TB, id string) *node {
 	check(t, err)
 	n := &node{t: t}
 	n.Config = Config{
-		Dir: t.TempDir(), ClusterID: "c", NodeID: id, Key: key, Logger: slog.New(slog.DiscardHandler),
+		Dir: t.TempDir(), AgesDir: t.TempDir(), ClusterID: "c", NodeID: id, Key: key, Logger: slog.New(slog.DiscardHandler),
 		OnFatal: func(err error) { t.Errorf("fatal error: %v", err) },
 		openFile: func(path string) (file, error) {
 			f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -77,6 +79,18 @@ func (n *node) run(f func(*Log)) {
 	check(n.t, err)
 	defer func() { check(n.t, l.Close()) }()
 	f(l)
+}
+
+// pass lets time pass that counts for retention, without the rotations of an open log.
+func (n *node) pass(d time.Duration) {
+	var files []*age.File
+	for _, category := range activity.Categories {
+		files = append(files, age.Open(filepath.Join(n.AgesDir, "audit-"+category.String()), n.Logger))
+	}
+	time.Sleep(d)
+	for _, f := range files {
+		f.Close()
+	}
 }
 
 // entry returns the two records of a Raft entry.

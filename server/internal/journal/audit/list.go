@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 )
@@ -62,8 +63,9 @@ func (l *Log) List(q Query) (Page, error) {
 	if q.PageToken == "" {
 		_ = l.requestFlush(false) // what is already on a full disk can still be listed
 	}
-	h := l.chains[q.Category].head.Load()
-	s := search{Query: q, at: position{h.file, h.size, false}, budget: maxScanBytes}
+	c := &l.chains[q.Category]
+	h := c.head.Load()
+	s := search{Query: q, at: position{h.file, h.size, false}, budget: maxScanBytes, ages: c.ages.Ledger, now: l.config.Clock.Read().Latest()}
 	tokenPrefix := l.config.NodeID + "/" + q.Category.String() + "/"
 	if q.PageToken != "" {
 		rest, ok := strings.CutPrefix(q.PageToken, tokenPrefix)
@@ -89,6 +91,8 @@ func (l *Log) List(q Query) (Page, error) {
 // search is the state of one call to List.
 type search struct {
 	Query
+	ages      *age.Ledger
+	now       time.Time
 	at        position
 	budget    int
 	lines     [][]byte
@@ -141,7 +145,7 @@ func (s *search) scan(path string) error {
 		case err != nil:
 			return fmt.Errorf("%s at byte %d: %w", info.Name(), s.at.offset, errMalformed)
 		case l.Checkpoint != nil:
-			s.exhausted = l.Checkpoint.Time.Add(maxClockSkew).Before(s.Since)
+			s.exhausted = s.precedes(l.Checkpoint)
 		case (l.CopyOf != 0) == s.at.copies && s.matches(&l.Record):
 			s.lines = append(s.lines, raw)
 		}
@@ -152,7 +156,16 @@ func (s *search) scan(path string) error {
 	return nil
 }
 
+// precedes reports whether everything up to a checkpoint was written before Since. The checkpoint's date is not
+// enough, because a slow clock would then hide all earlier records.
+func (s *search) precedes(c *Checkpoint) bool {
+	return c.Time.Add(maxClockSkew).Before(s.Since) && s.now.After(s.Since) && s.ages.Age(c.Seq+1) >= s.now.Sub(s.Since)
+}
+
 func (q *Query) matches(r *activity.Record) bool {
+	if r.Action == actionClock && (!q.Since.IsZero() || !q.Until.IsZero()) { // the misdated records might have matched
+		return true
+	}
 	if r.Time.Before(q.Since) {
 		return false
 	}

@@ -19,6 +19,9 @@ import (
 // actionGap marks Raft entries that a node received only as part of a snapshot.
 const actionGap = "audit.gap"
 
+// actionClock marks a step in the dates of Raft entries.
+const actionClock = "audit.clock"
+
 // actionRecover is the action of the first Raft entry of a recovered cluster.
 const actionRecover = "cluster.recover"
 
@@ -162,6 +165,20 @@ func (l *Log) Skip(index uint64) {
 	}
 }
 
+// noteClockStep records in each category that the dates of entries step at index, unless the log already has that entry.
+func (l *Log) noteClockStep(index uint64, from, to time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	step := l.config.ownRecord(actionClock)
+	step.Reason = "the leader's clock stepped, so a search by time can miss records near this one"
+	step.Details = activity.Details(map[string]time.Time{"from": from.UTC(), "to": to.UTC()})
+	for i := range l.queues {
+		if q := &l.queues[i]; index > q.index && l.fatalErr == nil {
+			l.enqueue(q, q.index, &step)
+		}
+	}
+}
+
 // enqueue adds a record to q. It requires l.mu.
 func (l *Log) enqueue(q *queue, index uint64, r *activity.Record) {
 	n := len(q.batches)
@@ -252,6 +269,9 @@ func (l *Log) Err() error {
 func (l *Log) closeFiles() {
 	for i := range l.chains {
 		l.chains[i].close()
+		if ages := l.chains[i].ages; ages != nil {
+			ages.Close()
+		}
 	}
 	l.dir.Close()
 }

@@ -98,7 +98,7 @@ func (h *head) scan(f *os.File, usage ledger) (size int64, err error) {
 			}
 			clear(batch)
 			h.link, h.checkpoint, h.size = end, *l.checkpoint, size
-			h.bytes, h.created = l.checkpoint.Bytes+int64(len(raw)), cmp.Or(h.created, l.checkpoint.Time)
+			h.bytes = l.checkpoint.Bytes + int64(len(raw))
 		}
 	}
 	if h.size == 0 { // a file is created atomically with its first checkpoint
@@ -124,6 +124,9 @@ func (c *chain) checkOwn(p *Checkpoint, file uint64) error {
 // even well-formed lines, so that the node never signs what someone appended while it was down.
 // Raft replays the entries from which any genuine lines were derived.
 func (c *chain) resume(torn int64) error {
+	if err := c.openAges(); err != nil {
+		return err
+	}
 	h := c.head.Load()
 	if h.size == 0 {
 		return c.rotateIfDue()

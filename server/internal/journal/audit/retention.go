@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 )
@@ -35,6 +37,31 @@ type closedFile struct {
 
 // next returns the first sequence number of the next file. The last checkpoint itself is line Seq+1.
 func (f closedFile) next() uint64 { return f.end.Seq + 2 }
+
+// openAges continues the ledger of a loaded chain. Files that have none are dated back from their last checkpoint,
+// so that a clock which is wrong at this start does not make them older.
+func (c *chain) openAges() error {
+	var path string
+	if c.AgesDir != "" {
+		path = filepath.Join(c.AgesDir, "audit-"+c.category.String())
+	}
+	c.ages = age.Open(path, c.Logger)
+	h := c.head.Load()
+	if c.ages.IsEmpty() {
+		files, err := listFiles(c.Dir, c.category)
+		if err != nil {
+			return err
+		}
+		for _, seq := range files { // A file starts when its predecessor has ended.
+			if start := c.ownCheckpoint(seq, initialCheckpoint); start != nil {
+				c.ages.ObserveAged(seq, min(time.Since(start.Time), h.checkpoint.Time.Sub(start.Time)))
+			}
+		}
+	}
+	c.ages.Observe(h.seq)
+	c.ages.Save()
+	return nil
+}
 
 // prune deletes the files that exceed the retention limits. It first signs the new start of the chain,
 // which distinguishes retention from removal by anyone else, in one batch with the copies of the
@@ -88,7 +115,7 @@ func (c *chain) expire(files []closedFile, h *head) (first uint64, limit string,
 			size, kept = size+used, kept+used-over[account]
 		}
 		switch {
-		case time.Since(f.end.Time) > c.MaxAge:
+		case c.ages.Expired(f.end.Seq+1, f.end.Time, c.MaxAge):
 			limit = limitAge
 		case h.bytes+int64(len(copies))-f.end.Bytes+2*c.fileBytes() <= c.MaxBytes: // leaves room for this file and the active one
 			return first, limit, copies
@@ -128,7 +155,7 @@ func (c *chain) appendCopies(copies []byte, f closedFile, over map[string]int64)
 		}
 		at, err := time.Parse(time.RFC3339Nano, string(l.leading(timeKey))) // the first Raft entry has no time
 		switch {
-		case err == nil && time.Since(at) > c.MaxAge, string(l.leading(actionKey)) == actionPrune:
+		case err == nil && c.ages.Expired(r.originalSeq, at, c.MaxAge), string(l.leading(actionKey)) == actionPrune:
 		case l.copyOf == 0:
 			r.members = append(strconv.AppendUint([]byte(copyPrefix), l.seq, 10), l.members...)
 		default:

@@ -151,7 +151,7 @@ func TestVerifyDetectsEveryChangeToTheDirectory(t *testing.T) {
 		n.run(func(l *Log) { appendEntries(l, 1, 1) })
 		removed := readContents(t, n.Dir)
 		for i := range uint64(2) {
-			time.Sleep(5 * time.Hour)
+			n.pass(5 * time.Hour)
 			n.run(func(l *Log) { appendEntries(l, i+2, i+2) })
 		}
 		original := readContents(t, n.Dir)

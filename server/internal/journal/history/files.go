@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
+
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 )
 
 const (
@@ -28,7 +30,8 @@ const (
 type segment struct {
 	path    string
 	size    int64
-	newest  int64 // wall time of its last entry, or of the write if that was earlier
+	last    position // of its last record
+	newest  int64    // wall time of that record
 	created time.Time
 	synced  bool
 }
@@ -107,7 +110,8 @@ func (l *Log) write(buf *buffer) (_ *block, err error) {
 		return nil, err
 	}
 	b.segment, b.offset = s, s.size
-	s.size, s.newest, s.synced = s.size+b.size(), max(s.newest, min(b.MaxWall, time.Now().UnixMicro())), false
+	s.size, s.last, s.newest, s.synced = s.size+b.size(), b.To.Pos, b.To.Wall, false
+	l.observe(s, 0)
 	f.bytes += b.size()
 	return b, nil
 }
@@ -158,11 +162,36 @@ func (l *Log) reclaimSpace() error {
 	return nil
 }
 
+// openAges continues the ledger. Files that have none are dated back from the last record, so that a clock
+// which is wrong at this start does not make them older.
+func (l *Log) openAges() {
+	l.ages = age.Open(l.config.AgesFile, l.config.Logger)
+	var latest int64
+	if n := len(l.blocks); n > 0 && l.ages.IsEmpty() {
+		latest = min(l.blocks[n-1].To.Wall, time.Now().UnixMicro())
+	}
+	for _, s := range l.files.segments {
+		l.observe(s, time.UnixMicro(latest).Sub(time.UnixMicro(s.newest)))
+	}
+	l.ages.Observe(l.ages.End()) // A saved ledger shows that later records were dated as they were written.
+	l.ages.Save()
+}
+
+// observe dates the end of a segment, unless log replay has written it again.
+func (l *Log) observe(s *segment, known time.Duration) {
+	if uint64(s.last) > l.ages.End() {
+		l.ages.ObserveAged(uint64(s.last), known)
+	}
+}
+
+func (l *Log) hasExpired(s *segment) bool {
+	return l.ages.Expired(uint64(s.last), time.UnixMicro(s.newest), l.config.MaxAge)
+}
+
 // applyRetention deletes the oldest segments until the rest are within the limits (HF-20.3).
 func (l *Log) applyRetention(maxBytes int64) {
 	f := &l.files
-	oldest := time.Now().Add(-l.config.MaxAge).UnixMicro()
-	for len(f.segments) > 0 && (f.bytes > maxBytes || f.segments[0].newest < oldest) {
+	for len(f.segments) > 0 && (f.bytes > maxBytes || l.hasExpired(f.segments[0])) {
 		s := f.segments[0]
 		l.mu.Lock()
 		for len(l.blocks) > 0 && l.blocks[0].segment == s {

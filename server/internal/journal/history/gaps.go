@@ -17,6 +17,7 @@ const (
 	Dropped
 	NotApplied
 	Moved
+	ClockStep
 )
 
 const maxReportedGaps = 100

@@ -34,8 +34,9 @@ type node struct {
 	table   *lt.Table
 	entries [][]lt.Command
 	epoch   time.Time
-	absent  bool // the history does not see the entries
-	stalled bool // apply does not wait for the writer
+	skew    time.Duration // of the leader's clock
+	absent  bool          // the history does not see the entries
+	stalled bool          // apply does not wait for the writer
 }
 
 func newNode(t testing.TB, options ...func(*Config)) *node {
@@ -43,6 +44,7 @@ func newNode(t testing.TB, options ...func(*Config)) *node {
 		Dir: filepath.Join(t.TempDir(), "history"), NodeID: "n1", Cipher: encryption.None, MaxBytes: 1 << 30, MaxAge: 48 * time.Hour,
 		Logger: slog.New(slog.DiscardHandler), blockBytes: 300, spareSpace: func(string) (int64, error) { return 0, nil },
 	}
+	config.AgesFile = config.Dir + ".ages"
 	for _, set := range options {
 		set(&config)
 	}
@@ -67,7 +69,7 @@ func (n *node) apply(commands ...lt.Command) (first lt.Result) {
 	index := len(n.entries)
 	effects := n.table.Apply(lt.Batch{Index: uint64(index), Stamp: int64(index) * 1000, Commands: commands})
 	if !n.absent {
-		n.Applied(&journal.Entry{Appended: *n.time(float64(index)), Commands: commands, Effects: effects})
+		n.Applied(&journal.Entry{Appended: n.time(float64(index)).Add(n.skew), Commands: commands, Effects: effects})
 	}
 	if !n.stalled {
 		n.writeQueue()
@@ -181,7 +183,7 @@ func (n *node) describe(p Page) (lines []string) {
 		lines = append(lines, strings.TrimSpace(fmt.Sprintln(span, in.SessionMetadata, verb, in.Claims, in.Result, in.RevokedBy, in.Reason)))
 	}
 	for _, g := range p.Gaps {
-		causes := [...]string{Retention: "retention", "snapshot", "corruption", "dropped", "not applied", "moved"}
+		causes := [...]string{Retention: "retention", "snapshot", "corruption", "dropped", "not applied", "moved", "clock"}
 		lines = append(lines, n.span(g.Start, g.End)+" "+causes[g.Cause])
 	}
 	return lines

@@ -62,7 +62,7 @@ func (l *Log) loadSegment(s *segment) error {
 		for n := len(l.blocks); n > 0 && l.blocks[n-1].To.Pos > b.From.Pos; n-- {
 			l.blocks = l.blocks[:n-1] // it was torn, and b replaces it
 		}
-		b.segment, s.newest = s, max(s.newest, min(b.MaxWall, time.Now().UnixMicro()))
+		b.segment, s.last, s.newest = s, b.To.Pos, b.To.Wall
 		l.blocks, offset = append(l.blocks, b), offset+b.size()
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -26,7 +27,7 @@ const (
 	syncTimeout = 2 * time.Second
 )
 
-// Config configures a Log. All exported fields are required.
+// Config configures a Log. All exported fields except AgesFile are required.
 type Config struct {
 	Dir      string // created on the first write
 	NodeID   string
@@ -34,6 +35,7 @@ type Config struct {
 	MaxBytes int64
 	MaxAge   time.Duration
 	Logger   *slog.Logger
+	AgesFile string // keeps the ages of records across restarts
 
 	blockBytes int                             // size of a full block before compression
 	spareSpace func(dir string) (int64, error) // called before each write
@@ -45,6 +47,7 @@ type Log struct {
 
 	config  Config
 	codec   codec
+	ages    *age.File // by position
 	metrics *metrics
 	wake    chan struct{}
 	syncs   chan chan struct{} // requests to the syncer, which closes the channel when it is done
@@ -95,6 +98,7 @@ func Open(config Config) *Log {
 	}
 	l.metrics = newMetrics(l)
 	l.load()
+	l.openAges()
 	var last mark
 	if n := len(l.blocks); n > 0 {
 		last = l.blocks[n-1].To
@@ -153,6 +157,7 @@ func (l *Log) drop(b *buffer) {
 // run writes blocks. Syncing has its own goroutine, so that the queue keeps draining during an fsync.
 func (l *Log) run(ctx context.Context) {
 	defer close(l.stopped)
+	defer l.ages.Close()
 	var syncer sync.WaitGroup
 	defer syncer.Wait()
 	syncer.Go(func() { l.runSyncer(ctx) })

@@ -89,11 +89,11 @@ func TestSizeLimit(t *testing.T) {
 // HF-20.3
 func TestAgeLimitAppliesToIdleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, func(c *Config) { c.MaxAge = 25 * time.Hour })
+		n := newNode(t, func(c *Config) { c.MaxAge = time.Hour })
 		n.cycle(n.session("a"), "x", 1)
 		time.Sleep(59 * time.Minute)
 		n.want(Query{Name: "x"}, "3-4 a holds [x:X] released")
-		time.Sleep(2 * time.Minute)
+		time.Sleep(4 * time.Minute)
 		n.want(Query{Name: "x"}, "-4 retention")
 		if entries, err := os.ReadDir(n.config.Dir); err != nil || len(entries) > 0 {
 			t.Errorf("got files %v and error %v, want neither", entries, err)

@@ -53,6 +53,7 @@ type Interval struct {
 
 	cursor Cursor
 	size   int
+	marks  [2]mark // of the records that date it
 }
 
 // IsWait reports whether the interval is a wait, as opposed to a hold.
@@ -137,7 +138,7 @@ func toWall(t *time.Time, unset int64) int64 {
 func (s *search) page() Page {
 	newest := s.newest().Wall
 	p := Page{
-		Intervals: s.found, Next: s.floor, Gaps: s.gapsAffecting(s.since, s.until),
+		Intervals: s.found, Next: s.floor, Gaps: append(s.gapsAffecting(s.since, s.until), s.clockGaps()...),
 		OpenTruncated: s.live.truncated && len(s.gaps) > 0, Oldest: toTime(s.blocks[0].From.Wall), Newest: toTime(newest),
 	}
 	if s.live.arrivedAt != 0 {

@@ -39,6 +39,7 @@ type search struct {
 	live         Live
 	since, until int64
 	filterKeys   []uint64
+	misdated     []misdated // empty if the period is unbounded
 
 	// The page has the intervals from floor up to but excluding ceiling. floor only rises, and becomes the
 	// ceiling of the next page.
@@ -57,6 +58,9 @@ type search struct {
 
 func (s *search) run(ctx context.Context) error {
 	defer s.reader.close()
+	if s.query.Since != nil || s.query.Until != nil {
+		s.misdated = s.misdatedRuns()
+	}
 	s.setCeiling()
 	s.setExhaustiveFrom()
 	for _, t := range s.live.records {
@@ -208,9 +212,9 @@ func (s *search) visit(r *record) {
 		s.addConverted(end)
 		ended = false
 	}
-	switch {
+	switch _, latest := s.bounds(r.at); {
 	case r.at.Pos <= s.exhaustiveFrom:
-	case r.result != "" && r.at.Wall < s.since:
+	case r.result != "" && latest < s.since:
 		s.ends[k] = nil
 	case r.result != "":
 		s.ends[k] = r.clone()
@@ -240,7 +244,9 @@ func (s *search) addConverted(end *record) {
 // add adds an interval if it belongs on the page. last is the latest that is known of it: its end, its
 // state in the table, or its start.
 func (s *search) add(last *record, start mark, estimated bool) {
-	end, latestEnd, result := last.at, last.at.Wall, last.result
+	earliestStart, _ := s.bounds(start)
+	_, latestEnd := s.bounds(last.at)
+	end, result := last.at, last.result
 	if result == "" {
 		end, latestEnd = s.newest(), math.MaxInt64
 		if i := slices.IndexFunc(s.gaps, func(g gap) bool { return g.to.Pos > last.at.Pos }); i >= 0 {
@@ -248,12 +254,12 @@ func (s *search) add(last *record, start mark, estimated bool) {
 		}
 	}
 	cursor := Cursor{keyOf(&last.HoldRecord), start.Pos}
-	if start.Wall > s.until || latestEnd < s.since || cursor.compare(s.ceiling) >= 0 {
+	if earliestStart > s.until || latestEnd < s.since || cursor.compare(s.ceiling) >= 0 {
 		return
 	}
 	interval := &Interval{
 		HoldRecord: last.HoldRecord, Start: toTime(start.Wall), StartEstimated: estimated, Duration: max(0, end.Cluster-start.Cluster),
-		Result: result, RevokedBy: last.revokedBy, Reason: last.reason, cursor: cursor, size: last.size(),
+		Result: result, RevokedBy: last.revokedBy, Reason: last.reason, cursor: cursor, size: last.size(), marks: [2]mark{start, last.at},
 	}
 	if result != "" {
 		interval.End = toTime(max(start.Wall, end.Wall))

@@ -80,7 +80,7 @@ func (r *Recorder) record(now time.Time, o *locktable.LockOrder) {
 	r.key = key
 
 	d := dependencies.ensure(key, minDependencies)
-	if d.Count == 0 || now.Sub(d.Last) > retention {
+	if d.Count == 0 || now.Sub(d.Last).Abs() > retention {
 		*d = Dependency{LockOrder: *o, HeldClass: string(held), RequestedClass: string(requested), First: now, direction: dir}
 		d.Held.Name, d.Requested.Name = strings.Clone(o.Held.Name), strings.Clone(o.Requested.Name)
 		d.SessionMetadata = strings.Clone(strings.ToValidUTF8(o.SessionMetadata[:min(len(o.SessionMetadata), maxMetadataBytes)], ""))

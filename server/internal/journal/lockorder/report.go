@@ -30,7 +30,7 @@ type Report struct {
 func (r *Recorder) Report(now time.Time, namespace string, visible func(prefix string) bool) Report {
 	all, evicted := r.snapshot(namespace)
 	all = slices.DeleteFunc(all, func(d *Dependency) bool {
-		return now.Sub(d.Last) > retention || !visible(rootOf(d.HeldClass)) || !visible(rootOf(d.RequestedClass))
+		return now.Sub(d.Last).Abs() > retention || !visible(rootOf(d.HeldClass)) || !visible(rootOf(d.RequestedClass))
 	})
 	slices.SortFunc(all, func(a, b *Dependency) int {
 		return cmp.Or(b.Last.Compare(a.Last), strings.Compare(a.Held.Name, b.Held.Name), strings.Compare(a.Requested.Name, b.Requested.Name))

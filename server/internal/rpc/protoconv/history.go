@@ -19,6 +19,7 @@ var gapReasons = map[history.Cause]v1.HistoryGapReason{
 	history.Snapshot:   v1.HistoryGapReason_HISTORY_GAP_REASON_SNAPSHOT,
 	history.Corruption: v1.HistoryGapReason_HISTORY_GAP_REASON_CORRUPTION,
 	history.Dropped:    v1.HistoryGapReason_HISTORY_GAP_REASON_DROPPED,
+	history.ClockStep:  v1.HistoryGapReason_HISTORY_GAP_REASON_CLOCK_STEP,
 	history.NotApplied: v1.HistoryGapReason_HISTORY_GAP_REASON_NOT_APPLIED,
 	history.Moved:      v1.HistoryGapReason_HISTORY_GAP_REASON_MOVED,
 }

@@ -59,7 +59,7 @@ func (c Config) parse(files contents) (*bundle, error) {
 	}
 	b.pool = newPool(b.cas)
 	if len(c.Nodes) > 0 {
-		_, err = c.Nodes.verify(chain, b.pool)
+		_, err = c.Nodes.verify(chain, b.pool, time.Now())
 	} else { // The issuer may be a public CA, so check only the validity period and key usage.
 		_, err = chain[0].Verify(x509.VerifyOptions{Roots: newPool(chain[:1])})
 	}

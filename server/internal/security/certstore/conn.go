@@ -28,6 +28,7 @@ func (l httpListener) Accept() (net.Conn, error) {
 	}
 	conn, b := &trackedConn{Conn: raw, store: l.store}, l.store.current.Load()
 	config := b.tlsConfig("h2", "http/1.1")
+	config.Time = l.store.latestDate
 	if len(b.cas) > 0 {
 		config.ClientAuth, config.ClientCAs = tls.VerifyClientCertIfGiven, b.pool
 	}
@@ -52,7 +53,7 @@ func (s *Store) peerConn(raw net.Conn) (net.Conn, *tls.Config) {
 	// its node identity and not by the dialed host, which may be any IP address behind a DNS name.
 	config.ClientAuth, config.InsecureSkipVerify = tls.RequireAnyClientCert, true
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		chains, err := s.config.Nodes.verify(state.PeerCertificates, b.pool)
+		chains, err := s.config.Nodes.verify(state.PeerCertificates, b.pool, s.latestDate())
 		if err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 		}
@@ -61,6 +62,8 @@ func (s *Store) peerConn(raw net.Conn) (net.Conn, *tls.Config) {
 	}
 	return conn, config
 }
+
+func (s *Store) latestDate() time.Time { return s.Clock.Read().Latest() }
 
 func (b *bundle) tlsConfig(protocols ...string) *tls.Config {
 	return &tls.Config{

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Identities lists patterns for the SANs of node certificates. A pattern that contains "://" matches
@@ -52,13 +53,13 @@ func matchGlob(pattern, name string) bool {
 
 // verify checks that a non-empty chain is that of a node certificate (HF-13.5). It requires both key
 // usages, so a client-only certificate is rejected even if a broad pattern matches it.
-func (ids Identities) verify(chain []*x509.Certificate, roots *x509.CertPool) (verified [][]*x509.Certificate, err error) {
+func (ids Identities) verify(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) (verified [][]*x509.Certificate, err error) {
 	leaf := chain[0]
 	if !ids.Match(leaf) {
 		return nil, fmt.Errorf("%.64q is not a node certificate: it has no SAN that matches tls.peer.allowed_identities (%s)",
 			leaf.Subject.CommonName, strings.Join(ids, ", "))
 	}
-	options := x509.VerifyOptions{Roots: roots, Intermediates: newPool(chain[1:])}
+	options := x509.VerifyOptions{Roots: roots, Intermediates: newPool(chain[1:]), CurrentTime: now}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		options.KeyUsages = []x509.ExtKeyUsage{usage}
 		if verified, err = leaf.Verify(options); err != nil {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 // Config names the PEM files of a Store.
@@ -26,6 +28,9 @@ type Config struct {
 
 // Store holds one certificate and one CA bundle. It is safe for concurrent use.
 type Store struct {
+	// Clock, if it is set before the first use, keeps a step of the clock from reviving a certificate or closing connections.
+	Clock *wallclock.Clock
+
 	config  Config
 	current atomic.Pointer[bundle]
 
@@ -58,7 +63,7 @@ func (s *Store) Run(ctx context.Context, interval time.Duration, log *slog.Logge
 			return
 		}
 		s.reload(log)
-		if closed := s.closeUntrusted(time.Now()); closed > 0 {
+		if closed := s.closeUntrusted(s.Clock.Read().Unstepped); closed > 0 {
 			log.Info("closed connections whose certificate has expired or whose CA was removed", "connections", closed)
 		}
 	}

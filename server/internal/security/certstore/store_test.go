@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 func check(t *testing.T, err error) {
@@ -218,6 +219,22 @@ func TestInvalidFilesKeepPreviousOnes(t *testing.T) {
 				t.Errorf("status after the repair: %+v", got)
 			}
 		})
+	}
+}
+
+// HF-14.10
+func TestSlowClockDoesNotReviveCertificate(t *testing.T) {
+	ca := pkitest.NewCA(t)
+	s, other := open(t, ca.Dir(ca.Node("n1"))), open(t, ca.Dir(ca.Node("n2")))
+	request, offset := pki.Request{Name: "old", Validity: time.Hour}, 2*time.Hour
+	s.Clock = wallclock.New(func() time.Time { return time.Now().Add(offset) })
+	offset = 0
+	check(t, ping(dialPeerPort(t, other, s)))
+	if ping(dialClientPort(t, s, ca.ClientConfig(ca.Must(ca.IssueClient(request))))) == nil {
+		t.Error("accepted a client whose certificate had expired before the step")
+	}
+	if ping(dialPeerPort(t, open(t, ca.Dir(ca.Must(ca.IssueNode(request)))), s)) == nil {
+		t.Error("accepted a peer whose certificate had expired before the step")
 	}
 }
 

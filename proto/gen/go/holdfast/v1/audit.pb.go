@@ -325,7 +325,8 @@ func (x *AuditLock) GetTake() uint32 {
 }
 
 // ListAuditRecordsRequest selects a page of records. A record must match every filter that is set,
-// except that `audit.gap` records are subject only to `start_time`.
+// except that `audit.gap` records are subject only to `start_time`, and that a search by time returns every
+// `audit.clock` record that it passes.
 type ListAuditRecordsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Category to list: `admin` (default), `denials` or `locks`.

@@ -97,6 +97,8 @@ const (
 	// The namespace has moved to this cluster, and history does not move with it (HF-30.7). The gap has
 	// no start, and can end up to 30 s after the move. No node of this cluster has the missing records.
 	HistoryGapReason_HISTORY_GAP_REASON_MOVED HistoryGapReason = 6
+	// The leader's clock was wrong, so the records of this period have other dates. No node has the right ones.
+	HistoryGapReason_HISTORY_GAP_REASON_CLOCK_STEP HistoryGapReason = 7
 )
 
 // Enum value maps for HistoryGapReason.
@@ -109,6 +111,7 @@ var (
 		4: "HISTORY_GAP_REASON_DROPPED",
 		5: "HISTORY_GAP_REASON_NOT_APPLIED",
 		6: "HISTORY_GAP_REASON_MOVED",
+		7: "HISTORY_GAP_REASON_CLOCK_STEP",
 	}
 	HistoryGapReason_value = map[string]int32{
 		"HISTORY_GAP_REASON_UNSPECIFIED": 0,
@@ -118,6 +121,7 @@ var (
 		"HISTORY_GAP_REASON_DROPPED":     4,
 		"HISTORY_GAP_REASON_NOT_APPLIED": 5,
 		"HISTORY_GAP_REASON_MOVED":       6,
+		"HISTORY_GAP_REASON_CLOCK_STEP":  7,
 	}
 )
 
@@ -681,7 +685,7 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\x13HistoryIntervalKind\x12%\n" +
 	"!HISTORY_INTERVAL_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aHISTORY_INTERVAL_KIND_HOLD\x10\x01\x12\x1e\n" +
-	"\x1aHISTORY_INTERVAL_KIND_WAIT\x10\x02*\xfe\x01\n" +
+	"\x1aHISTORY_INTERVAL_KIND_WAIT\x10\x02*\xa1\x02\n" +
 	"\x10HistoryGapReason\x12\"\n" +
 	"\x1eHISTORY_GAP_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cHISTORY_GAP_REASON_RETENTION\x10\x01\x12\x1f\n" +
@@ -689,7 +693,8 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\x1dHISTORY_GAP_REASON_CORRUPTION\x10\x03\x12\x1e\n" +
 	"\x1aHISTORY_GAP_REASON_DROPPED\x10\x04\x12\"\n" +
 	"\x1eHISTORY_GAP_REASON_NOT_APPLIED\x10\x05\x12\x1c\n" +
-	"\x18HISTORY_GAP_REASON_MOVED\x10\x062_\n" +
+	"\x18HISTORY_GAP_REASON_MOVED\x10\x06\x12!\n" +
+	"\x1dHISTORY_GAP_REASON_CLOCK_STEP\x10\a2_\n" +
 	"\x0eHistoryService\x12M\n" +
 	"\n" +
 	"GetHistory\x12\x1e.holdfast.v1.GetHistoryRequest\x1a\x1f.holdfast.v1.GetHistoryResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"

@@ -141,7 +141,7 @@ func (d *Dir) CheckFresh() error {
 		return err
 	}
 	made, err := time.Parse(time.RFC3339, strings.TrimSpace(strings.TrimPrefix(string(text), provisionalText)))
-	if err == nil && time.Since(made) <= maxUnusedAge {
+	if err == nil && time.Since(made).Abs() <= maxUnusedAge {
 		return nil
 	}
 	return &StartError{Failure: Unused, Dir: d.path, Problem: "was restored or recovered more than an hour ago, and has never served", Err: err}

@@ -29,9 +29,12 @@ const (
 // ReplacedPrefix starts the name of a subdirectory with the files of a node that another has replaced.
 const ReplacedPrefix = "replaced-for-"
 
+// AgesDir has the files of package age. It is hidden, because a directory without a node may have no other files.
+const AgesDir = ".ages"
+
 // nodeFiles belong to one node ID. Other files, such as the audit signing key, stay in place.
 var nodeFiles = []string{
-	NodeFile, CorruptionMarker, SupersededMarker, DatabaseFile, WALFile, KeysetFile, SnapshotDir, "audit", "history",
+	NodeFile, CorruptionMarker, SupersededMarker, DatabaseFile, WALFile, KeysetFile, SnapshotDir, "audit", "history", AgesDir,
 	YieldedMarker, ProvisionalFile, PromotionVoteFile, PromotionPeersFile, ProgressFile, RollbackFile,
 }
 

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 const (
@@ -43,6 +43,7 @@ type Config struct {
 	// AllowStale selects the requests that must work without a quorum, such as status requests.
 	// For these, the local copy of the API tokens may be arbitrarily old (HF-14.4).
 	AllowStale func(*http.Request) bool
+	Clock      *wallclock.Clock
 	Logger     *slog.Logger
 }
 
@@ -92,7 +93,7 @@ func build(config Config) (*Authenticator, error) {
 	if err := validateAdmins(config.Admins); err != nil {
 		return nil, err
 	}
-	a := &Authenticator{config: config, tokens: newTokenVerifier(config.Tokens), metrics: newMetrics()}
+	a := &Authenticator{config: config, tokens: newTokenVerifier(config.Tokens, config.Clock), metrics: newMetrics()}
 	var err error
 	if a.admin, err = newAdminToken(config); err != nil {
 		return nil, err
@@ -133,13 +134,9 @@ func (a *Authenticator) identify(r *http.Request, mayBlock bool) (*auth.Identity
 	if err != nil {
 		return nil, method, err
 	}
-	if !id.Expiry.IsZero() && !time.Now().Before(id.Expiry) {
-		return nil, method, expired(id.Expiry)
-	}
 	return a.withAdminGroup(id), method, nil
 }
 
-// verify checks everything about the request's credential except its expiry.
 func (a *Authenticator) verify(r *http.Request, mayBlock bool) (*auth.Identity, auth.Method, error) {
 	header := r.Header["Authorization"]
 	if len(header) == 0 {
@@ -147,6 +144,9 @@ func (a *Authenticator) verify(r *http.Request, mayBlock bool) (*auth.Identity, 
 			return nil, methodNone, ErrNoCredentials
 		}
 		id, err := a.verifyCertificate(r.TLS)
+		if err == nil {
+			err = checkExpiry(id.Expiry, a.config.Clock.Read())
+		}
 		return id, auth.MethodCertificate, err
 	}
 	bearer, err := parseBearer(header)

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 const maxCachedTokens = 16384
@@ -28,6 +28,7 @@ var credentialTypes = []string{"jwt", "at+jwt", "jose"}
 type oidcVerifier struct {
 	providers []*provider
 	cache     *lru.Cache[Hash, verifiedToken]
+	clock     *wallclock.Clock
 }
 
 type provider struct {
@@ -47,7 +48,7 @@ func newOIDCVerifier(config Config, m *metrics) (*oidcVerifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &oidcVerifier{cache: cache}
+	v := &oidcVerifier{cache: cache, clock: config.Clock}
 	for i, c := range config.Providers {
 		if err := v.addProvider(c, config, m); err != nil {
 			return nil, fmt.Errorf("auth.oidc[%d]: %w", i, err)
@@ -78,7 +79,7 @@ func (v *oidcVerifier) addProvider(c ProviderConfig, config Config, m *metrics) 
 
 func (v *oidcVerifier) verify(ctx context.Context, bearer string, hash Hash, mayBlock bool) (*auth.Identity, error) {
 	if cached, ok := v.cache.Get(hash); ok && cached.keys == cached.source.current.Load() {
-		return cached.identity, nil
+		return cached.identity, checkExpiry(cached.identity.Expiry, cached.source.adjust(v.clock.Read()))
 	}
 	token, c, err := parseJWT(bearer)
 	if err != nil {
@@ -96,7 +97,7 @@ func (v *oidcVerifier) verify(ctx context.Context, bearer string, hash Hash, may
 			return nil, unavailable("the token's signing key is unknown, and the provider's keys cannot be fetched")
 		}
 	}
-	id, err := p.verify(token, c, keys)
+	id, err := p.verify(token, c, keys, p.keys.adjust(v.clock.Read()))
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +134,7 @@ func (v *oidcVerifier) selectProvider(c claims) (*provider, error) {
 }
 
 // verify checks everything but the issuer and the audience.
-func (p *provider) verify(token *jose.JSONWebSignature, c claims, keys *keySet) (*auth.Identity, error) {
+func (p *provider) verify(token *jose.JSONWebSignature, c claims, keys *keySet, now wallclock.Reading) (*auth.Identity, error) {
 	header := token.Signatures[0].Header
 	if !slices.ContainsFunc(keys.candidates(header), func(key crypto.PublicKey) bool {
 		_, err := token.Verify(key)
@@ -144,7 +145,7 @@ func (p *provider) verify(token *jose.JSONWebSignature, c claims, keys *keySet) 
 	if err := checkCredential(header, c); err != nil {
 		return nil, err
 	}
-	expiry, err := c.checkLifetime(time.Now())
+	expiry, err := c.checkLifetime(now)
 	if err != nil {
 		return nil, err
 	}

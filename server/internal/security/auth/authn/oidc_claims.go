@@ -11,6 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4/json"
 
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 const (
@@ -43,21 +44,22 @@ func (c claims) date(name string) (time.Time, error) {
 }
 
 // checkLifetime returns the expiry of a token that is valid at the given time.
-func (c claims) checkLifetime(now time.Time) (time.Time, error) {
+func (c claims) checkLifetime(now wallclock.Reading) (time.Time, error) {
 	expiry, err := c.date("exp")
-	switch {
-	case err != nil:
+	if err = cmp.Or(err, checkExpiry(expiry, now)); err != nil {
 		return expiry, err
-	case expiry.Before(now):
-		return expiry, expired(expiry)
-	case c["nbf"] == nil:
-		return expiry, nil
 	}
-	notBefore, err := c.date("nbf")
-	if err == nil && notBefore.After(now.Add(notBeforeLeeway)) {
-		err = invalid("the token is not valid yet")
+	if c["nbf"] != nil {
+		notBefore, err := c.date("nbf")
+		if err != nil {
+			return expiry, err
+		}
+		if notBefore.After(now.Latest().Add(notBeforeLeeway)) {
+			return expiry, invalid("the token is not valid yet")
+		}
 	}
-	return expiry, err
+	issued, _ := c.date("iat") // optional
+	return expiry, checkIssued(issued, now)
 }
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")

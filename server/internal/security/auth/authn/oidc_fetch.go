@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 )
@@ -45,7 +46,11 @@ func fetchKeys(ctx context.Context, config ProviderConfig) (*keySet, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseKeySet(document)
+	keys, err := parseKeySet(document)
+	if date, dateErr := http.ParseTime(resp.Header.Get("Date")); err == nil && dateErr == nil {
+		keys.date = &providerDate{date, time.Now()}
+	}
+	return keys, err
 }
 
 func readKeyFile(path string) (*keySet, error) {

@@ -35,7 +35,8 @@ type KeyCache interface {
 // keySet is an immutable set of public signing keys.
 type keySet struct {
 	keys    []jose.JSONWebKey
-	encoded []byte // keys as a JWKS document
+	encoded []byte        // keys as a JWKS document
+	date    *providerDate // of the response that had the keys, if any
 }
 
 // parseKeySet skips the keys that it cannot use, as RFC 7517 recommends.
@@ -79,7 +80,8 @@ type keySource struct {
 	log       *slog.Logger
 	metrics   *metrics
 	refresher *refresher
-	current   atomic.Pointer[keySet] // never nil; replaced only if the keys change
+	current   atomic.Pointer[keySet]       // never nil; replaced only if the keys change
+	date      atomic.Pointer[providerDate] // of the last response, if it had one
 
 	// Only the refresher's goroutine uses these.
 	stored  *keySet // the content of cache
@@ -128,6 +130,7 @@ func (s *keySource) refresh(ctx context.Context) error {
 		}
 		return err
 	}
+	s.date.Store(keys.date)
 	changed := !bytes.Equal(keys.encoded, s.current.Load().encoded)
 	if changed {
 		s.set(keys)

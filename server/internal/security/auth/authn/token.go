@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 // TokenPrefix starts every API token, so that secret scanners can recognize one. The full form is
@@ -72,9 +73,11 @@ func equalHash(a, b Hash) bool { return subtle.ConstantTimeCompare(a[:], b[:]) =
 
 // StoredToken is the replicated record of an API token.
 type StoredToken struct {
-	Name   string
-	Hash   Hash
-	Expiry time.Time
+	Name            string
+	Hash            Hash
+	Created, Expiry time.Time
+	// Age is the time that has certainly passed since the creation, whatever any clock says.
+	Age time.Duration
 }
 
 // TokenStore is a node's copy of the replicated API tokens. It must be safe for concurrent use.
@@ -89,12 +92,13 @@ type TokenStore interface {
 // lack a new token, or contain a revoked one, for example while the node replays its log.
 type tokenVerifier struct {
 	store     TokenStore
+	clock     *wallclock.Clock
 	refresher *refresher
 	syncedAt  atomic.Pointer[time.Time] // start of the last successful sync
 }
 
-func newTokenVerifier(store TokenStore) *tokenVerifier {
-	v := &tokenVerifier{store: store}
+func newTokenVerifier(store TokenStore, clock *wallclock.Clock) *tokenVerifier {
+	v := &tokenVerifier{store: store, clock: clock}
 	v.refresher = newRefresher(v.sync, minSyncInterval, func(error) time.Duration {
 		if v.age() == neverSynced {
 			return time.Second // so that AllowStale works even if the quorum is lost before the first request
@@ -141,6 +145,9 @@ func (v *tokenVerifier) verify(ctx context.Context, bearer string, mayBlock, all
 	}
 	if !found || !equalHash(hashToken(bearer), token.Hash) {
 		return nil, errUnknownToken
+	}
+	if err := token.checkLifetime(v.clock.Read()); err != nil {
+		return nil, err
 	}
 	return &auth.Identity{
 		Principal:    "token:" + token.Name,

@@ -221,7 +221,8 @@ export const AuditLockSchema: GenMessage<AuditLock> = /*@__PURE__*/
 
 /**
  * ListAuditRecordsRequest selects a page of records. A record must match every filter that is set,
- * except that `audit.gap` records are subject only to `start_time`.
+ * except that `audit.gap` records are subject only to `start_time`, and that a search by time returns every
+ * `audit.clock` record that it passes.
  *
  * @generated from message holdfast.v1.ListAuditRecordsRequest
  */
