@@ -66,11 +66,11 @@ lint: ## Run all linters, and check documents, generated files and API compatibi
 	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test generate-check)
 
 E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e \
-             integrations-python integrations-postgres integrations-schedulers adapters-test earlier-sdks-e2e
+             integrations-python integrations-postgres integrations-schedulers adapters-test earlier-drivers
 
 .PHONY: e2e
 e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.
-	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e redis-proxy-e2e)
+	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e earlier-sdks-e2e redis-proxy-e2e)
 
 .PHONY: race-quick
 race-quick: ## Test the concurrent packages of the server and the Go SDK with the race detector. Requires a C compiler.

@@ -30,6 +30,9 @@ earlier-build: $(EARLIER)/bin/holdfast
 $(EARLIER)/bin/holdfast: $(EARLIER)/unpacked
 	GOGC=400 go -C $(EARLIER)/server build -ldflags "-s -w -X main.version=$(EARLIER_NAME)" -o $(ROOT)/$@ ./cmd/holdfast
 
+.PHONY: earlier-drivers
+earlier-drivers: $(EARLIER)/drivers
+
 # The drivers use that commit's own versions of their dependencies.
 $(EARLIER)/drivers: $(EARLIER)/unpacked
 	go -C $(EARLIER)/conformance build -o ../bin/ ./cmd/holdfast-conformance
@@ -41,6 +44,6 @@ $(EARLIER)/drivers: $(EARLIER)/unpacked
 
 # Runs that commit's four SDKs, and its core cases, against this tree's server.
 .PHONY: earlier-sdks-e2e
-earlier-sdks-e2e: build $(EARLIER)/drivers
+earlier-sdks-e2e: build earlier-drivers
 	HOLDFAST_GRACE_PERIOD=0s $(EARLIER)/$(CONFORMANCE) --root $(ROOT)/$(EARLIER) --binary $(ROOT)/bin/holdfast \
 		--level core --nodes min --pairs=false --out .cache/conformance/earlier

@@ -12,8 +12,7 @@ step-%:
 	+@tools/make/step.sh run $* $(MAKE) $(^:%=-o %) $*
 
 step-server-test step-server-e2e step-go-test step-openapi-test step-adapters-test: build
-step-earlier-sdks-e2e: build earlier-build
-step-server-e2e: earlier-build
+step-server-e2e step-earlier-drivers: earlier-build
 step-chaos-quick step-drill: build chaos-build
 step-drill: failpoints-build
 step-python-test step-python-e2e: build python-setup
@@ -28,3 +27,4 @@ step-console-e2e: build
 .SECONDEXPANSION:
 step-conformance-test: conformance-drivers | $$(addprefix step-,$$(addsuffix -test,$$(filter-out conformance,$$(SUITE))))
 step-conformance-e2e: conformance-drivers | $$(addprefix step-,$$(E2E_STEPS))
+step-earlier-sdks-e2e: build | step-conformance-e2e
