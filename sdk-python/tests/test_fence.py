@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import sqlite3
 
 import pytest
 
-from holdfast import fence
+from holdfast import InvalidArgumentError, fence
 
 W, R = fence.Access.WRITE, fence.Access.READ
 ACCESSES = [
@@ -118,3 +119,25 @@ def test_sql_check_rejects_unknown_row_count() -> None:
 
     with pytest.raises(TypeError, match="-1 rows"):
         fence.SQL().check(UnknownRowCount(), "r", 1)
+
+
+def test_sql_check_needs_a_transaction() -> None:
+    """HF-11.4. The tests of the integrations cover psycopg."""
+    sql = fence.SQL()
+    with contextlib.closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
+        db.execute(sql.schema)
+        with pytest.raises(InvalidArgumentError, match="autocommit"), db:
+            sql.check(db.cursor(), "r", 7)
+        db.execute("BEGIN")
+        sql.check(db.cursor(), "r", 6)  # The refused check has left no mark.
+
+
+def test_sql_check_rejects_an_asynchronous_cursor() -> None:
+    class Asynchronous:
+        rowcount = 1  # of an earlier statement
+
+        async def execute(self, query: str, params: object, /) -> None:
+            pass
+
+    with pytest.raises(TypeError, match="asynchronous"):
+        fence.SQL().check(Asynchronous(), "r", 1)

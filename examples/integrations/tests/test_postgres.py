@@ -15,6 +15,7 @@ import psycopg
 import pytest
 
 from conftest import EXAMPLES, ROOT, Process, eventually, free_port
+from holdfast import InvalidArgumentError, fence
 
 SOURCE = EXAMPLES / "postgres"
 CLASSPATH = f"{ROOT}/conformance/drivers/java/target/lib/*:{ROOT}/.cache/postgres/java/*"
@@ -105,6 +106,16 @@ def pause_after_check(db, holder, amount):
         holder.send(amount)
         eventually(lambda: is_blocked(db, "UPDATE accounts"))
         holder.pause()
+
+
+def test_python_check_needs_a_transaction(db):
+    guard = fence.SQL(placeholder="%s")
+    db.execute(guard.schema)
+    with pytest.raises(InvalidArgumentError, match="autocommit"):
+        guard.check(db.cursor(), "accounts/7", 7)
+    with db.transaction():
+        guard.check(db.cursor(), "accounts/7", 6)
+    assert mark(db) == (6, 6)
 
 
 def test_paused_holder_is_rejected(start_holder, db):

@@ -13,13 +13,17 @@ stored value. Otherwise a later holder can write between them.
 from __future__ import annotations
 
 import enum
+import inspect
 import threading
 from collections.abc import Callable, Iterable, MutableMapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
+from ._errors import InvalidArgumentError
+
 HEADER = "Holdfast-Token"
 """The HTTP header that carries a fencing token as a decimal number."""
+_PQTRANS_IDLE = 0  # the status of a libpq connection outside a transaction
 
 
 class StaleError(Exception):
@@ -150,9 +154,13 @@ class SQL:
     ) -> None:
         """Admit an access, or raise `StaleError`, after which the caller must roll back.
 
-        The connection must not be in autocommit mode. Raises `TypeError` if the driver reports a
-        row count other than 0 or 1.
+        Raises `InvalidArgumentError` if the cursor's connection is in autocommit mode and outside a
+        transaction (HF-11.4), and `TypeError` if the cursor is asynchronous or reports a row count
+        other than 0 or 1.
         """
+        if inspect.iscoroutinefunction(cursor.execute):
+            raise TypeError(f"fence {resource}: the cursor is asynchronous; execute `statement`")
+        _require_transaction(cursor, resource)
         if token > 0:
             cursor.execute(self.statement(access), self.parameters(resource, token, access))
             if cursor.rowcount == 1:
@@ -166,8 +174,8 @@ class SQL:
     def statement(self, access: Access = Access.WRITE) -> str:
         """Return the upsert that `check` runs, for drivers that do not follow PEP 249.
 
-        It changes no row if the token is stale. The caller must reject tokens that are not
-        positive.
+        It changes no row if the token is stale. The caller must run it in the transaction of the
+        access, and reject tokens that are not positive.
         """
         t = self.table
         insert = (
@@ -194,6 +202,32 @@ class SQL:
         if self.placeholder == "$":
             return "$1, $2, $3"
         return ", ".join([self.placeholder] * 3)
+
+
+def _require_transaction(cursor: Cursor, resource: str) -> None:
+    connection = getattr(cursor, "connection", None)
+    if not _commits_each_statement(connection):
+        return
+    cursor.execute("SELECT 1", ())  # psycopg2 begins a `with` block's transaction only now.
+    if _commits_each_statement(connection):
+        raise InvalidArgumentError(
+            f"fence {resource}: the connection is in autocommit mode, so a later holder could write "
+            "between the check and the access",
+            field="cursor",
+            hint="run both in one transaction, such as connection.transaction() in psycopg, "
+            "transaction.atomic() in Django, or after BEGIN",
+        )
+
+
+def _commits_each_statement(connection: Any) -> bool:
+    """Report whether a connection is known to be in autocommit mode and outside a transaction."""
+    autocommit = getattr(connection, "autocommit", None)
+    if hasattr(connection, "in_transaction"):  # sqlite3
+        if not isinstance(autocommit, bool):  # its legacy transaction control
+            autocommit = getattr(connection, "isolation_level", "") is None
+        return autocommit and not connection.in_transaction
+    status = getattr(getattr(connection, "info", None), "transaction_status", None)  # psycopg
+    return autocommit is True and status in (None, _PQTRANS_IDLE)
 
 
 def set_header(headers: MutableMapping[str, str], token: int) -> None:
