@@ -58,7 +58,7 @@ async def test_hold_and_release(client: AsyncClient, other: AsyncClient, name: s
     async with client.lock(name, wait=5) as handle:
         assert handle.held
         assert await other.lock(name).try_acquire() is None
-        async with client.lock(name) as again:  # the same task
+        async with client.rlock(name) as again:
             assert again.token == handle.token
         with fails_with(Reason.WAIT_LIMIT_REACHED):
             await other.lock(name).acquire(wait=0.1)
@@ -72,7 +72,7 @@ async def test_downgrade_is_skipped_while_grant_is_shared(
     client: AsyncClient, other: AsyncClient, name: str
 ) -> None:
     async with client.lock(name) as outer:
-        async with client.lock(name) as inner:
+        async with client.rlock(name) as inner:
             await inner.downgrade()
             assert await other.lock(name).shared().try_acquire() is None
         await outer.downgrade()

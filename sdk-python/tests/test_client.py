@@ -29,7 +29,7 @@ async def test_blocking_wait_for_task_on_same_loop_raises(
             client.lock(name).acquire()
 
     unrelated = asyncio.create_task(task())
-    with client.lock(name), client.lock(name):
+    with client.lock(name), client.rlock(name):
         await unrelated
         eventually(lambda: waiters(other, name) == 0)
 

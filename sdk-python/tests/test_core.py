@@ -40,19 +40,6 @@ def test_collected_client_without_locks_shuts_down(url: str, other: Client, name
     assert session_id not in {session.id for session in other.list_sessions()}
 
 
-def test_garbage_collection_does_not_release_locks(url: str, other: Client, name: str) -> None:
-    client = Client(url)
-    engine, transport = client._core.start()
-    client.lock(name).acquire()
-    with pytest.warns(ResourceWarning, match="unclosed client"):
-        del client
-        gc.collect()
-    assert other.lock(name).try_acquire() is None
-    engine.call_soon(transport.close)
-    engine.stop()
-    engine.join()
-
-
 def test_handle_keeps_client_alive(url: str, name: str) -> None:
     handle = Client(url).lock(name).acquire()
     gc.collect()

@@ -12,9 +12,8 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = sorted(ROOT.glob("examples/*/python/main.py"))
-SNIPPETS = re.findall(
-    r"```python\n(.*?)```", (ROOT / "sdk-python/README.md").read_text(), re.DOTALL
-)
+CODE_BLOCK = re.compile(r"```python\n(.*?)```", re.DOTALL)
+SNIPPETS = re.findall(CODE_BLOCK, (ROOT / "sdk-python/README.md").read_text())
 
 
 def run(url: str, *arguments: str) -> str:
@@ -44,3 +43,10 @@ def test_example(url: str, program: Path) -> None:
 @pytest.mark.parametrize("number", range(len(SNIPPETS)))
 def test_snippet(url: str, number: int) -> None:
     run(url, "-c", SNIPPETS[number].replace("http://127.0.0.1:7480", url))
+
+
+def test_serverless_recipe(url: str) -> None:
+    (recipe,) = re.findall(CODE_BLOCK, (ROOT / "docs/guides/serverless.md").read_text())
+    invoke = "print(*(handler({'order': 'serverless'}, None)['token'] for _ in range(2)))"
+    first, second = run(url, "-c", recipe.replace("http://127.0.0.1:7480", url) + invoke).split()
+    assert int(first) < int(second)

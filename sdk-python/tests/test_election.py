@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import holdfast
-from conftest import eventually, in_thread, waiters
+from conftest import eventually, fails_with, in_thread, waiters
 from holdfast import AsyncClient, Client
 from holdfast._api import election as election_module
 from holdfast._api.reads import EndOfStream
@@ -79,3 +79,35 @@ def test_campaign_resign_and_observe(client: Client, other: Client, name: str) -
     assert next(seen).value == "two"
     seen.close()
     next_lead.release()
+
+
+def test_resign_withdraws_a_pending_campaign(client: Client, other: Client, name: str) -> None:
+    """HF-11.38."""
+    election = client.election(name)
+    with other.lock(name):
+        waiting = in_thread(election.campaign)
+        eventually(lambda: waiters(other, name) == 1)
+        election.resign()
+        assert waiters(other, name) == 0
+    with fails_with(Reason.CANCELLED):
+        waiting()
+    assert election.leader() is None
+    assert election.campaign("again").held
+
+
+@pytest.mark.parametrize("stage", ["not started", "queued", "granted"])
+async def test_resign_overtakes_a_campaign_task(url: str, other: Client, name: str, stage: str) -> None:
+    """HF-11.38. The blocking calls keep the task from seeing its grant."""
+    async with AsyncClient(url) as client:
+        election, blocker = client.election(name), other.lock(name).acquire()
+        campaign = asyncio.create_task(election.campaign("late", min_hold=3600))
+        while stage != "not started" and not (await client.get_lock(name)).waiters:
+            assert not campaign.done()
+        if stage == "granted":
+            blocker.release()
+            eventually(lambda: other.election(name).leader())
+        await election.resign()
+        blocker.release()
+        with fails_with(Reason.CANCELLED):
+            await campaign
+        assert other.lock(name).try_acquire() is not None

@@ -60,7 +60,7 @@ async def test_control_calls_use_separate_connections(env: TransportHarness) -> 
 
 
 async def test_redials_back_off(env: TransportHarness) -> None:
-    node = env.transport.endpoint(env.urls[0])
+    node = env.transport.endpoints.of(env.urls[0])[0]
     redialled: list[int] = []
     node.data.http.redial = lambda: redialled.append(second)
     for second in range(100):
@@ -74,7 +74,7 @@ async def test_redials_back_off(env: TransportHarness) -> None:
 
 async def test_only_failed_pool_is_redialled(env: TransportHarness) -> None:
     """Slow batches must not force renewals to reconnect."""
-    node = env.transport.endpoint(env.urls[0])
+    node = env.transport.endpoints.of(env.urls[0])[0]
     redialled: list[str] = []
     node.data.http.redial = lambda: redialled.append("data")
     node.control.http.redial = lambda: redialled.append("control")

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import subprocess
 import sys
+from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
@@ -20,7 +21,7 @@ import holdfast
 url, name = sys.argv[1:]
 client = holdfast.Client(url, ttl=120)
 main = client.lock(name + "/main").acquire()
-main.on_lost(lambda reason: os._exit(3))
+main._state.loss.add(lambda: os._exit(3))  # `on_lost` would keep the handle reachable
 
 def daemon(step):
     done = threading.Event()
@@ -50,8 +51,9 @@ CASES = {
     "non-daemon process": (
         "import warnings; warnings.simplefilter('ignore')\n"
         "multiprocessing.get_context('fork').Process(target=work).start()",
-        ["main"],
+        [],
     ),
+    "daemon thread of a queue": ("queue = multiprocessing.Queue(); queue.put(1)", []),
     "atexit handler": ("import atexit; atexit.register(work)", []),
     "daemon that may use the handle": ("daemon(lambda: None)", ["main"]),
     "waiting daemon": ("daemon_waiting_for_main()", ["main"]),
@@ -79,6 +81,50 @@ def test_exit(url: str, client: Client, name: str, case: str) -> None:
     run_python((GEVENT if case.startswith("gevent") else "") + SETUP + ending, url, name)
     left = [lock.name for lock in client.list_locks(name) if lock.name != name]
     assert left == [f"{name}/{suffix}" for suffix in held]
+
+
+WORKERS = """
+import concurrent.futures, multiprocessing, os, sys, threading, time
+import holdfast
+
+url, name, method = sys.argv[1:]
+client = holdfast.Client(url, ttl=120, namespace=method)
+held = [client.lock(f"{name}/import/{os.getpid()}").acquire()]
+
+def hold():
+    held.append(client.lock(f"{name}/{os.getpid()}").acquire())
+
+def outlive_main():
+    time.sleep(0.2)
+    assert client.get_lock(held[-1].name).holders
+
+def hold_with_threads():
+    hold()
+    threading.Thread(target=outlive_main).start()
+    held.insert(0, concurrent.futures.ThreadPoolExecutor())
+    held[0].submit(int)
+
+if __name__ == "__main__":
+    context = multiprocessing.get_context(method)
+    pool = context.Pool(1)
+    pool.apply(hold)
+    pool.close()
+    pool.join()
+    with concurrent.futures.ProcessPoolExecutor(1, context) as executor:
+        executor.submit(hold_with_threads).result()
+"""
+
+
+@pytest.mark.parametrize("method", ["fork", "forkserver", "spawn"])
+def test_pool_workers_release_their_locks(url: str, name: str, method: str, tmp_path: Path) -> None:
+    """HF-11.9."""
+    script = tmp_path / "workers.py"
+    script.write_text(WORKERS)
+    command = [sys.executable, "-Wignore::DeprecationWarning", script, url, name, method]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    with Client(url, namespace=method) as client:
+        assert (list(client.list_locks()), list(client.list_sessions())) == ([], [])
 
 
 async def test_exit_waives_minimum_hold_of_unused_grant(url: str, client: Client, name: str) -> None:

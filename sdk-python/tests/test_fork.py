@@ -150,7 +150,7 @@ with holdfast.Client(sys.argv[1], ttl=2.0) as c, c.lock(sys.argv[2]) as h:
         if pid == 0:
             raise SystemExit(0)
         assert os.waitpid(pid, 0)[1] == 0
-        with c.lock(sys.argv[2] + "/x"):
+        with c.rlock(sys.argv[2] + "/x"):
             h.check()
     session = c._core._session_attempt.job.outcome()
     renewed = session.renewed_at

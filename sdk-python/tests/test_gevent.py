@@ -18,7 +18,7 @@ COUNTER = """
 count = 0
 def increment():
     global count
-    with lock, lock:
+    with lock, client.rlock(name):
         seen = count
         gevent.sleep(0.01)
         count = seen + 1
@@ -26,6 +26,16 @@ gevent.joinall([gevent.spawn(increment) for _ in range(10)], raise_error=True)
 assert count == 10, count
 """
 PROGRAMS = {
+    "a nested plain block is refused": """
+def nested():
+    with lock:
+        try:
+            with lock:
+                return "entered"
+        except holdfast.HoldfastError as e:
+            return e.reason
+assert gevent.spawn(nested).get(timeout=20) is holdfast.Reason.SELF_DEADLOCK
+""",
     "several clients": """
 def use_another():
     with holdfast.Client(url, namespace="other") as other, other.lock(name):

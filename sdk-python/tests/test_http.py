@@ -5,14 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-import socket
 
 import pytest
 from connectrpc.errors import ConnectError
 
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
 from holdfast._runtime.engine import with_timeout
-from holdfast._transport import endpoint, http
+from holdfast._transport import endpoint
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
 from nodes import TransportHarness
@@ -79,37 +78,6 @@ async def wait_for_event(event: asyncio.Event) -> None:
     await event.wait()
 
 
-def test_addresses_are_shuffled_within_family() -> None:
-    """HF-11.7: a partitioned node accepts connections, so it must not always be first."""
-    orders = {tuple(http._shuffled(["10.0.0.1", "::1", "10.0.0.2"])) for _ in range(100)}
-    assert orders == {("10.0.0.1", "10.0.0.2", "::1"), ("10.0.0.2", "10.0.0.1", "::1")}
-
-
-async def test_blackholed_address_is_skipped(
-    env: TransportHarness, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    port = int(env.urls[0].rsplit(":", 1)[1])
-    full = [socket.socket() for _ in range(8)]
-    full[0].bind(("127.0.0.2", port))
-    full[0].listen(0)
-    for other in full[1:]:
-        other.setblocking(False)
-        with contextlib.suppress(BlockingIOError):
-            other.connect(("127.0.0.2", port))
-    info = (socket.AF_INET, socket.SOCK_STREAM, 6, "")
-
-    def two(*_: object, **__: object) -> list[object]:
-        return [(*info, ("127.0.0.2", port)), (*info, ("127.0.0.1", port))]
-
-    monkeypatch.setattr(socket, "getaddrinfo", two)
-    monkeypatch.setattr(http, "_shuffled", lambda addresses: addresses)
-    env.transport = env.new_transport([f"http://two.invalid:{port}"])
-    await env.get()
-    assert env.nodes[0].calls == 1
-    for other in full:
-        other.close()
-
-
 async def test_dns_works_after_main_thread_returns(
     env: TransportHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -143,7 +111,7 @@ async def test_cancel_closes_connection_shared_with_forked_child(env: TransportH
     env.nodes[0].handler = wait
     waiting = asyncio.create_task(env.get(CallPolicy(timeout=0)))
     await env.nodes[0].received.wait()
-    (node,) = env.transport._known.values()
+    (node,) = env.transport.endpoints
     (connection,) = node.data.http._all
     assert connection._transport is not None
     child_fd = os.dup(connection._transport.get_extra_info("socket").fileno())

@@ -3,54 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import json
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator
 from http.client import HTTPConnection
 
 import pytest
 
 import holdfast
 from conftest import eventually, fails_with, in_thread, waiters
-from holdfast import AsyncClient, Client, Mode, Reason
-from holdfast._api.base import format_lock_name
-
-
-def test_locked_rejects_generators_and_coroutines(client: Client, url: str) -> None:
-    """The lock would be released before their bodies start."""
-
-    async def coroutine() -> None: ...
-
-    def items() -> Iterator[int]:
-        yield 1
-
-    async def async_items() -> AsyncIterator[int]:
-        yield 1
-
-    for fn in (coroutine, items, async_items):
-        with pytest.raises(TypeError, match="would run after the release"):
-            client.locked("a")(fn)
-    for fn in (items, async_items):
-        with pytest.raises(TypeError, match="would run after the release"):
-            AsyncClient(url).locked("a")(fn)
-    assert AsyncClient(url).locked("a")(coroutine) is not coroutine
-
-
-def test_locked_rejects_wrapped_lazy_functions(client: Client, name: str) -> None:
-
-    async def coroutine() -> None:
-        pass
-
-    def items() -> Iterator[int]:
-        yield 1
-
-    wrappers: list[Callable[[], object]] = [contextlib.contextmanager(items), lambda: coroutine()]
-    for fn in wrappers:
-        with pytest.raises(TypeError, match="would run after the release"):
-            client.locked(name)(fn)()
-    assert client.locked(name)(functools.wraps(items)(lambda: list(items())))() == [1]
-    assert client.get_lock(name).holders == ()
+from holdfast import Client, Mode, Reason
 
 
 def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
@@ -79,8 +40,8 @@ def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
     assert client.get_lock(name).holders_total == 0
 
 
-def test_context_manager_is_reentrant(client: Client, name: str) -> None:
-    guard = client.lock(name)
+def test_reentrant_lock_object_can_be_nested(client: Client, name: str) -> None:
+    guard = client.rlock(name)
     with guard as outer:
         with guard as inner:
             assert inner.token == outer.token
@@ -142,7 +103,7 @@ def test_cancel_token_aborts_wait(client: Client, other: Client, name: str) -> N
 
 
 def test_only_owning_thread_reenters(client: Client, name: str) -> None:
-    lock = client.lock(name)
+    lock = client.rlock(name)
     with lock as outer:
         with lock as inner, lock.shared() as weaker:
             assert inner.token == outer.token == weaker.token
@@ -258,14 +219,6 @@ def test_deadlock_error_describes_cycle(client: Client, other: Client, name: str
     (victim,) = errors
     assert {step.claim.name for step in victim.cycle} == {x, y}
     assert "to resolve a deadlock" in str(victim)
-
-
-def test_locked_formats_name_from_arguments() -> None:
-    def f(a: int, b: str = "y", *, c: int = 3) -> None: ...
-
-    assert format_lock_name("x/{a}/{b}/{c}", f, (1,), {"c": 5}) == "x/1/y/5"
-    assert format_lock_name("plain", f, (1,), {}) == "plain"
-    assert format_lock_name(lambda a: f"n/{a}", f, (1,), {}) == "n/1"
 
 
 def test_explicit_owner_reenters_locally(client: Client, name: str) -> None:

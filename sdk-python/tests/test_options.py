@@ -44,7 +44,7 @@ def test_unencodable_arguments_are_rejected(client: Client, url: str, name: str)
     with Client(url, metadata=LONE_SURROGATE) as c, pytest.raises(holdfast.InvalidArgumentError):
         c.session_id()
     assert all(
-        endpoint.breaker.state() == "closed" for endpoint in client._core._router.seed._known.values()
+        endpoint.breaker.state() == "closed" for endpoint in client._core._router.seed.endpoints
     )
 
 

@@ -158,7 +158,7 @@ async def test_aborted_attempt_does_not_grow_timeout(env: ProbeHarness) -> None:
     with pytest.raises(holdfast.UnavailableError, match="timed out waiting for a response"):
         await with_timeout(env.get(WAIT), 10)
     assert env.transport._timeout.scale == 1
-    assert not env.transport.endpoint(env.urls[0]).aborts
+    assert not env.transport.endpoints.of(env.urls[0])[0].aborts
 
 
 @pytest.mark.parametrize("probe_handler", [ok(), reject_with(errors_pb.ErrorReason.NO_QUORUM)])
@@ -176,12 +176,12 @@ async def test_long_waits_continue_on_responsive_endpoint(
     env.now += probe.PROBE_INTERVAL
     await env.wait_for_probes()
     assert env.probes == 2
-    assert env.transport._next == 0
+    assert env.transport.endpoints.rotation()[0].base == env.urls[0]
 
 
 async def test_refused_probe_does_not_abort_calls(env: ProbeHarness) -> None:
     """A node that is shutting down still completes the calls that it has accepted."""
-    env.transport.endpoint(env.urls[0]).next_probe_at = env.now + 1
+    env.transport.endpoints.of(env.urls[0])[0].next_probe_at = env.now + 1
     waiting = await env.start(WAIT)
     await env.nodes[0].stop()
     env.now += 1
@@ -196,7 +196,7 @@ async def test_probe_connect_timeout_aborts_calls(
     env: ProbeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A frozen node never completes a TLS handshake."""
-    env.transport.endpoint(env.urls[0]).next_probe_at = env.now + 1
+    env.transport.endpoints.of(env.urls[0])[0].next_probe_at = env.now + 1
     waiting = await env.start(WAIT)
     monkeypatch.setattr(http.ConnectionPool, "_connect", lambda _: hang(b""))
     env.now += 1

@@ -16,7 +16,9 @@ from holdfast import Client
 
 # Runs in its own process, because the suite counts threads and reaps child processes.
 SUITE = """
-import importlib, sys, unittest, uuid, holdfast
+import importlib, logging, sys, unittest, uuid, holdfast
+# Some of its tests drop a lock that they hold.
+logging.getLogger("holdfast").addFilter(lambda record: "garbage collected" not in record.msg)
 client = holdfast.Client(sys.argv[1])
 client.session_id()
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import signal
 import sys
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -15,7 +16,6 @@ import holdfast
 from conftest import eventually, fails_with, in_thread, waiters
 from holdfast import AsyncClient, Client, DeadlockAction, Handle, Lock, Owner, Reason
 from holdfast._api import ownership
-from holdfast._session import slow_waits
 
 
 @pytest.fixture
@@ -48,36 +48,51 @@ def can_enter(lock: Lock) -> bool:
     return handle is not None
 
 
-@pytest.mark.parametrize("acquired", [False, True])
-def test_exit_stack_neither_enters_nor_is_entered(
-    client: Client, name: str, acquired: bool
-) -> None:
-    """`pop_all` can hand the stack to a worker, so the thread proves nothing."""
-    lock = client.lock(name)
-    with contextlib.ExitStack() as stack:
-        stack.enter_context(lock.acquire() if acquired else lock)
-        with fails_with(Reason.SELF_DEADLOCK), lock:
-            pass
-        with client.rlock(name):
-            pass
-    with lock, contextlib.ExitStack() as stack, fails_with(Reason.SELF_DEADLOCK):
-        stack.enter_context(lock)
+@pytest.mark.parametrize("suffix", ["", "/below"])
+def test_plain_block_never_enters(client: Client, name: str, suffix: str) -> None:
+    """A generator or a stack can outlive the code that opened its block, on the same thread."""
+    outer, inner = client.lock(name), client.lock(name + suffix)
+    for block in (lambda: outer, outer.acquire, lambda: contextlib.contextmanager(dependency)(outer)):
+        with block():
+            with fails_with(Reason.SELF_DEADLOCK, "rlock.*reentrant=True.*parent="), inner:
+                pass
+            with fails_with(Reason.HELD), client.lock(name + suffix, wait=0):
+                pass
+            with client.rlock(name + suffix):
+                pass
     assert not client.get_lock(name).holders
 
 
-@pytest.mark.parametrize("acquired", [False, True])
-async def test_async_exit_stack_neither_enters_nor_is_entered(
-    aclient: AsyncClient, name: str, acquired: bool
-) -> None:
+async def test_plain_async_block_never_enters(aclient: AsyncClient, name: str) -> None:
     lock = aclient.lock(name)
-    async with contextlib.AsyncExitStack() as stack:
-        await stack.enter_async_context(await lock.acquire() if acquired else lock)
+
+    async def generator() -> AsyncIterator[holdfast.AsyncHandle]:
+        async with lock as handle:
+            yield handle
+
+    async with contextlib.aclosing(generator()) as suspended:
+        outer = await anext(suspended)
         with fails_with(Reason.SELF_DEADLOCK):
             async with lock:
                 pass
-    async with lock, contextlib.AsyncExitStack() as stack:
-        with fails_with(Reason.SELF_DEADLOCK):
-            await stack.enter_async_context(lock)
+        async with aclient.rlock(name) as inner:
+            assert inner.token == outer.token
+
+
+def test_signal_handler_does_not_enter_the_interrupted_block(client: Client, name: str) -> None:
+    def handler(*_: object) -> None:
+        with client.lock(name):
+            pass
+
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with client.lock(name) as handle:
+            with fails_with(Reason.SELF_DEADLOCK):
+                signal.raise_signal(signal.SIGUSR1)
+            with pytest.raises(RuntimeError, match="interrupted"), handle._state.hold.session.lock:
+                signal.raise_signal(signal.SIGUSR1)
+    finally:
+        signal.signal(signal.SIGUSR1, before)
 
 
 @pytest.mark.parametrize("suffix", ["", "/below", "-unrelated"])
@@ -109,7 +124,7 @@ def test_dispatcher_hands_a_handle_to_a_worker(client: Client, name: str, pool) 
         pass
 
     def nested() -> int:
-        with lock as inner:
+        with client.rlock(name) as inner:
             return inner.token
 
     assert pool.submit(nested).result() == handle.token
@@ -171,20 +186,6 @@ def test_plain_acquire_does_not_enter_its_block(client: Client, name: str) -> No
         assert not can_enter(client.lock_all(client.rlock(name), f"{name}-2"))
 
 
-def test_proof_needs_the_context_and_the_thread(client: Client, name: str, pool) -> None:
-    def block() -> None:
-        with client.lock(name, wait=0):
-            pass
-
-    context = contextvars.Context()
-    context.run(client.lock(name).__enter__)
-    with fails_with(Reason.HELD):
-        block()
-    with fails_with(Reason.HELD):
-        pool.submit(context.run, block).result()
-    context.run(block)
-
-
 def test_only_blocks_open_at_creation_are_entered(client: Client, name: str) -> None:
     bare, early, late = (client.rlock(f"{name}/{n}") for n in ("bare", "early", "late"))
     client.lock(f"{name}/bare").acquire()
@@ -205,29 +206,6 @@ def test_background_block_leaves_the_blocks_of_other_tasks(client: Client, name:
     with client.lock(name):
         assert not pool.submit(contextvars.copy_context().run, work).result()
         assert work()
-
-
-def test_pool_under_a_lock_gets_one_warning(
-    url: str, name: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(slow_waits, "WARN_AFTER", 0.03)
-
-    def ship(order: str, **options) -> None:
-        with client.lock(order, **options):
-            pass
-
-    with Client(url) as client, ThreadPoolExecutor() as pool:
-        with client.lock(f"{name}/quiet"), client.lock(f"{name}/a"), client.lock(f"{name}/b/1"):
-            jobs = [pool.submit(ship, f"{name}/quiet", background=True)]
-            eventually(lambda: waiters(client, f"{name}/quiet"))
-            jobs += [pool.submit(ship, f"{name}/a/{n}") for n in range(2)]
-            eventually(lambda: waiters(client, f"{name}/a/0") and waiters(client, f"{name}/a/1"))
-            jobs += [pool.submit(ship, f"{name}/b")]
-            eventually(lambda: f"for {name}/b/1" in caplog.text and f"for {name}/a" in caplog.text)
-        for job in jobs:
-            job.result()
-    assert len(caplog.records) == 2
-    assert f"the acquire of {name}/b" in caplog.text
 
 
 @pytest.mark.parametrize("upgrade", [False, True])
@@ -280,7 +258,7 @@ def test_explicit_parent_ends_with_the_block(client: Client, name: str, pool) ->
     def child() -> bool:
         with client.lock(f"{name}/1", parent=job, wait=0):
             assert client.get_lock(f"{name}/1").holders[0].parent_grant_ids == (job.grant_id,)
-            with client.lock(f"{name}/2", wait=0) as sibling:
+            with client.rlock(f"{name}/2", wait=0) as sibling:
                 return sibling.held
 
     with client.lock(name) as job:
@@ -320,9 +298,9 @@ def test_overlapping_parent_is_kept_beyond_the_limit(client: Client, name: str) 
 
     def nest(depth: int) -> set[int]:
         if depth == 6:
-            with client.lock(f"{name}/0/x", wait=0):
-                (holder,) = client.get_lock(f"{name}/0/x").holders
-            return set(holder.parent_grant_ids)
+            with client.rlock(f"{name}/0/x", wait=0) as handle:
+                request = handle._state.op.request
+            return {grant.grant_id for grant in (*request.parents, *request.enclosing)}
         with client.lock(f"{name}/{depth}") as handle:
             outer.append(handle)
             return nest(depth + 1)
@@ -346,9 +324,9 @@ def test_child_upgrades_its_parent_without_waiting_for_itself(client: Client, na
         with lock:
             outer.upgrade(wait=0)
 
-    lock = client.lock(name).shared()
+    lock = client.rlock(name).shared()
     with lock as outer:
-        sibling = lock.acquire(parent=outer)
+        sibling = client.lock(name).shared().acquire(parent=outer)
         with fails_with(Reason.HELD):
             as_child(child)
         sibling.release()
@@ -357,7 +335,7 @@ def test_child_upgrades_its_parent_without_waiting_for_itself(client: Client, na
 
 def test_nested_holder_is_not_a_leader(client: Client, name: str) -> None:
     election = client.election(name)
-    with election.campaign("first"), client.lock(name, wait=0):
+    with election.campaign("first"), client.rlock(name, wait=0):
         assert election.leader().value == "first"
         with fails_with(Reason.HELD):
             election.campaign("second", wait=0)
@@ -392,7 +370,7 @@ def test_exits_on_other_threads_keep_every_lock_until_the_last(
 def test_interleaved_generators_keep_the_stronger_lock(
     client: Client, name: str, change: str
 ) -> None:
-    lock = client.lock(name).shared()
+    lock = client.rlock(name).shared()
     first, second = dependency(lock), dependency(lock)
     older, newer = next(first), next(second)
     if change == "upgraded":

@@ -62,7 +62,7 @@ async def open_event_stream(env: TransportHarness, node: int) -> asyncio.Task[No
         async for _ in env.transport.stream(events, events=True):
             started.set()
 
-    env.transport._leader = env.transport.endpoint(env.urls[node])
+    env.transport._leader = env.transport.endpoints.of(env.urls[node])[0]
     stream = asyncio.create_task(read())
     await started.wait()
     return stream
@@ -74,7 +74,7 @@ async def response_moves_stream(env: TransportHarness, node: int, *, leader: int
     stream, request = env.transport._events, lock_pb.GetLockRequest(name="a")
     assert stream is not None
     await env.transport.attempt(
-        env.transport.endpoint(env.urls[node]), READ, lambda stubs: stubs.lock.get_lock(request)
+        env.transport.endpoints.of(env.urls[node])[0], READ, lambda stubs: stubs.lock.get_lock(request)
     )
     env.transport.move_event_stream()
     return stream.moved.done()
@@ -87,7 +87,7 @@ async def test_event_stream_moves_to_responsive_leader(env: TransportHarness) ->
     assert not await response_moves_stream(env, 1, leader=0)
     assert await response_moves_stream(env, 1, leader=1)
     await stream
-    assert env.transport.endpoint(env.urls[0]).trusted(env.now)
+    assert env.transport.endpoints.of(env.urls[0])[0].trusted(env.now)
 
     stream = await open_event_stream(env, 0)
     assert not await response_moves_stream(env, 1, leader=1)
@@ -224,7 +224,7 @@ async def test_redirect_from_tls_to_plaintext_is_ignored() -> None:
         follow=True,
         credentials=Credentials(),
     )
-    secure = transport.endpoint("https://a:1")
+    secure = transport.endpoints.of("https://a:1")[0]
     assert not transport._follow_redirect("http://a:2", secure)
     assert transport._follow_redirect("https://a:2", secure)
     assert not transport._follow_redirect("not a url at all?", secure)
@@ -242,14 +242,14 @@ async def test_unsent_request_does_not_affect_breaker(env: TransportHarness) -> 
             await env.transport.call_once(
                 READ, lambda stubs: stubs.lock.get_lock(lock_pb.GetLockRequest(name="a"))
             )
-        env.transport._next = 0
+        env.transport.endpoints.prefer(env.transport.endpoints.configured[0])
     with pytest.raises(holdfast.InvalidArgumentError):
         await env.transport.call_once(READ, lambda stubs: stubs.lock.get_lock(request))
-    env.transport._next = 0
+    env.transport.endpoints.prefer(env.transport.endpoints.configured[0])
     with pytest.raises(holdfast.UnavailableError):
         await env.get()
     # five consecutive failures
-    assert env.transport.endpoint(env.urls[0]).breaker.state() == "open"
+    assert env.transport.endpoints.of(env.urls[0])[0].breaker.state() == "open"
 
 
 async def test_rate_limit_is_recorded_without_rotating_endpoint(env: TransportHarness) -> None:

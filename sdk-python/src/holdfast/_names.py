@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterable, Sequence
 from urllib.parse import quote
 
+from ._errors import InvalidArgumentError
 from ._types import Claim, Mode
 
 MAX_SEGMENT_BYTES = 200
 HASHED_PREFIX_BYTES = 134
 _RESERVED = {"": "%", ".": "%2E", "..": "%2E%2E"}
+# Such as <shop.Order object at 0x7f3a>, also after `escape_segment`.
+_DEFAULT_TEXT = re.compile(r" at 0x[0-9a-fA-F]+(?:>|[,;:][^<>]*>)|%20at%200x[0-9a-fA-F]+%3E")
 
 
 def escape_segment(text: str) -> str:
@@ -24,6 +28,18 @@ def escape_segment(text: str) -> str:
     if len(segment) <= MAX_SEGMENT_BYTES:
         return segment
     return f"{segment[:HASHED_PREFIX_BYTES]}%%{hashlib.sha256(raw).hexdigest()}"
+
+
+def reject_default_text(claims: Iterable[Claim]) -> None:
+    """Refuse a name with an object's address, which no other process would use (HF-11.36)."""
+    for claim in claims:
+        if isinstance(claim.name, str) and "0x" in claim.name and _DEFAULT_TEXT.search(claim.name):
+            raise InvalidArgumentError(
+                f"name: {claim.name!r} contains the default text of an object, which differs "
+                "between copies of that object",
+                field="name",
+                hint='build the name from an ID, as in "orders/{order.id}"',
+            )
 
 
 def overlap(these: Iterable[Claim], those: Sequence[Claim]) -> bool:

@@ -18,7 +18,8 @@ from .._errors import (
     error,
     reached_wait_limit,
 )
-from .._runtime.engine import Latch, WaitStrategy
+from .._names import reject_default_text
+from .._runtime.engine import BlockingWait, Latch, WaitStrategy
 from .._session.requests import MIN_WAIT, acquire_op
 from .._session.session import Session, session_of
 from .._session.state import HandleState, HandleTracker, Op, OwnerState
@@ -37,22 +38,20 @@ from .scope import Owner, current_caller
 async def acquire(
     core: Core, strategy: WaitStrategy, claims: tuple[Claim, ...], opts: Options, state: HandleState
 ) -> Owner:
-    """Acquire a lock and return its owner. On any exception, the caller must dispose of `state`.
-
-    `state.in_block` must be set if a `with` statement makes the acquire.
-    """
+    """Acquire a lock and return its owner. On any exception, the caller must dispose of `state`."""
     core.check_fork()
     stop_if_exiting()
     if not claims:
         raise InvalidArgumentError("claims: a lock needs at least one name", field="claims")
-    owner = resolve_owner(core, claims, opts, block=state.in_block and not state.movable)
+    reject_default_text(claims)
+    owner = resolve_owner(core, claims, opts)
     state.caller, state.background = current_caller(), opts.background
     state.declaration = current_declaration(core, owner)
     span = core.telemetry.acquire(claims, state)
     failure: BaseException | None = None
     try:
         async with core.in_use(strategy):
-            await _acquire_across_moves(core, strategy, claims, opts, state, owner)
+            await _acquire_across_sessions(core, strategy, claims, opts, state, owner)
     except BaseException as e:
         failure = e
         if isinstance(e, HoldfastError):
@@ -71,7 +70,7 @@ async def acquire(
     return owner
 
 
-async def _acquire_across_moves(
+async def _acquire_across_sessions(
     core: Core,
     strategy: WaitStrategy,
     claims: tuple[Claim, ...],
@@ -79,23 +78,41 @@ async def _acquire_across_moves(
     state: HandleState,
     owner: Owner,
 ) -> None:
-    """If the namespace moves, continue at the new home, however long that takes (HF-11.31)."""
+    """Continue in a new session if the old one turns out to have ended while it was idle (HF-11.40).
+
+    If the namespace moves, continue at the new home, however long that takes (HF-11.31).
+    """
     deadline = float("inf") if opts.limit is None else time.monotonic() + opts.limit
-    moved = False
+    moved = reopened = False
     while True:
         try:
-            if moved and opts.limit:
+            if (moved or reopened) and opts.limit:
                 await core.session(strategy, opts.latch, deadline)  # It counts as waiting.
                 opts = replace(opts, wait=max(deadline - time.monotonic(), MIN_WAIT))
             return await _acquire(core, strategy, claims, opts, state, owner)
         except HoldfastError as e:
             waiting = moved and isinstance(e, UnavailableError) and time.monotonic() < deadline
-            if not ended_by_move(e) and not waiting:
+            if ended_by_move(e) or waiting:
+                moved = True
+            elif not reopened and _found_idle_session_ended(state.op, e):
+                reopened = True
+            else:
                 raise
             # Work under a lock must fail with that lock instead of continuing in a new session.
             if any(s.hold.lost is not None and not s.released for s in owner._ancestors):
                 raise
-        moved = True
+
+
+def _found_idle_session_ended(op: Op | None, e: HoldfastError) -> bool:
+    """Report whether an acquire failed only because it was sent to a session that held nothing.
+
+    A request that takes effect renews its session. If the session ends soon after an unanswered
+    request, the request therefore has left no minimum hold for a second one to run into.
+    """
+    if e.reason is not Reason.SESSION_EXPIRED or op is None or op.owner is None or op.waiting:
+        return False
+    session = session_of(op.owner)
+    return not session.ended_with_locks and session.clock() - op.created_at < session.ttl // 2
 
 
 async def _acquire(
@@ -118,6 +135,11 @@ async def _acquire(
     owner_state = core.owner(owner._identity, await core.session(strategy, opts.latch, deadline))
     assert owner_state is not None
     session = session_of(owner_state)
+    if session.lock_held_by_caller():
+        raise RuntimeError(
+            f"holdfast: the acquire of {label(claims)} would deadlock, because a signal handler or "
+            "finalizer has interrupted the client; acquire it on another thread"
+        )
     if session.transport.throttle.busy():
         await _await_pause(core, strategy, session, label(claims), opts.latch, deadline)
         if opts.limit is not None and opts.limit > 0:
@@ -125,7 +147,7 @@ async def _acquire(
     retries = 0
     while True:
         op = state.op = _request(core, claims, opts, state, owner, owner_state)
-        op.trace = state.trace
+        op.trace, op.blocking = state.trace, isinstance(strategy, BlockingWait)
         if opts.limit is None and strategy.blocks_loop_of(threading.get_ident()):
             op.queued = Latch()
         with session.lock:  # A close either sees the operation, or is seen here.
@@ -152,8 +174,9 @@ async def _acquire(
             raise error(
                 Reason.SELF_DEADLOCK,
                 f"{op.label}: {op.error.message}",
-                hint="to enter the lock, use client.rlock(name) or parent=handle; to wait for it "
-                "in a task that the block does not wait for, pass background=True",
+                hint="to enter the lock, use client.rlock(name), locked(name, reentrant=True) or "
+                "parent=handle; to wait for it where the block does not wait for the caller, pass "
+                "background=True",
             )
         if op.error is not None:
             raise copy_error(op.error)
@@ -211,5 +234,5 @@ def _request(
     parents = [hold for hold in listed if hold in entered]
     enclosing = [hold for hold in listed if hold not in entered]
     op = acquire_op(owner_state, claims, opts, state, parents, enclosing)
-    op.unchecked_since = None if opts.background else owner_state.session.clock()
+    op.created_at = op.unchecked_since = owner_state.session.clock()
     return op

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from .._errors import HoldfastError
+from .._errors import HoldfastError, UnavailableError
 from .._gen.holdfast.v1 import admin_pb, cluster_pb
 from .._protoconv import (
     cycle_from_proto,
@@ -156,8 +157,11 @@ class AdminCalls:
         base = self._core.credentials.check_endpoint(parse_endpoint(endpoint))
 
         async def call_endpoint(router: Router) -> Any:
-            response, _ = await router.seed.attempt(router.seed.endpoint(base), CallPolicy(), rpc)
-            return response
+            *others, last = await router.seed.endpoints.resolve(base)
+            for address in others:
+                with contextlib.suppress(UnavailableError):
+                    return (await router.seed.attempt(address, CallPolicy(), rpc))[0]
+            return (await router.seed.attempt(last, CallPolicy(), rpc))[0]
 
         return _status_from_proto(await self._core.run_job(self._strategy, "status", call_endpoint))
 

@@ -23,13 +23,12 @@ from .base import (
     ClientOptions,
     DetachedOptions,
     create_core,
-    format_lock_name,
     merge_claims,
     merge_options,
-    reject_lazy_function,
     semaphore_claim,
 )
 from .declaration import Declaration
+from .decorators import format_lock_name, reject_lazy_function, reject_lazy_result
 from .detached import Detached
 from .election import AsyncElection
 from .options import DEFAULT_CLOSE_TIMEOUT, Cancel, Options, Seconds
@@ -55,7 +54,7 @@ class AsyncClient:
         """Create a client without connecting. See `ClientOptions` for the options.
 
         `endpoints` are the base URLs of the nodes, such as `http://127.0.0.1:7480`, as separate
-        arguments or a list. Host names are resolved again after a connection failure. Raises
+        arguments or a list. Each address of a host name is an endpoint (HF-11.39). Raises
         `InvalidArgumentError` if there are no endpoints or one is malformed.
         """
         self._core = create_core(endpoints, options)
@@ -141,6 +140,7 @@ class AsyncClient:
         name: str | Callable[..., str],
         *,
         on_busy: Literal["raise"] = "raise",
+        reentrant: bool = False,
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R]]]: ...
     @overload
@@ -149,6 +149,7 @@ class AsyncClient:
         name: str | Callable[..., str],
         *,
         on_busy: Literal["skip"],
+        reentrant: bool = False,
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R | None]]]: ...
     def locked(
@@ -156,22 +157,24 @@ class AsyncClient:
         name: str | Callable[..., str],
         *,
         on_busy: Literal["raise", "skip"] = "raise",
+        reentrant: bool = False,
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R | None]]]:
         """Return a decorator that holds a lock during each call of a function.
 
         `name` is a format string over the function's arguments, such as `"orders/{order_id}"`, or a
         callable that receives them. With `on_busy="skip"`, a call returns None if the lock is busy,
-        and `wait` defaults to 0.
+        and `wait` defaults to 0. With `reentrant=True`, a call enters the locks around it as `rlock`
+        does, so that decorated functions can call each other.
 
-        Raises `TypeError` for a function whose body would run after the release, such as a
-        generator.
+        Raises `TypeError` for work that would run after the release: a generator function, or a
+        result that is a lazy iterator, a coroutine or an unfinished future (HF-11.36).
         """
         if on_busy not in ("raise", "skip"):
             raise ValueError(f"on_busy: must be 'raise' or 'skip', got {on_busy!r}")
         if on_busy == "skip":
             options.setdefault("wait", 0.0)
-        opts = Options().updated(options, AcquireOptions)
+        opts = Options(reentrant=reentrant).updated(options, AcquireOptions)
 
         def decorate(fn: Callable[P, Awaitable[R]]) -> Callable[P, Coroutine[Any, Any, R | None]]:
             reject_lazy_function(fn, is_async=True)
@@ -186,7 +189,9 @@ class AsyncClient:
                         return None
                     raise
                 async with handle:
-                    return await fn(*args, **kwargs)
+                    result = await fn(*args, **kwargs)
+                    reject_lazy_result(fn, result)
+                    return result
 
             return call
 

@@ -14,9 +14,10 @@ from .._runtime.engine import AsyncWait
 from .._session.state import HandleState
 from .._types import Claim, Mode
 from . import handle as handle_ops
+from .abandoned import call_site
 from .acquire import acquire
 from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
-from .blocks import OpenBlocks, enter_method
+from .blocks import OpenBlocks
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
 from .scope import prune_blocks
@@ -36,7 +37,8 @@ class AsyncSignal(SignalBase):
 class AsyncHandle(HandleBase):
     """A held lock, and a context manager that releases it. Safe for concurrent use.
 
-    Any thread or task can enter the block, which moves the handle there (HF-11.5).
+    Any thread or task can enter the block, which moves the handle there (HF-11.5). Keep the handle
+    while you need the lock: if it is garbage collected, the lock is released within the TTL (HF-11.37).
 
     Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
     if the lock was lost inside, unless another exception is propagating (HF-11.3).
@@ -45,7 +47,7 @@ class AsyncHandle(HandleBase):
     @property
     def lost(self) -> AsyncSignal:
         """A signal that is set when the lock is lost. Releasing the lock does not set it."""
-        return AsyncSignal(self._state.loss)
+        return AsyncSignal(self._state.loss, self)
 
     @property
     def at_risk(self) -> AsyncSignal:
@@ -53,7 +55,7 @@ class AsyncHandle(HandleBase):
 
         A successful renewal replaces the signal, so read this property again for the current state.
         """
-        return AsyncSignal(self._state.hold.session.at_risk)
+        return AsyncSignal(self._state.hold.session.at_risk, self)
 
     @property
     def release_requested(self) -> AsyncSignal:
@@ -62,7 +64,7 @@ class AsyncHandle(HandleBase):
         The request comes from an operator or, with `notify_contention`, from a waiter. See
         `release_request` for the details.
         """
-        return AsyncSignal(self._state.release_requested)
+        return AsyncSignal(self._state.release_requested, self)
 
     async def release(self) -> None:
         """Release the lock. Does nothing if the handle is already released or lost.
@@ -124,9 +126,8 @@ class AsyncHandle(HandleBase):
             self._core, _strategy, self._state, name, Mode.EXCLUSIVE, opts, drop=True
         )
 
-    @enter_method
-    async def __aenter__(self, _movable: bool = False) -> Self:
-        self._enter(movable=_movable)
+    async def __aenter__(self) -> Self:
+        self._enter()
         return self
 
     async def __aexit__(
@@ -183,12 +184,12 @@ class AsyncAcquirable(LockBase):
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
         super().__init__(core, claims, defaults)
         self._blocks: OpenBlocks[tuple[AsyncHandle, CancelOnLoss | None]] = OpenBlocks(core)
+        self._created_at = call_site()  # An acquire that is a task of its own has no call site.
 
     async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
         """Wait until the lock is granted, and return its handle. Prefer a `async with` block.
 
-        Unless the lock is reentrant, this never enters a lock that the caller holds, so the handle
-        can be passed to another thread or task (HF-11.5).
+        The handle can be passed to another thread or task (HF-11.5).
 
         Raises:
 
@@ -215,17 +216,16 @@ class AsyncAcquirable(LockBase):
         state = state or HandleState()
         try:
             owner = await acquire(self._core, _strategy, self._claims, opts, state)
-            return AsyncHandle(self._core, state, owner)
+            return AsyncHandle(self._core, state, owner, call_site() or self._created_at)
         except BaseException:
             state.dispose()
             raise
 
-    @enter_method
-    async def __aenter__(self, _movable: bool = False) -> AsyncHandle:
-        state = HandleState(in_block=True, movable=_movable)
+    async def __aenter__(self) -> AsyncHandle:
+        state = HandleState(in_block=True)
         try:
             handle = await self._acquire(self._defaults, state)
-            await handle.__aenter__(_movable)
+            await handle.__aenter__()
             guard = CancelOnLoss(state) if self._defaults.cancel_on_loss else None
             self._blocks.add(state, (handle, guard))
             return handle
@@ -250,8 +250,8 @@ class AsyncAcquirable(LockBase):
 class AsyncLock(Modes, AsyncAcquirable):
     """One or more names to acquire together, each in a mode. Creating one does not call the server.
 
-    `async with lock as handle:` holds it for the duration of a block, and enters the enclosing blocks
-    of the same task (HF-11.5). Tasks can share one lock object.
+    `async with lock as handle:` holds it for the duration of a block. It enters a lock that the caller
+    holds only if it comes from `AsyncClient.rlock` (HF-11.5). Tasks can share one lock object.
     """
 
 

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import inspect
 import logging
 import ssl
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import fields, replace
 from typing import Any
 
@@ -20,6 +18,7 @@ from .._session.state import HandleState
 from .._transport.credentials import TLSFiles
 from .._transport.token_sources import FilePath, TokenCallback
 from .._types import Claim, DeadlockAction, Mode, ReleaseRequest, label
+from .abandoned import watch
 from .core import Core
 from .handle import check, ensure_held, enter
 from .options import Cancel, Config, Options, Seconds, in_seconds
@@ -221,9 +220,10 @@ def merge_options(locks: Sequence[LockBase | str]) -> Options:
 class HandleBase:
     """The non-waiting methods of `Handle` and `AsyncHandle`."""
 
-    def __init__(self, core: Core, state: HandleState, owner: Owner) -> None:
+    def __init__(self, core: Core, state: HandleState, owner: Owner, site: str = "") -> None:
         self._core, self._state, self._owner = core, state, owner
         state.unused = False
+        watch(self, state, site, core.config.logger, core.telemetry)
 
     @property
     def owner(self) -> Owner:
@@ -313,10 +313,11 @@ class HandleBase:
 
         @on_callers_hub
         def invoke() -> None:
-            if hold.lost is None:
+            # The reference to the handle keeps it from being abandoned (HF-11.37).
+            if (reason := self.lost_reason) is None:
                 return
             try:
-                callback(hold.lost.lost_reason)
+                callback(reason)
             except BaseException:
                 logger.exception("on_lost callback for %s failed", hold.name)
 
@@ -338,7 +339,7 @@ class HandleBase:
             try:
                 callback()
             except BaseException:
-                logger.exception("on_at_risk callback for %s failed", hold.name)
+                logger.exception("on_at_risk callback for %s failed", self.name)
 
         with hold.session.lock:
             self._state.at_risk_callbacks.append(invoke)
@@ -379,10 +380,9 @@ class HandleBase:
 
         self._state.release_requested.add(schedule)
 
-    def _enter(self, *, movable: bool) -> None:
+    def _enter(self) -> None:
         enter(self._core, self._state)
         try:
-            self._state.movable = movable
             open_block(self._state, self._owner)
             forget(self._core, self._state)
             if self._state.span is not None:
@@ -407,44 +407,12 @@ class HandleBase:
 class SignalBase:
     """The non-waiting methods of `Signal` and `AsyncSignal`."""
 
-    def __init__(self, latch: Latch) -> None:
+    def __init__(self, latch: Latch, handle: HandleBase) -> None:
         self._latch = latch
+        self._handle = handle  # A handle whose signal is in use is not abandoned (HF-11.37).
 
     def is_set(self) -> bool:
         return self._latch.is_set()
 
     def __bool__(self) -> bool:
         return self._latch.is_set()
-
-
-def reject_lazy_function(fn: Callable[..., Any], *, is_async: bool) -> None:
-    """Raise `TypeError` if the body of `fn` would not run while `locked` holds the lock."""
-    lazy = inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn)
-    if lazy or (inspect.iscoroutinefunction(fn) and not is_async):
-        kind = "a generator" if lazy else "a coroutine function (use AsyncClient.locked)"
-        raise TypeError(f"locked: {fn.__qualname__} is {kind} and would run after the release")
-
-
-def reject_lazy_result(fn: Callable[..., Any], result: object) -> None:
-    """Raise `TypeError` if `fn` wraps a coroutine or generator and returned it without running it."""
-    inner = inspect.unwrap(fn)
-    lazy = inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner)
-    lazy_types = (Iterator, AsyncIterator, AbstractContextManager, AbstractAsyncContextManager)
-    if inspect.iscoroutine(result):
-        result.close()
-    elif not (lazy and isinstance(result, lazy_types)):
-        return  # A wrapper that consumes the generator is fine.
-    raise TypeError(f"locked: the result of {fn.__qualname__} would run after the release")
-
-
-def format_lock_name(
-    name: str | Callable[..., str], fn: Callable[..., Any], args: Any, kwargs: Any
-) -> str:
-    """Return the lock name for one call of a function decorated with `locked`."""
-    if callable(name):
-        return name(*args, **kwargs)
-    if "{" not in name:
-        return name
-    bound = inspect.signature(fn).bind(*args, **kwargs)
-    bound.apply_defaults()
-    return name.format(**bound.arguments)

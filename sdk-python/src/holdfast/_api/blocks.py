@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import functools
 import os
-from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar, cast
+from typing import Generic, TypeVar
 
 from .._errors import LostError
 from .._session.state import HandleState
@@ -15,25 +13,6 @@ from .handle import begin_release, check
 from .scope import current_caller, open_blocks
 
 T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
-
-
-class _EnterMethod:
-    def __init__(self, method: Callable[..., Any]) -> None:
-        self._method = method
-        self._from_class = functools.wraps(method)(functools.partial(method, _movable=True))
-
-    def __get__(self, instance: object, owner: type | None = None) -> Any:
-        return self._from_class if instance is None else self._method.__get__(instance, owner)
-
-
-def enter_method(method: F) -> F:
-    """Pass `_movable=True` to an `__enter__` method that is not called by a `with` statement.
-
-    The statement binds the method to the instance, whereas `ExitStack` takes it from the class. A stack
-    can be handed to another thread, so its block does not prove who is running under the lock.
-    """
-    return cast(F, _EnterMethod(method))
 
 
 @dataclass(eq=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import os
 import sys
 import time
@@ -23,6 +24,7 @@ from .._runtime.engine import (
 )
 from .._runtime.threads import host_forks_unsafely, host_has_forked, native_rlock
 from .._session.session import Session
+from .._session.slow_waits import forget_sessions
 from .._session.state import HandleState, Op, OwnerState
 from .._transport.call import CallPolicy
 from .._transport.cluster_check import ClusterCheck
@@ -32,12 +34,11 @@ from .._transport.endpoint import Stubs, parse_endpoint
 from .._transport.router import Router
 from .._transport.transport import Transport
 from .._transport.trust import RedirectPolicy
-from .options import Config, Seconds, to_seconds
+from .options import Config, Seconds, to_seconds, validate_config
 from .scope import Identity, Owner
 from .sessions import SessionAttempt, Shutdown, open_session
 from .telemetry import Telemetry
 
-MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
 MIN_CLOSE_CALL_TIMEOUT = 5.0  # seconds
 MASTER_CHECK_INTERVAL = 1.0  # seconds
 REFUSAL_CHECK_INTERVAL = 0.05  # seconds between checks for a refusal, once a wait limit has expired
@@ -57,7 +58,7 @@ class Core:
     def __init__(self, config: Config) -> None:
         self._engine: Engine | None = None
         self._bases = list(dict.fromkeys(parse_endpoint(e) for e in config.endpoints))
-        _validate(config)
+        validate_config(config)
         self.config = config
         tls = tls_option(config.tls, self._bases)
         self.credentials = Credentials(
@@ -137,6 +138,7 @@ class Core:
                     follow=config.follow_leader,
                     credentials=self.credentials,
                     idle_timeout=config.stream_idle_timeout,
+                    lookup_interval=config.ttl / 4,  # HF-11.39 allows a third.
                 )
                 router = Router(seed, config.namespace, self._redirect_policy)
                 self._engine, self._router = Engine("holdfast"), router
@@ -407,6 +409,8 @@ class Core:
         timeout: float,
         release: bool,
         enclosing: Iterable[HandleState],
+        *,
+        collected: bool = False,
     ) -> Job[None] | None:
         """Start the shutdown, which continues even if the caller is cancelled, or join it."""
         if self._shutdown is not None:
@@ -414,6 +418,7 @@ class Core:
             self._shutdown.enclosing.update(enclosing)
             return None
         shutdown = Shutdown(self.closing, self.sessions, release, enclosing)
+        shutdown.awaits_abandoned = collected
         call_timeout = max(MIN_CLOSE_CALL_TIMEOUT, self.config.call_timeout)
         job = engine.job(shutdown.run(router, self._session_attempt, timeout, call_timeout))
         job.done.add(engine.stop)
@@ -428,9 +433,8 @@ class Core:
             return
         description = f"unclosed client of {self._bases[0]}"
         warnings.warn(description, ResourceWarning, source=self, stacklevel=2)
-        # Garbage collection must never release a lock.
-        if not any(session.holds for session in list(self.sessions)):
-            self._start_shutdown(engine, router, 0, False, ())
+        # Its handles are abandoned. The session stays until their locks are released (HF-11.37).
+        self._start_shutdown(engine, router, math.inf, False, (), collected=True)
 
 
 async def _supervise_master(ref: weakref.ref[Core]) -> None:
@@ -450,30 +454,6 @@ async def _supervise_master(ref: weakref.ref[Core]) -> None:
         del core
 
 
-def _validate(config: Config) -> None:
-    """Raise `InvalidArgumentError` for invalid client options."""
-    if not config.endpoints:
-        raise InvalidArgumentError(
-            "endpoints: at least one is required",
-            field="endpoints",
-            hint='Client("http://127.0.0.1:7480")',
-        )
-    if config.safety_margin < 0 or (
-        config.safety_margin > 0 and config.safety_margin >= config.ttl / 2
-    ):
-        raise InvalidArgumentError(
-            f"safety_margin: {config.safety_margin} s is out of range for a TTL of {config.ttl} s",
-            field="safety_margin",
-            limit="at least 0 and below half of the TTL",
-        )
-    if config.ttl < MIN_RECOMMENDED_TTL:
-        config.logger.warning(
-            "a session with a TTL of %s s may expire during a leader failover; use at least %s s",
-            config.ttl,
-            MIN_RECOMMENDED_TTL,
-        )
-
-
 _cores: weakref.WeakSet[Core] = weakref.WeakSet()
 # The parent's objects stay referenced in a forked child, so that their destructors never run.
 _inherited: list[tuple[object, ...]] = []
@@ -491,6 +471,7 @@ def _after_fork_in_child() -> None:
         if _pid == os.getpid():
             return
         disable_inherited_engines()
+        forget_sessions()
         for core in list(_cores):
             core.after_fork()
         _pid = os.getpid()  # Set last, so that no thread uses a client that is being reset.

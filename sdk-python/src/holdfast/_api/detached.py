@@ -21,6 +21,7 @@ from .._errors import (
 )
 from .._gen.holdfast.v1 import lock_pb
 from .._gen.holdfast.v1.types_pb import Outcome
+from .._names import reject_default_text
 from .._protoconv import claims_to_proto, duration_to_proto, enum_name, grant_from_proto
 from .._runtime.engine import WaitStrategy, with_timeout
 from .._session.outcome import outcome_error, record_blockers
@@ -87,6 +88,7 @@ async def acquire(
     The server cancels a wait when its connection breaks (HF-4.12). The acquire then rejoins the
     queue with a new nonce. If the caller supplied the nonce, the cancellation is final.
     """
+    reject_default_text(claims)
     for option in ("owner", "parent"):
         if getattr(opts, option) is not None:
             raise InvalidArgumentError(f"{option}: not allowed for a detached grant", field=option)

@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Generator
-from dataclasses import replace
+from collections.abc import AsyncGenerator, Coroutine, Generator
+from dataclasses import dataclass, field, replace
+from typing import Any, TypeVar
 
 from typing_extensions import Unpack
 
-from .._errors import HoldfastError, Reason, UnavailableError
-from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, run_blocking
+from .._errors import HoldfastError, Reason, UnavailableError, error
+from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, in_engine, run_blocking
+from .._session.session import SETTLE_TIMEOUT
+from .._session.state import HandleState
 from .._types import Claim, Leader, LockEvent, Mode
-from .async_lock import AsyncHandle, AsyncLock
-from .base import CampaignOptions
+from .abandoned import call_site
+from .acquire import acquire
+from .async_lock import AsyncHandle
+from .base import CampaignOptions, HandleBase
 from .core import Core
-from .lock import Handle, Lock
+from .handle import begin_release, release
+from .lock import Handle
 from .options import Cancel, Options
 from .reads import EndOfStream, Watcher, get_lock
 
+H = TypeVar("H", bound=HandleBase)
 _blocking, _awaiting = BlockingWait(), AsyncWait()
 
 
@@ -67,35 +74,96 @@ class Observer:
         self._watcher.close()
 
 
-class Election:
+@dataclass(eq=False)
+class _Campaign:
+    state: HandleState = field(default_factory=HandleState)
+    withdrawn: Cancel = field(default_factory=Cancel)
+    handle: HandleBase | None = None  # keeps a term from being abandoned (HF-11.37)
+
+
+class _Candidate:
+    """The campaigns of one election object, pending or won (HF-11.38)."""
+
+    def __init__(self, core: Core, name: str, opts: Options) -> None:
+        self._core, self.name, self._options = core, name, opts
+        self._campaigns: set[_Campaign] = set()
+
+    def _begin(self, value: str, options: CampaignOptions) -> tuple[_Campaign, Options]:
+        opts = self._options.updated(options, CampaignOptions)
+        self._campaigns.difference_update([c for c in self._campaigns.copy() if _has_ended(c)])
+        campaign = _Campaign()
+        self._campaigns.add(campaign)
+        return campaign, replace(opts, metadata=value, background=True)
+
+    async def _campaign(
+        self,
+        strategy: WaitStrategy,
+        campaign: _Campaign,
+        opts: Options,
+        handle_type: type[H],
+        site: str,
+    ) -> H:
+        state, withdrawn = campaign.state, campaign.withdrawn
+        try:
+            if opts.latch is not None:
+                opts.latch.add(withdrawn.cancel)
+            claims = (Claim(self.name),)
+            owner = await acquire(
+                self._core, strategy, claims, replace(opts, cancel=withdrawn), state
+            )
+            if campaign not in self._campaigns:
+                begin_release(self._core, state)
+                raise error(Reason.CANCELLED, f"{self.name}: the candidate has resigned")
+            handle = campaign.handle = handle_type(self._core, state, owner, site)
+            return handle
+        except BaseException:
+            state.dispose()
+            self._campaigns.discard(campaign)
+            raise
+        finally:
+            if opts.latch is not None:
+                opts.latch.remove(withdrawn.cancel)
+
+    async def _resign(self, strategy: WaitStrategy) -> None:
+        self._core.check_fork()
+        campaigns = self._campaigns.copy()
+        self._campaigns.difference_update(campaigns)
+        for campaign in campaigns:  # All of them first, or one would succeed another.
+            campaign.withdrawn.cancel()
+            if campaign.state.granted is None:
+                campaign.state.dispose()
+        for campaign in campaigns:
+            op = campaign.state.op
+            if campaign.state.granted is not None:
+                await release(self._core, strategy, campaign.state)
+            elif op is not None and op.abandoned and not in_engine():
+                # The cancellation continues in the background if it takes longer.
+                await strategy.wait(op.finished, timeout=SETTLE_TIMEOUT)
+
+
+def _has_ended(campaign: _Campaign) -> bool:
+    return campaign.handle is not None and not campaign.state.active
+
+
+class Election(_Candidate):
     """A leader election among the clients that campaign on the same name.
 
     The leader is the exclusive holder of that lock, and its value is the grant's metadata. Use one
     instance per candidate.
     """
 
-    def __init__(self, core: Core, name: str, opts: Options) -> None:
-        self._core, self.name, self._options = core, name, opts
-        self._handle: Handle | None = None
-
     def campaign(self, value: str = "", **options: Unpack[CampaignOptions]) -> Handle:
         """Wait to become the leader, and publish `value`.
 
         Leadership lasts as long as the returned handle is held. A campaign is a background acquire,
-        and raises the same errors as `Lock.acquire`.
+        and raises the same errors as `Lock.acquire`. It fails with `CANCELLED` after `resign`.
         """
-        opts = replace(
-            self._options.updated(options, CampaignOptions), metadata=value, background=True
-        )
-        lock = Lock(self._core, (Claim(self.name),), opts)
-        self._handle = lock._acquire(opts)
-        return self._handle
+        campaign, opts = self._begin(value, options)
+        return run_blocking(self._campaign(_blocking, campaign, opts, Handle, call_site()))
 
     def resign(self) -> None:
-        """Release the leadership won through this object, if any."""
-        handle, self._handle = self._handle, None
-        if handle is not None:
-            handle.release()
+        """Release the leadership won through this object, and withdraw its pending campaigns."""
+        run_blocking(self._resign(_blocking))
 
     def leader(self, *, stale: bool = False) -> Leader | None:
         """Return the current leader, or None. See `Client.get_lock` for `stale`."""
@@ -116,35 +184,28 @@ class Election:
             observer.close()
 
 
-class AsyncElection:
+class AsyncElection(_Candidate):
     """A leader election among the clients that campaign on the same name.
 
     The leader is the exclusive holder of that lock, and its value is the grant's metadata. Use one
     instance per candidate.
     """
 
-    def __init__(self, core: Core, name: str, opts: Options) -> None:
-        self._core, self.name, self._options = core, name, opts
-        self._handle: AsyncHandle | None = None
-
-    async def campaign(self, value: str = "", **options: Unpack[CampaignOptions]) -> AsyncHandle:
+    def campaign(
+        self, value: str = "", **options: Unpack[CampaignOptions]
+    ) -> Coroutine[Any, Any, AsyncHandle]:
         """Wait to become the leader, and publish `value`.
 
         Leadership lasts as long as the returned handle is held. A campaign is a background acquire,
-        and raises the same errors as `Lock.acquire`.
+        and raises the same errors as `Lock.acquire`. It fails with `CANCELLED` after `resign`, even
+        if its task had not started by then.
         """
-        opts = replace(
-            self._options.updated(options, CampaignOptions), metadata=value, background=True
-        )
-        lock = AsyncLock(self._core, (Claim(self.name),), opts)
-        self._handle = await lock._acquire(opts)
-        return self._handle
+        campaign, opts = self._begin(value, options)
+        return self._campaign(_awaiting, campaign, opts, AsyncHandle, call_site())
 
     async def resign(self) -> None:
-        """Release the leadership won through this object, if any."""
-        handle, self._handle = self._handle, None
-        if handle is not None:
-            await handle.release()
+        """Release the leadership won through this object, and withdraw its pending campaigns."""
+        await self._resign(_awaiting)
 
     async def leader(self, *, stale: bool = False) -> Leader | None:
         """Return the current leader, or None. See `Client.get_lock` for `stale`."""

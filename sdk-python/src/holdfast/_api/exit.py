@@ -3,6 +3,9 @@
 `atexit` handlers run after non-daemon threads have finished, but daemon threads and greenlets can still
 be inside a critical section. Any handle may have been passed to one, so while they may exist, held
 locks are left to expire with the session.
+
+A process that `multiprocessing` has forked ends with `os._exit`, which skips these handlers. It runs
+the finalizers of `multiprocessing.util` instead, which can be before it waits for its threads.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import os
 import sys
 import threading
 import time
+from typing import Any
 
 from .._errors import LostReason, Reason, error
 from .._runtime.engine import Latch
@@ -24,6 +28,8 @@ EXIT_TIMEOUT = 2.0  # seconds, for all clients together
 
 _sessions: dict[Session, int] = {}  # with the ID of the process that opened each
 _exiting_thread: object | None = None
+_finalizer: Any = None  # of `multiprocessing`
+_deferred = False  # whether the `atexit` handler has left the locks to that finalizer
 
 
 def release_at_exit(session: Session) -> None:
@@ -34,6 +40,24 @@ def release_at_exit(session: Session) -> None:
 
     _sessions[session] = os.getpid()
     session.finished.add(forget)
+    _add_finalizer(session)
+
+
+def _add_finalizer(session: Session) -> None:
+    """Replace the finalizer, which is bound to the process that registers it."""
+    util: Any = sys.modules.get("multiprocessing.util")
+    if not hasattr(util, "Finalize"):  # not imported
+        return
+
+    def register(_: object = None) -> None:
+        global _finalizer
+        if _finalizer is not None:
+            _finalizer.cancel()
+        _finalizer = util.Finalize(None, _finalize, exitpriority=-sys.maxsize)  # It runs last.
+
+    register()
+    # The child of a fork server drops the finalizers that it registered while importing `__main__`.
+    util.register_after_fork(session, register)
 
 
 def stop_if_exiting() -> None:
@@ -53,10 +77,20 @@ def _work_remains() -> bool:
     Ctrl-C interrupts the wait for threads, and multiprocessing joins its children in an `atexit`
     handler that may run after this one.
     """
-    threads = [t for t in threading.enumerate() if t is not threading.main_thread()]
     multiprocessing = sys.modules.get("multiprocessing")
     children = multiprocessing.active_children() if multiprocessing else []
-    return any(not w.daemon and w.is_alive() for w in [*threads, *children])
+    return bool(_working_threads()) or any(not c.daemon and c.is_alive() for c in children)
+
+
+def _multiprocessing_exits_later() -> bool:
+    """Report whether `multiprocessing` has yet to stop the daemon threads of its queues and pools."""
+    util: Any = sys.modules.get("multiprocessing.util")
+    return hasattr(util, "is_exiting") and not util.is_exiting()
+
+
+def _working_threads() -> list[threading.Thread]:
+    ending = (threading.main_thread(), threading.current_thread())
+    return [t for t in threading.enumerate() if t not in ending and not t.daemon and t.is_alive()]
 
 
 def _settle(session: Session) -> Latch:
@@ -90,14 +124,40 @@ def _wait(latches: list[Latch | None], deadline: float) -> None:
             waiter.wait(deadline - time.monotonic())
 
 
+def _finalize() -> None:
+    """Release the locks once `multiprocessing` has waited for the children of this process."""
+    multiprocessing = sys.modules["multiprocessing"]
+    is_child = multiprocessing.parent_process() is not None
+    if _deferred:
+        _release_all()
+    elif not is_child or multiprocessing.get_start_method(allow_none=True) == "spawn":
+        return  # The `atexit` handler is still to come.
+    elif _working_threads():
+        # Only the main thread's return ends the idle threads of an executor, so it must not wait.
+        threading.Thread(target=_release_after_threads, name="holdfast exit", daemon=False).start()
+    else:
+        _release_all()
+
+
+def _release_after_threads() -> None:
+    while threads := _working_threads():
+        threads[0].join()
+    _release_all(ended=threading.main_thread())
+
+
 @atexit.register
-def _release_all() -> None:
-    global _exiting_thread
+def _release_all(ended: threading.Thread | None = None) -> None:
+    """`ended` is another thread that runs no more code of the application."""
+    global _deferred, _exiting_thread
     sessions = [s for s, pid in _sessions.copy().items() if pid == os.getpid()]
-    if not sessions or _work_remains():
+    if not sessions:
+        return
+    alone = not others_may_run(ended)
+    if _work_remains() or (not alone and _multiprocessing_exits_later()):
+        _deferred = True
+        _add_finalizer(sessions[0])
         return
     _exiting_thread = current_thread()
-    alone = not others_may_run()
     deadline = time.monotonic() + EXIT_TIMEOUT
     _wait([_settle(session) for session in sessions], deadline)
     _wait([_close(session, alone=alone) for session in sessions], deadline)

@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from types import TracebackType
 from typing import Any, Literal, overload
+from weakref import WeakKeyDictionary
 
 from typing_extensions import Self, Unpack
 
@@ -19,9 +20,10 @@ from .._session.state import HandleState
 from .._types import Claim, Mode, label
 from . import handle as handle_ops
 from . import reads
+from .abandoned import call_site
 from .acquire import acquire
 from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
-from .blocks import OpenBlocks, enter_method
+from .blocks import OpenBlocks
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
 from .scope import current_caller, prune_blocks
@@ -41,7 +43,8 @@ class Signal(SignalBase):
 class Handle(HandleBase):
     """A held lock, and a context manager that releases it. Safe for concurrent use.
 
-    Any thread or task can enter the block, which moves the handle there (HF-11.5).
+    Any thread or task can enter the block, which moves the handle there (HF-11.5). Keep the handle
+    while you need the lock: if it is garbage collected, the lock is released within the TTL (HF-11.37).
 
     Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
     if the lock was lost inside, unless another exception is propagating (HF-11.3).
@@ -50,7 +53,7 @@ class Handle(HandleBase):
     @property
     def lost(self) -> Signal:
         """A signal that is set when the lock is lost. Releasing the lock does not set it."""
-        return Signal(self._state.loss)
+        return Signal(self._state.loss, self)
 
     @property
     def at_risk(self) -> Signal:
@@ -58,7 +61,7 @@ class Handle(HandleBase):
 
         A successful renewal replaces the signal, so read this property again for the current state.
         """
-        return Signal(self._state.hold.session.at_risk)
+        return Signal(self._state.hold.session.at_risk, self)
 
     @property
     def release_requested(self) -> Signal:
@@ -67,7 +70,7 @@ class Handle(HandleBase):
         The request comes from an operator or, with `notify_contention`, from a waiter. See
         `release_request` for the details.
         """
-        return Signal(self._state.release_requested)
+        return Signal(self._state.release_requested, self)
 
     def release(self) -> None:
         """Release the lock. Does nothing if the handle is already released or lost.
@@ -137,9 +140,8 @@ class Handle(HandleBase):
             )
         )
 
-    @enter_method
-    def __enter__(self, _movable: bool = False) -> Self:
-        self._enter(movable=_movable)
+    def __enter__(self) -> Self:
+        self._enter()
         return self
 
     def __exit__(
@@ -166,8 +168,7 @@ class Acquirable(LockBase):
     def acquire(self, **options: Unpack[AcquireOptions]) -> Handle:
         """Wait until the lock is granted, and return its handle. Prefer a `with` block.
 
-        Unless the lock is reentrant, this never enters a lock that the caller holds, so the handle
-        can be passed to another thread or task (HF-11.5).
+        The handle can be passed to another thread or task (HF-11.5).
 
         Raises:
 
@@ -192,7 +193,7 @@ class Acquirable(LockBase):
         state = state or HandleState()
         try:
             owner = run_blocking(acquire(self._core, _strategy, self._claims, opts, state))
-            return self._granted(Handle(self._core, state, owner))
+            return self._granted(Handle(self._core, state, owner, call_site()))
         except BaseException:
             state.dispose()
             raise
@@ -200,11 +201,10 @@ class Acquirable(LockBase):
     def _granted(self, handle: Handle) -> Handle:
         return handle
 
-    @enter_method
-    def __enter__(self, _movable: bool = False) -> Handle:
-        state = HandleState(in_block=True, movable=_movable)
+    def __enter__(self) -> Handle:
+        state = HandleState(in_block=True)
         try:
-            handle = self._acquire(self._defaults, state).__enter__(_movable)
+            handle = self._acquire(self._defaults, state).__enter__()
             self._blocks.add(state, handle)
             return handle
         except BaseException:
@@ -223,8 +223,8 @@ class Acquirable(LockBase):
 class Lock(Modes, Acquirable):
     """One or more names to acquire together, each in a mode. Creating one does not call the server.
 
-    `with lock as handle:` holds it for the duration of a block, and enters the enclosing `with` blocks
-    of the same thread and task (HF-11.5). Threads and tasks can share one lock object.
+    `with lock as handle:` holds it for the duration of a block. It never enters a lock that the caller
+    holds; `RLock` does (HF-11.5). Threads and tasks can share one lock object.
 
     On Python 3.11 and later, a `KeyboardInterrupt` at the very end of the block can skip `__exit__`,
     leaving the lock held. `Client.locked` is not affected.
@@ -245,7 +245,9 @@ class RLock(Lock):
 
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
         super().__init__(core, claims, defaults)
-        self._acquired: list[Handle] = []  # outside a block, oldest first; guarded by Core.lock
+        # The handles outside a block, oldest first, by thread or task; guarded by Core.lock. Once
+        # that is gone, `release` cannot reach them, so they may be abandoned (HF-11.37).
+        self._acquired: WeakKeyDictionary[Any, list[Handle]] = WeakKeyDictionary()
 
     @overload
     def acquire(self, **options: Unpack[AcquireOptions]) -> Handle: ...
@@ -304,7 +306,8 @@ class RLock(Lock):
 
     def __repr__(self) -> str:
         with self._core.lock:
-            state = "locked" if self._outside_blocks() or len(self._blocks) else "unlocked"
+            held = any(map(self._outside_blocks, list(self._acquired))) or len(self._blocks)
+        state = "locked" if held else "unlocked"
         return f"<{state} holdfast.RLock object {label(self._claims)} at {id(self):#x}>"
 
     def _granted(self, handle: Handle) -> Handle:
@@ -315,17 +318,17 @@ class RLock(Lock):
             self._blocks.add(handle._state, handle.__enter__())
             self._blocks.discard(vacant[0])
             return handle
+        runner = current_caller().runner()
         with self._core.lock:
-            self._acquired = [*self._outside_blocks(), handle]
+            self._acquired[runner] = [*self._outside_blocks(runner), handle]
         return handle
 
-    def _outside_blocks(self) -> list[Handle]:
-        return [h for h in self._acquired if not h.released and not h._state.in_block]
+    def _outside_blocks(self, runner: object) -> list[Handle]:
+        return [h for h in self._acquired.get(runner, ()) if not (h.released or h._state.in_block)]
 
     def _own(self) -> list[Handle]:
         """Return the caller's unreleased handles, oldest first."""
-        caller = current_caller()
-        handles = [h for h in self._outside_blocks() if h._state.caller == caller]
+        handles = self._outside_blocks(current_caller().runner())
         handles += [entry.value for entry in self._blocks.own() if not entry.value.released]
         return sorted(handles, key=lambda handle: handle.grant_id)
 

@@ -21,6 +21,7 @@ from .._transport.transport import STREAM_IDLE_TIMEOUT
 from .scope import Owner
 
 DEFAULT_TTL = 30.0
+MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire during a failover
 DEFAULT_CALL_TIMEOUT = 10.0
 DEFAULT_CLOSE_TIMEOUT = 10.0
 
@@ -97,6 +98,30 @@ class Config:
     trace_lock_names: bool = True
     clock: Clock = system_clock
     stream_idle_timeout: float = STREAM_IDLE_TIMEOUT
+
+
+def validate_config(config: Config) -> None:
+    """Raise `InvalidArgumentError` for invalid client options."""
+    if not config.endpoints:
+        raise InvalidArgumentError(
+            "endpoints: at least one is required",
+            field="endpoints",
+            hint='Client("http://127.0.0.1:7480")',
+        )
+    if config.safety_margin < 0 or (
+        config.safety_margin > 0 and config.safety_margin >= config.ttl / 2
+    ):
+        raise InvalidArgumentError(
+            f"safety_margin: {config.safety_margin} s is out of range for a TTL of {config.ttl} s",
+            field="safety_margin",
+            limit="at least 0 and below half of the TTL",
+        )
+    if config.ttl < MIN_RECOMMENDED_TTL:
+        config.logger.warning(
+            "a session with a TTL of %s s may expire during a leader failover; use at least %s s",
+            config.ttl,
+            MIN_RECOMMENDED_TTL,
+        )
 
 
 class ParentHandle(Protocol):

@@ -1,11 +1,9 @@
 """The re-entry rule: which held grants an acquire enters, and which only enclose it (HF-11.5).
 
-    held handle                              `with lock`   `lock.acquire()`   reentrant lock
-    block of the same thread and task        enters        enclosing          enters
-    block inherited from another task        enclosing     enclosing          enters
-    block on an ExitStack                    enclosing     enclosing          enters
-    earlier acquire() from a reentrant lock  edge          edge               enters
-    other earlier acquire()                  edge          edge               edge
+    held handle                              plain lock   reentrant lock
+    `with` block in the caller's context     enclosing    enters
+    earlier acquire() from a reentrant lock  edge         enters
+    other earlier acquire()                  edge         edge
 
 A request that conflicts with an enclosing grant fails with SELF_DEADLOCK. An earlier handle may have
 been handed to another task, so it is listed as enclosing only where it cannot conflict ("edge").
@@ -16,8 +14,9 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable
 
-from .._errors import InvalidArgumentError
+from .._errors import InvalidArgumentError, copy_error
 from .._names import overlap, overlap_unshared
+from .._session.session import session_of
 from .._session.state import HandleState, Hold, OwnerState
 from .._types import Claim
 from .core import Core
@@ -74,18 +73,16 @@ def earlier_handles(core: Core) -> list[HandleState]:
     return found[::-1]
 
 
-def resolve_owner(core: Core, claims: tuple[Claim, ...], opts: Options, *, block: bool) -> Owner:
-    """Return the owner of an acquire by the caller. `block` means that a `with` statement makes it."""
+def resolve_owner(core: Core, claims: tuple[Claim, ...], opts: Options) -> Owner:
+    """Return the owner of an acquire by the caller."""
     _validate(core, opts)
     owner = Owner()
     if opts.background:
         return owner
     around = blocks(core)
-    # Other threads can use the grants of an explicit owner, so its caller proves nothing.
-    caller = current_caller() if block and opts.owner is None else None
-    entered = [held for held in around if held.state.caller == caller and not held.state.movable]
-    if opts.parent is not None:
-        entered.append(Held(opts.parent._state, opts.parent.owner))
+    entered = [] if opts.parent is None else [Held(opts.parent._state, opts.parent.owner)]
+    for state, _ in around + entered:
+        _ensure_session_not_lost(core, state)
     parents = [s for held in entered for s in (*held.owner._parents, held.state)]
     enclosing = [s for held in around + entered for s in (*held.owner._ancestors, held.state)]
     if opts.owner is not None:
@@ -104,6 +101,15 @@ def resolve_owner(core: Core, claims: tuple[Claim, ...], opts: Options, *, block
     excluded = set(parents)
     owner._enclosing = tuple([state for state in _active(enclosing) if state not in excluded])
     return owner
+
+
+def _ensure_session_not_lost(core: Core, state: HandleState) -> None:
+    """Fail work under a lock with that lock, instead of continuing in a new session (HF-11.40)."""
+    hold = state.hold
+    if session_of(hold).is_live() or state.released or core.closing.is_set():
+        return
+    if hold.lost is not None:
+        raise copy_error(hold.lost)
 
 
 def _validate(core: Core, opts: Options) -> None:

@@ -1,9 +1,9 @@
 """Callers, owners, and the `with` blocks that enclose a caller (HF-11.5).
 
-    async with client.lock("job"):               # a block of this task
-        async with client.lock("job"):           # same task: enters it
+    async with client.lock("job"):               # a block
+        async with client.rlock("job"):          # a reentrant lock enters it
             ...
-        await asyncio.gather(step(), step())     # other tasks: inside it, but do not enter it
+        await asyncio.gather(step(), step())     # tasks that inherit the context are inside it too
 
 A context variable holds the open blocks as an immutable tuple, so a task sees only the blocks that
 were open when its context was copied.

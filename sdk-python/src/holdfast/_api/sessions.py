@@ -38,7 +38,7 @@ class SessionAttempt:
     def is_obsolete(self) -> bool:
         if not self.job.done.is_set():
             return False
-        return self.job.error is not None or self.job.outcome().ended is not None
+        return self.job.error is not None or not self.job.outcome().is_live()
 
 
 async def open_session(
@@ -96,6 +96,7 @@ class Shutdown:
         self._closing, self._sessions = closing, sessions
         self.release = release
         self.enclosing = set(enclosing)  # handles that are not waited for
+        self.awaits_abandoned = False  # whether handles that were garbage collected are waited for
         self.drained = False  # the wait has ended, and the client accepts no more calls
 
     async def run(
@@ -138,8 +139,11 @@ class Shutdown:
     def is_busy(self) -> bool:
         for session in list(self._sessions):
             with session.lock:
-                if any(state not in self.enclosing for state in session.handles()):
-                    return True
+                for state in session.handles():
+                    if state not in self.enclosing and (
+                        self.awaits_abandoned or not state.abandoned
+                    ):
+                        return True
         return False
 
     async def _close_sessions(self) -> None:

@@ -21,6 +21,7 @@ from collections.abc import Callable
 from typing import Any
 
 _sdk_threads: set[int] = set()
+_SDK_MARK = "_holdfast"  # an attribute that identifies a thread before it runs and while it ends
 
 
 def _gevent_patched() -> bool:
@@ -70,14 +71,17 @@ def current_thread() -> object:
     return _local.identity
 
 
-def others_may_run() -> bool:
-    """Report whether the application may have a thread or greenlet besides the current one.
+def others_may_run(ended: threading.Thread | None = None) -> bool:
+    """Report whether the application may have a thread or greenlet besides this one and `ended`.
 
     `threading` does not know the threads of a host such as uWSGI, so those that have used the SDK are
     added. `sys._current_frames` knows all threads, but crashes after a fork without Python's hooks.
     """
     threads: list[Any] = [*threading.enumerate(), *(ref() for ref in _identities.copy())]
-    others = {t.ident for t in threads if t is not None} - _sdk_threads - {native_ident()}
+    others = {t.ident for t in threads if t is not None and not hasattr(t, _SDK_MARK)}
+    others -= {*_sdk_threads, native_ident()}
+    if ended is not None:
+        others.discard(ended.ident)
     return bool(others) or "gevent" in sys.modules
 
 
@@ -97,6 +101,7 @@ def start_thread(name: str, target: Callable[[], None]) -> threading.Thread | No
         unpatched("_thread", "start_new_thread")(run, ())
         return None
     thread = threading.Thread(target=run, name=name, daemon=True)
+    setattr(thread, _SDK_MARK, True)
     thread.start()
     return thread
 

@@ -83,6 +83,7 @@ class Session:
 
         self.lock = native_rlock()
         self.ended: HoldfastError | None = None  # None while the session is live
+        self.ended_with_locks = False
         self.finished = Latch()
         self.abandon_job: Job[None] | None = None  # reports a locally detected loss to the server
         self._anchor: int | None = None  # max over all responses of send time - 0.99 * stamp
@@ -177,6 +178,14 @@ class Session:
         """Convert a deadline in cluster time to a conservative local deadline."""
         margin = max(MIN_MARGIN, 2 * self.rtt) + self._margin
         return (self._anchor or 0) + deadline_ms * MIN_NS_PER_CLUSTER_MS - margin
+
+    def is_live(self) -> bool:
+        """Report whether the session can be used. After a pause, the timer may not have run yet."""
+        if self.ended is None and self.valid_until(self.expires_ms) <= self.clock():
+            with self.lock:  # A renewal may be halfway through its update.
+                if self.valid_until(self.expires_ms) <= self.clock():
+                    self.expire()
+        return self.ended is None
 
     def check_deadlines(self) -> None:
         """Check the deadlines and schedule the next check. Must be called on the engine thread."""
@@ -281,9 +290,10 @@ class Session:
             cause = error(
                 Reason.SESSION_EXPIRED, f"session {self.id} is lost: {reason.value}: {detail}"
             )
+            in_use = self.holds or any(op.waiting for op in self.batcher.outstanding())
             self.end(cause, reason, detail)
-        message = "session %d is lost: %s: %s"
-        self.engine.call_soon(self._log.error, message, self.id, reason.value, detail)
+        log = self._log.error if in_use else self._log.info
+        self.engine.call_soon(log, "session %d is lost: %s: %s", self.id, reason.value, detail)
         if notify_server:
             self.abandon_job = self.engine.job(self._abandon())
 
@@ -295,6 +305,7 @@ class Session:
 
     def end(self, cause: HoldfastError, reason: LostReason, detail: str) -> None:
         """End the session locally, without contacting the server."""
+        self.ended_with_locks |= bool(self.holds)
         self.ended = cause
         for hold in list(self.holds.values()):
             hold.mark_lost(reason, detail)

@@ -1,4 +1,4 @@
-"""Warns about acquires that wait for a handle of their own client, and may hang (HF-11.5)."""
+"""Warns about acquires that wait for a handle of their own client, thread or task (HF-11.5)."""
 
 from __future__ import annotations
 
@@ -16,6 +16,14 @@ from .state import Hold, Op
 
 WARN_AFTER = 3.0  # seconds
 CHECKS_PER_PERIOD = 3
+_OWN_CLIENT = (
+    "the acquire of %s has waited over %g s for %s, which this client holds; if the "
+    "holder is waiting for it, use rlock() or parent=, and otherwise background=True"
+)
+_OWN_CALLER = (
+    "the acquire of %s has waited over %g s for %s, which the same thread or task holds; "
+    "release that lock first, or enter it with rlock() or parent= of the same client"
+)
 
 
 class _Session(SessionControl, Protocol):
@@ -23,31 +31,72 @@ class _Session(SessionControl, Protocol):
     def batcher(self) -> Batcher: ...
 
 
+_sessions: set[_Session] = set()  # of all clients of this process
+
+
+def forget_sessions() -> None:
+    """Forget the parent's sessions in a forked child."""
+    _sessions.clear()
+
+
 async def warn_about_slow_waits(session: _Session, log: logging.Logger) -> None:
     """Log one warning for each grant that blocks a slow wait, until the task is cancelled."""
-    while True:
-        await asyncio.sleep(WARN_AFTER / CHECKS_PER_PERIOD)
-        with session.lock:
-            now, period = session.clock(), int(WARN_AFTER * 1e9)
-            slow = [
-                op
-                for op in session.batcher.unfinished.values()
-                if op.waiting and not op.abandoned and op.unchecked_since is not None
-                if now - op.unchecked_since >= period
-            ]
-            for op in slow:
-                op.unchecked_since = now
-            holds = [hold for hold in session.holds.values() if not hold.warned] if slow else []
-        for op, hold in _blocked(slow, holds):
-            hold.warned = True
-            session.engine.call_soon(
-                log.warning,
-                "the acquire of %s has waited over %g s for %s, which this client holds; if the "
-                "holder is waiting for it, use rlock() or parent=, and otherwise background=True",
-                op.label,
-                WARN_AFTER,
-                hold.name,
-            )
+    _sessions.add(session)
+    try:
+        while True:
+            await asyncio.sleep(WARN_AFTER / CHECKS_PER_PERIOD)
+            if slow := _slow_waits(session):
+                for holder in _sessions.copy():
+                    _warn(session, slow, holder, log)
+    finally:
+        _sessions.discard(session)
+
+
+def _slow_waits(session: _Session) -> list[Op]:
+    with session.lock:
+        now, period = session.clock(), int(WARN_AFTER * 1e9)
+        slow = [
+            op
+            for op in session.batcher.unfinished.values()
+            if op.state is not None and op.waiting and not op.abandoned
+            if now - op.unchecked_since >= period
+        ]
+        for op in slow:
+            op.unchecked_since = now
+    return slow
+
+
+def _warn(session: _Session, slow: list[Op], holder: _Session, log: logging.Logger) -> None:
+    """Warn about the grants of `holder` for which the acquires of `session` are waiting."""
+    if holder is not session:  # Its names may belong to another namespace or cluster.
+        slow = [op for op in slow if any(b.session_id == holder.id for b in op.blockers)]
+        if not slow:
+            return
+    with holder.lock:
+        holds = [hold for hold in holder.holds.values() if not hold.warned]
+    for op, hold in _blocked(slow, holds):
+        hold.warned = True
+        session.engine.call_soon(
+            log.warning,
+            _OWN_CLIENT if _is_related(op, hold) else _OWN_CALLER,
+            op.label,
+            WARN_AFTER,
+            hold.name,
+        )
+
+
+def _is_related(op: Op, hold: Hold) -> bool:
+    """Report whether an acquire is of the grant's client, and has not declared itself independent."""
+    assert op.state is not None
+    return op.owner is not None and op.owner.session is hold.session and not op.state.background
+
+
+def _blocks_holder(op: Op, hold: Hold) -> bool:
+    """Report whether an acquire occupies the thread or task that has one of the grant's handles."""
+    assert op.state is not None
+    waiter = op.state.caller
+    holders = [state.caller for state in list(hold.handles)]
+    return any(h.thread == waiter.thread if op.blocking else h == waiter for h in holders)
 
 
 def _blocked(ops: list[Op], holds: list[Hold]) -> list[tuple[Op, Hold]]:
@@ -65,7 +114,8 @@ def _blocked(ops: list[Op], holds: list[Hold]) -> list[tuple[Op, Hold]]:
         groups += [below.get(claim.name, []) for claim in hold.claims]
         for op in itertools.chain(*groups):
             entered = hold.owner is op.owner or any(hold is parent for parent, _ in op.parents)
-            if not entered and overlap_unshared(hold.claims, claims[op]):
+            suspect = not entered and (_is_related(op, hold) or _blocks_holder(op, hold))
+            if suspect and overlap_unshared(hold.claims, claims[op]):
                 pairs.append((op, hold))
                 break
     return pairs

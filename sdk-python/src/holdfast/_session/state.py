@@ -125,8 +125,9 @@ class Op:
     ticket: Latch | None = None
     trace: TraceContext | None = None
     nested: bool = False  # acquire: it has a held block, parent or owner, so it survives a close
-    # acquire: when it began or was last checked for a slow wait, ns; None in the background
-    unchecked_since: int | None = None
+    blocking: bool = False  # acquire: its caller blocks a thread or greenlet while it waits
+    created_at: int = 0  # acquire: ns
+    unchecked_since: int = 0  # acquire: when it began or was last checked for a slow wait, ns
     wait_ends_at: int | None = None  # acquire: when its wait limit expires, if that is positive, ns
 
     size: int = 0  # upper bound of the encoded size in bytes
@@ -210,7 +211,7 @@ class OwnerState:
 class HandleState:
     """The state of one handle. It is created before the acquire, so that cleanup can always find it."""
 
-    def __init__(self, *, in_block: bool = False, movable: bool = False) -> None:
+    def __init__(self, *, in_block: bool = False) -> None:
         self.op: Op | None = None  # the acquire; None after a local re-entry
         self.granted: Hold | None = None
         self.released = False  # whether the application has released the handle
@@ -227,7 +228,8 @@ class HandleState:
         self.caller: Any = None
         self.thread_id = threading.get_ident()
         self.in_block = in_block  # whether a `with` statement releases it
-        self.movable = movable  # whether that block is on an `ExitStack`, which can be handed over
+        self.handle: object = None  # a weak reference to the application's handle, while it is held
+        self.abandoned = False  # whether that handle was garbage collected (HF-11.37)
         self.background = False
         self.recorded_in: dict[HandleState, Any] | None = None  # the caller's earlier handles
 
@@ -443,6 +445,7 @@ class Hold:
         No release is needed for a lost grant or for a re-entry that was counted only locally.
         """
         self.handles.discard(state)
+        state.handle = None
         if state.release is None:
             if (
                 len(self.handles) >= self.depth

@@ -5,14 +5,16 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
+from urllib.parse import urlsplit
 
 from .._errors import Reason, error
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._runtime.engine import with_timeout
 from .call import ATTEMPT_TIMEOUT
 from .credentials import Credentials
-from .endpoint import Stubs
+from .endpoint import Endpoint, Stubs
 from .errors import unwrap_cancellation
+from .resolver import is_address
 from .transport import Transport
 
 PROBE_NAME = "holdfast/cluster-id"
@@ -24,7 +26,8 @@ class ClusterCheck:
     """Runs in the engine. Other threads may only read `passed`."""
 
     def __init__(self, bases: list[str], credentials: Credentials, log: logging.Logger) -> None:
-        self.passed = len(bases) < 2  # whether `verify` may be skipped from now on
+        # Whether `verify` may be skipped from now on.
+        self.passed = len(bases) < 2 and is_address(urlsplit(bases[0]).hostname or "")
         self._bases, self._credentials, self._log = bases, credentials, log
         self._ready = asyncio.Event()
         self._task: asyncio.Task[None] | None = None  # the loop keeps only a weak reference
@@ -49,20 +52,27 @@ class ClusterCheck:
         loop = asyncio.get_running_loop()
         ids: dict[str, str] = {}
 
-        async def record(base: str) -> None:
-            endpoint = transport.endpoint(base)
+        async def check(base: str) -> None:
+            try:
+                endpoints = await with_timeout(transport.endpoints.resolve(base), ATTEMPT_TIMEOUT)
+            except asyncio.TimeoutError:
+                return
+            if len(endpoints) > 1 or len(self._bases) > 1:
+                await asyncio.gather(*map(record, endpoints))
+
+        async def record(endpoint: Endpoint) -> None:
             if cluster_id := await self._probe(endpoint.control):
-                if not ids or base == self._bases[0]:
+                if not ids or endpoint is transport.endpoints.configured[0]:
                     transport.start_at(endpoint)  # The session will reuse the connection.
                 else:
                     endpoint.control.http.redial()  # Closes the idle connection.
                 loop.call_later(GRACE, self._ready.set)
-                ids[base] = cluster_id
+                ids[str(endpoint)] = cluster_id
             if len(set(ids.values())) > 1:
                 found = ", ".join(f"{b} is in {i}" for b, i in sorted(ids.items()))
                 self._mismatch = f"endpoints belong to different clusters: {found}"
 
-        await asyncio.gather(*map(record, self._bases))
+        await asyncio.gather(*map(check, self._bases))
         self._next_at = loop.time() + INTERVAL
         self._ready.set()
         if len(set(ids.values())) > 1:

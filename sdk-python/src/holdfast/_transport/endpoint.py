@@ -6,13 +6,15 @@ import asyncio
 import ipaddress
 import re
 from typing import Any
+from urllib.parse import urlsplit
 
 from pyqwest import Client as HTTPClient
 
 from .._errors import InvalidArgumentError
 from .breaker import Breaker
 from .credentials import Credentials
-from .http import ConnectionPool
+from .http import ConnectionPool, Locate
+from .resolver import Resolver
 from .services import (
     AdminServiceClient,
     ClusterServiceClient,
@@ -62,9 +64,9 @@ def _is_valid(match: re.Match[str]) -> bool:
 class Stubs:
     """The service stubs of one endpoint, which share a connection pool."""
 
-    def __init__(self, base: str, credentials: Credentials) -> None:
+    def __init__(self, base: str, credentials: Credentials, locate: Locate | None = None) -> None:
         self.credentials = credentials
-        self.http = ConnectionPool(base, credentials)
+        self.http = ConnectionPool(base, credentials, locate)
         self.redialled_at: int | None = None  # when the pool was last reset, ns
         options: dict[str, Any] = {
             "http_client": HTTPClient(self.http),
@@ -81,9 +83,24 @@ class Stubs:
 class Endpoint:
     """One node's address, with its circuit breaker and separate control and data connections."""
 
-    def __init__(self, base: str, breaker: Breaker, credentials: Credentials) -> None:
+    def __init__(
+        self,
+        base: str,
+        breaker: Breaker,
+        credentials: Credentials,
+        address: str,
+        resolver: Resolver | None,
+    ) -> None:
         self.base, self.breaker, self.credentials = base, breaker, credentials
-        self.control, self.data = Stubs(base, credentials), Stubs(base, credentials)
+        self.resolver = resolver  # of the host, if that is a name; its endpoints share it
+        self.address = ""  # empty until the first lookup of a name has succeeded
+        self.address_url = ""  # `base`, with the address as its host
+        if address:
+            self.bind(address)
+        self.control = Stubs(base, credentials, self._locate)
+        self.data = Stubs(base, credentials, self._locate)
+        self.retired = False  # the name no longer has this address
+        self.responding = False  # the latest attempt has had a response
         self.next_stream_move_at = 0  # earliest time at which the event stream may move here, ns
         self.reachable = False  # configured or has responded, and has not failed since
         self.term = 0  # the highest Raft term that it is known to have reached
@@ -93,16 +110,37 @@ class Endpoint:
         self._silent_since_redial = False  # no response since the last redial
         self._distrusted_until = 0
 
+    def __str__(self) -> str:
+        return f"{self.base} ({self.address})" if self.resolver and self.address else self.base
+
+    def bind(self, address: str) -> None:
+        url = urlsplit(self.base)
+        host = f"[{address}]" if ":" in address else address
+        self.address = address
+        self.address_url = url._replace(netloc=f"{host}:{url.port}" if url.port else host).geturl()
+
+    async def _locate(self) -> str:
+        if self.resolver is not None:
+            await self.resolver.ready()
+        return self.address
+
+    def refresh_addresses(self) -> None:
+        """Resolve the host again in the background, if it is a name."""
+        if self.resolver is not None:
+            self.resolver.refresh()
+
     def stubs(self, control: bool) -> Stubs:
         return self.control if control else self.data
 
     def record_failure(self, now: int, control: bool) -> None:
-        """Record a network failure, and reset the affected pool so that it resolves the host again.
+        """Record a network failure, resolve the host again, and reset the affected pool.
 
         The other pool may still be healthy. Resets back off from 1 s to 30 s while the node stays
         silent, because it may be overloaded.
         """
         self._distrusted_until, self.reachable = now + DISTRUST_PERIOD, False
+        self.responding = False
+        self.refresh_addresses()
         stubs = self.stubs(control)
         if stubs.redialled_at is None or now - stubs.redialled_at >= self._redial_interval:
             if self._silent_since_redial:
@@ -112,6 +150,7 @@ class Endpoint:
 
     def record_response(self) -> None:
         """Reset the redial backoff."""
+        self.responding = True
         self._redial_interval, self._silent_since_redial = MIN_REDIAL_INTERVAL, False
 
     def observe(self, term: int) -> None:
@@ -120,6 +159,13 @@ class Endpoint:
     def trusted(self, now: int) -> bool:
         return now >= self._distrusted_until
 
+    def drain(self) -> None:
+        """Close each connection once its call has ended."""
+        self.control.http.drain()
+        self.data.http.drain()
+
     def close(self) -> None:
+        if self.resolver is not None:
+            self.resolver.close()
         self.control.http.close()
         self.data.http.close()

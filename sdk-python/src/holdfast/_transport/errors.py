@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 from collections.abc import Awaitable
 from typing import TypeVar
 
@@ -23,6 +24,13 @@ _BY_CODE = {
     Code.DEADLINE_EXCEEDED: Reason.UNAVAILABLE,
     Code.CANCELED: Reason.UNAVAILABLE,
     Code.ABORTED: Reason.UNAVAILABLE,
+}
+_CONNECT_ERRORS = {
+    errno.ECONNREFUSED,
+    errno.ENETUNREACH,
+    errno.EHOSTUNREACH,
+    errno.EADDRNOTAVAIL,
+    errno.EAFNOSUPPORT,
 }
 
 
@@ -56,6 +64,11 @@ def translate_error(e: BaseException) -> HoldfastError:
         err.hint = "check that the endpoint is a compatible Holdfast server"
     err._unreachable = e.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
     return err
+
+
+def could_not_connect(e: HoldfastError) -> bool:
+    """Report whether an attempt failed at once, before it had a connection."""
+    return isinstance(e.__cause__, OSError) and e.__cause__.errno in _CONNECT_ERRORS
 
 
 def may_be_proxy_error(e: HoldfastError) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -42,7 +43,9 @@ class Failover:
         throttle: Throttle,
     ) -> None:
         self._endpoints, self._redirect, self._throttle = endpoints, redirect, throttle
-        self._calls: dict[Endpoint, dict[asyncio.Future[None], _Call]] = {}
+        self._calls: weakref.WeakKeyDictionary[Endpoint, dict[asyncio.Future[None], _Call]] = (
+            weakref.WeakKeyDictionary()  # The addresses of a name come and go.
+        )
         self._monitors: dict[Endpoint, asyncio.Task[None]] = {}
         self._closed = False
 
@@ -66,16 +69,19 @@ class Failover:
         """Start the node's monitor unless it is running. It stops when no call is awaited."""
         if self._closed or endpoint in self._monitors:
             return
-        if witnesses := [other for other in self._endpoints if other is not endpoint]:
-            self._monitors[endpoint] = asyncio.create_task(self._monitor(endpoint, witnesses))
+        if self._witnesses(endpoint):
+            self._monitors[endpoint] = asyncio.create_task(self._monitor(endpoint))
 
     def close(self) -> None:
         self._closed = True
         for task in self._monitors.values():
             task.cancel()
 
-    async def _monitor(self, endpoint: Endpoint, witnesses: list[Endpoint]) -> None:
-        index, failures = random.randrange(len(witnesses)), 0
+    def _witnesses(self, endpoint: Endpoint) -> list[Endpoint]:
+        return [other for other in self._endpoints if other is not endpoint]
+
+    async def _monitor(self, endpoint: Endpoint) -> None:
+        index, failures = random.getrandbits(16), 0
         while True:
             await asyncio.sleep(STALL_THRESHOLD)
             awaited = (
@@ -84,7 +90,8 @@ class Failover:
                 if claim.awaited is None or claim.awaited()
             )
             oldest = next(awaited, None)
-            if oldest is None:
+            witnesses = self._witnesses(endpoint)
+            if oldest is None or not witnesses:
                 del self._monitors[endpoint]
                 return
             if asyncio.get_running_loop().time() - oldest.started < STALL_THRESHOLD:
@@ -92,10 +99,10 @@ class Failover:
             # A node that has never responded may just be slow to accept the connection.
             if endpoint.term == 0 or self._throttle.busy():
                 continue
-            if await self._consult(endpoint, witnesses[index]):
+            if await self._consult(endpoint, witnesses[index % len(witnesses)]):
                 failures = 0
                 continue
-            index, failures = (index + 1) % len(witnesses), failures + 1
+            index, failures = index + 1, failures + 1
             if failures % len(witnesses) == 0:
                 await asyncio.sleep(WITNESS_BACKOFF)
 
@@ -105,7 +112,8 @@ class Failover:
         ref = await self._poll(witness, after, POLL_TIMEOUT)
         if ref is None:
             return False
-        if ref.leader == endpoint.base:
+        # A name that both share may mean either of them.
+        if ref.leader == endpoint.address_url or ref.leader == endpoint.base != witness.base:
             endpoint.observe(ref.term)
         if endpoint.term < ref.term:
             # Wait the full timeout: a node that rejects new calls may still complete earlier ones.

@@ -9,35 +9,36 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import ipaddress
 import os
-import random
 import socket
 import ssl
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from urllib.parse import urlsplit
 
 import h11
 from pyqwest import Headers, Request, Response
 
-from .._runtime.engine import AsyncWait, Latch, with_timeout
-from .._runtime.threads import start_thread, unpatched
+from .._runtime.engine import with_timeout
 from .command import before_send
 from .credentials import Credentials
 
 CONNECT_TIMEOUT = 12.0  # seconds; equals the max attempt timeout (ADR 36)
-ADDRESS_SWEEP_TIMEOUT = 2.0  # seconds within which every address of a host is tried
 MAX_UNREAD_BYTES = 256 << 10  # unread bytes at which a connection applies backpressure
 MAX_IDLE_CONNECTIONS = 4
 IDLE_TRIM_DELAY = 1.0  # seconds for which extra idle connections are kept for the next burst
 MAX_HEADER_BYTES = 64 << 10
 KEEP_ALIVE_AFTER = 5  # idle seconds before and between TCP keepalive probes
 
+Locate = Callable[[], Awaitable[str]]
+
 
 class ConnectionPool:
-    """The connections to one endpoint. Each call in flight has its own connection."""
+    """The connections to one endpoint. Each call in flight has its own connection.
 
-    def __init__(self, base_url: str, credentials: Credentials) -> None:
+    `locate` returns the address to connect to. The URL's host stays in the Host header and in TLS.
+    """
+
+    def __init__(self, base_url: str, credentials: Credentials, locate: Locate | None) -> None:
         url = urlsplit(base_url)
         self._host = url.hostname or ""
         self._secure = url.scheme == "https"
@@ -48,7 +49,8 @@ class ConnectionPool:
         self._idle: list[_Connection] = []
         self._all: set[_Connection] = set()
         self._generation = 0
-        self._lookup: _Lookup | None = None  # the latest lookup, shared by concurrent calls
+        self._draining = False
+        self._locate = locate
         self._trim_timer: asyncio.TimerHandle | None = None
 
     async def execute(self, request: Request) -> Response:
@@ -109,31 +111,7 @@ class ConnectionPool:
             raise ConnectionError(f"timed out connecting to {self._authority}") from None
 
     async def _connect(self) -> _Connection:
-        """Try each address with a short timeout, so that a blackholed one cannot hide the others.
-
-        The last address gets all the remaining time.
-        """
-        addresses = await self._addresses()
-        if not addresses:
-            raise ConnectionError(f"{self._host} has no address")
-        for address in addresses[:-1]:
-            with contextlib.suppress(OSError, asyncio.TimeoutError):
-                return await self._connect_to(address, ADDRESS_SWEEP_TIMEOUT / len(addresses))
-        return await self._connect_to(addresses[-1], None)
-
-    async def _addresses(self) -> list[str]:
-        with contextlib.suppress(ValueError):
-            ipaddress.ip_address(self._host)
-            return [self._host]
-        lookup = self._lookup
-        if lookup is None or lookup.done.is_set():
-            lookup = self._lookup = _Lookup(self._host, self._port)
-        await AsyncWait().wait(lookup.done)
-        if lookup.error is not None:
-            raise lookup.error
-        return _shuffled(lookup.addresses)
-
-    async def _connect_to(self, address: str, timeout: float | None) -> _Connection:
+        address = self._host if self._locate is None else await self._locate()
         if self._secure and self._context is None:
             self._context = ssl.create_default_context()
         connection = _Connection(self._generation)
@@ -146,14 +124,14 @@ class ConnectionPool:
             server_hostname=self._host if self._secure else None,
         )
         try:
-            await with_timeout(connecting, timeout)
+            await connecting
         except BaseException:
             self._drop(connection)
             raise
         return connection
 
     def _checkin(self, connection: _Connection) -> None:
-        current = connection.generation == self._generation
+        current = connection.generation == self._generation and not self._draining
         if current and connection.reset_for_reuse():
             self._idle.append(connection)
         else:
@@ -172,11 +150,16 @@ class ConnectionPool:
         connection.close()
 
     def redial(self) -> None:
-        """Make future calls resolve the host and connect again. Calls in flight are unaffected."""
+        """Make future calls connect again. Calls in flight are unaffected."""
         self._generation += 1
         for connection in self._idle:
             self._drop(connection)
         self._idle.clear()
+
+    def drain(self) -> None:
+        """Close the idle connections, and from now on every other one when its call ends."""
+        self._draining = True
+        self.redial()
 
     def close(self) -> None:
         """Close every connection."""
@@ -185,41 +168,6 @@ class ConnectionPool:
         self._idle.clear()
         for connection in list(self._all):
             self._drop(connection)
-
-
-def _shuffled(addresses: list[str]) -> list[str]:
-    """Shuffle addresses, so that a partitioned node is not always tried first (HF-11.7).
-
-    The system's preferred address family stays in front.
-    """
-    # SystemRandom is unaffected by an application that calls random.seed().
-    shuffled = random.SystemRandom().sample(addresses, len(addresses))
-    return sorted(shuffled, key=lambda address: (":" in address) != (":" in addresses[0]))
-
-
-class _Lookup:
-    """Resolves a host name on a dedicated thread.
-
-    asyncio's executor rejects work after the main thread has returned, although other threads may
-    still be using the client.
-    """
-
-    def __init__(self, host: str, port: int) -> None:
-        self.done = Latch()
-        self.addresses: list[str] = []
-        self.error: Exception | None = None
-        try:
-            start_thread(f"resolve {host}", lambda: self._resolve(host, port))
-        except RuntimeError:  # Python 3.12 starts no threads during interpreter exit
-            self._resolve(host, port)
-
-    def _resolve(self, host: str, port: int) -> None:
-        try:
-            found = unpatched("socket", "getaddrinfo")(host, port, type=socket.SOCK_STREAM)
-            self.addresses = list(dict.fromkeys(str(address[0]) for *_, address in found))
-        except Exception as e:
-            self.error = e
-        self.done.set()
 
 
 class _Connection(asyncio.Protocol):

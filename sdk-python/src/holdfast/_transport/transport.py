@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import Protocol
@@ -19,11 +20,12 @@ from .._gen.holdfast.v1.types_pb import ClusterRef
 from .._runtime.clock import Clock
 from .._runtime.engine import with_timeout
 from .adaptive_timeout import AdaptiveTimeout
-from .breaker import Attempt, Breaker, Verdict, classify
+from .breaker import Attempt, Verdict, classify
 from .call import ATTEMPT_TIMEOUT, MAX_ATTEMPT_TIMEOUT, PROBE, Call, CallPolicy, T, Timing
 from .credentials import Credentials
 from .endpoint import Endpoint, Stubs, parse_endpoint
-from .errors import may_be_proxy_error, translate_error, unwrap_cancellation
+from .endpoint_set import EndpointSet
+from .errors import could_not_connect, may_be_proxy_error, translate_error, unwrap_cancellation
 from .failover import Failover
 from .limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter, LimitGroup
 from .overload import RetryBudget, Throttle
@@ -66,23 +68,21 @@ class Transport:
         follow: bool,
         credentials: Credentials,
         idle_timeout: float = STREAM_IDLE_TIMEOUT,
+        lookup_interval: float = math.inf,
     ) -> None:
         self._clock, self._log, self._follow, self.credentials = clock, log, follow, credentials
         self._idle_timeout = idle_timeout
-        self._known: dict[str, Endpoint] = {}
-        self._endpoints = list(dict.fromkeys(self.endpoint(base) for base in endpoints))
-        for endpoint in self._endpoints:
-            endpoint.reachable = True
+        self.endpoints = EndpointSet(endpoints, credentials, log, lookup_interval, self._on_retired)
+        configured = self.endpoints.configured
         self.throttle, self._budget = Throttle(), RetryBudget()
-        self.prober = Prober(self._endpoints, clock, self._probe, self._avoid, self.throttle)
-        self._failover = Failover(self._endpoints, self._redirect, self.throttle)
+        self.prober = Prober(configured, clock, self._probe, self._avoid, self.throttle)
+        self._failover = Failover(configured, self._redirect, self.throttle)
         self._leader: Endpoint | None = None
         # It last served a sticky call or the event stream, and has not failed since. Following the
         # leader instead would make all clients connect to it after each election.
         self._sticky: Endpoint | None = None
         self._last_responder: Endpoint | None = None
         self._events: OpenStream | None = None
-        self._next = 0
         self._limiters = {limit_group: Limiter(MAX_CONCURRENT_CALLS) for limit_group in LimitGroup}
         self._start_limiter = Limiter(MAX_STARTS_PER_TICK)
         self.on_epoch: Callable[[ClusterRef], None] = lambda _: None  # set by the latest session
@@ -96,36 +96,28 @@ class Transport:
         self, cluster_id: str, bases: list[str], refusal: Callable[[str], str]
     ) -> Transport:
         """Return a transport with the same settings for the cluster that a redirect has named."""
-        credentials = self.credentials.for_cluster(cluster_id)
         other = Transport(
-            bases, clock=self._clock, log=self._log, follow=self._follow, credentials=credentials
+            bases,
+            clock=self._clock,
+            log=self._log,
+            follow=self._follow,
+            credentials=self.credentials.for_cluster(cluster_id),
+            idle_timeout=self._idle_timeout,
+            lookup_interval=self.endpoints.lookup_interval,
         )
-        other._idle_timeout, other._refusal = self._idle_timeout, refusal
+        other._refusal = refusal
         return other
-
-    def endpoint(self, base: str) -> Endpoint:
-        """Return the endpoint for a base URL, creating it on first use."""
-        if base not in self._known:
-
-            def changed(before: str, now: str) -> None:
-                self._log.info("circuit breaker of %s: now %s, was %s", base, now, before)
-
-            self._known[base] = Endpoint(base, Breaker(base, changed), self.credentials)
-        return self._known[base]
 
     def start_at(self, endpoint: Endpoint) -> None:
         """Route calls to a configured endpoint, unless a call has already succeeded."""
         if self._last_responder is None:
-            self._next = self._endpoints.index(endpoint)
+            self.endpoints.prefer(endpoint)
 
     def _pick(self, bypass_breaker: bool, sticky: bool) -> tuple[Endpoint, Attempt | None]:
-        candidates = [
-            self._endpoints[(self._next + i) % len(self._endpoints)]
-            for i in range(len(self._endpoints))
-        ]
-        if self._leader is not None and self._leader.trusted(self._clock()):
-            candidates.insert(0, self._leader)
-        if sticky and self._sticky is not None:
+        candidates, leader = self.endpoints.rotation(), self._leader
+        if leader is not None and not leader.retired and leader.trusted(self._clock()):
+            candidates.insert(0, leader)
+        if sticky and self._sticky is not None and not self._sticky.retired:
             candidates.insert(0, self._sticky)
         for endpoint in candidates:
             if bypass_breaker:
@@ -146,6 +138,7 @@ class Transport:
         self.last_error = e
         if not retryable(e):
             endpoint.reachable = False  # Otherwise a leader hint would lead straight back.
+        endpoint.refresh_addresses()
         self._avoid(endpoint)
 
     def _avoid(self, endpoint: Endpoint) -> None:
@@ -153,12 +146,17 @@ class Transport:
             self._leader = None
         if self._sticky is endpoint:
             self._sticky = None
-        if self._endpoints[self._next % len(self._endpoints)] is endpoint:
-            self._next = (self._next + 1) % len(self._endpoints)
+        self.endpoints.skip(endpoint)
+
+    def _on_retired(self, endpoint: Endpoint) -> None:
+        """Move the event stream, because no further call would notice that its node is gone."""
+        if self._events is not None and self._events.endpoint is endpoint:
+            self._events.moved.cancel()
 
     def _redirect(self, witness: Endpoint, leader: str) -> None:
         """Send the next attempts to the leader if it may be followed, and otherwise to the witness."""
-        self._leader, self._sticky, self._next = None, None, self._endpoints.index(witness)
+        self._leader, self._sticky = None, None
+        self.endpoints.prefer(witness)
         self._observe_leader(leader, witness)
 
     def _resolve_leader_hint(self, leader: str, source: Endpoint) -> Endpoint | None:
@@ -171,7 +169,7 @@ class Transport:
             return None
         if source.base.startswith("https://") and not base.startswith("https://"):
             return None  # Never downgrade from TLS to plaintext.
-        endpoint = self.endpoint(base)
+        endpoint = self.endpoints.for_hint(base, source, self._clock())
         return endpoint if endpoint.trusted(self._clock()) else None
 
     def _follow_redirect(self, leader: str, source: Endpoint) -> bool:
@@ -231,7 +229,7 @@ class Transport:
         if ref.cluster_id != known.cluster_id:
             raise error(
                 Reason.FORKED,
-                f"{endpoint.base} is in cluster {ref.cluster_id}, not {known.cluster_id}",
+                f"{endpoint} is in cluster {ref.cluster_id}, not {known.cluster_id}",
                 hint="check that all endpoints belong to the same cluster",
             )
         if ref.epoch < known.epoch:
@@ -243,7 +241,7 @@ class Transport:
         self.last_error = None
 
     def _enter_epoch(self, ref: ClusterRef) -> None:
-        for endpoint in self._known.values():
+        for endpoint in self.endpoints:
             endpoint.term = 0  # Terms of different epochs are not comparable.
         self.on_epoch(ref)
 
@@ -260,7 +258,7 @@ class Transport:
         return await self.credentials.call(lambda: self._attempt(endpoint, policy, call))
 
     async def _route(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
-        redirects = 0
+        redirects = refusals = 0
         while True:
             endpoint, attempt = self._pick(policy.bypass_breaker, policy.sticky)
             failure: BaseException | None = None
@@ -281,6 +279,9 @@ class Transport:
                     if redirects <= MAX_REDIRECTS:
                         continue
                 self._advance(endpoint, e)
+                refusals += 1
+                if could_not_connect(e) and refusals < len(self.endpoints.of(endpoint.base)):
+                    continue  # A name often has an address on which no node listens, such as ::1.
                 raise
             except BaseException as e:
                 failure = e
@@ -462,5 +463,4 @@ class Transport:
         self._follow = False
         self.prober.close()
         self._failover.close()
-        for endpoint in self._known.values():
-            endpoint.close()
+        self.endpoints.close()

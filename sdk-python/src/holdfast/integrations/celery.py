@@ -12,8 +12,14 @@ from typing import Literal, TypeVar
 import celery
 from typing_extensions import ParamSpec, Unpack
 
-from .._api.base import AcquireOptions, format_lock_name, reject_lazy_function, reject_lazy_result
+from .._api.base import AcquireOptions
 from .._api.client import Client
+from .._api.decorators import (
+    format_lock_name,
+    function_name,
+    reject_lazy_function,
+    reject_lazy_result,
+)
 from .._api.lock import Handle
 from .._errors import BusyError
 
@@ -54,7 +60,7 @@ def singleton(
         @functools.wraps(fn)
         def call(*args: P.args, **kwargs: P.kwargs) -> R | None:
             task = celery.current_task  # false if Task.run is called directly
-            label = f"{task.name}[{task.request.id}]" if task else fn.__qualname__
+            label = f"{task.name}[{task.request.id}]" if task else function_name(fn)
             lock_name = format_lock_name(name, fn, args, kwargs)
             defaults: AcquireOptions = {"wait": 0, "background": True, "metadata": label}
             started = False

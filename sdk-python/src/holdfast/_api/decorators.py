@@ -1,0 +1,99 @@
+"""The checks and lock names of the decorators that hold a lock during a call (HF-11.36)."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import functools
+import inspect
+import io
+import operator
+import sys
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from typing import Any
+
+_REMEDY = "finish the work before returning, or take the lock with a `with` block inside it"
+_CONTAINERS: tuple[Any, ...] = ([], (), "", "é", b"", range(0), {}, {}.values(), {}.items(), set())
+# Iterators that run none of the function's code. A mock only pretends to be one.
+_EAGER_ITERATORS: Any = (io.IOBase, type(reversed([])), *(type(iter(c)) for c in _CONTAINERS))
+# Work in progress, by module and class: only a module that is loaded can have instances.
+_RUNNING: tuple[tuple[str, str, Callable[[Any], bool]], ...] = (
+    ("multiprocessing.pool", "ApplyResult", lambda result: not result.ready()),
+    ("multiprocessing.process", "BaseProcess", operator.methodcaller("is_alive")),
+    ("gevent", "Greenlet", lambda result: not result.ready()),
+)
+
+
+def function_name(fn: Callable[..., Any]) -> str:
+    """Return a name for messages. Partial functions and callable objects have none of their own."""
+    while isinstance(fn, functools.partial):
+        fn = fn.func
+    return getattr(fn, "__qualname__", type(fn).__qualname__)
+
+
+def reject_lazy_function(fn: Callable[..., Any], *, is_async: bool) -> None:
+    """Raise `TypeError` if calling `fn` does not run its body.
+
+    A wrapper may consume the generator that it wraps, so only its result can tell.
+    """
+    target: Any = fn
+    while isinstance(target, (functools.partial, staticmethod)):
+        target = target.func if isinstance(target, functools.partial) else target.__func__
+    for body in (target, inspect.getattr_static(type(target), "__call__", None)):
+        if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
+            kind, remedy = "a generator", "take the lock with a `with` block inside it"
+        elif inspect.iscoroutinefunction(body) and not is_async:
+            kind, remedy = "a coroutine function", "use AsyncClient.locked"
+        else:
+            continue
+        raise TypeError(f"{function_name(fn)} is {kind} and would run after the release; {remedy}")
+
+
+def reject_lazy_result(fn: Callable[..., Any], result: object) -> None:
+    """Raise `TypeError` if the result of `fn` is work that has not started or not finished."""
+    if result is None or not _is_lazy(fn, result):
+        return
+    if inspect.iscoroutine(result) or inspect.isgenerator(result):
+        result.close()  # Its cleanup still runs under the lock.
+    raise TypeError(
+        f"the {type(result).__name__} that {function_name(fn)} returned would run after the "
+        f"release; {_REMEDY}"
+    )
+
+
+def _is_lazy(fn: Callable[..., Any], result: Any) -> bool:
+    kind = type(result)  # `isinstance` would evaluate a lazy proxy.
+    if issubclass(kind, (asyncio.Future, concurrent.futures.Future)):
+        return not result.done()
+    if issubclass(kind, threading.Thread):
+        return bool(result.is_alive())
+    for module, name, is_running in _RUNNING:
+        if issubclass(kind, getattr(sys.modules.get(module), name, ())):
+            return is_running(result)
+    if issubclass(kind, _EAGER_ITERATORS) or kind.__module__ == "unittest.mock":
+        return False
+    if issubclass(kind, Iterator) and hasattr(kind, "fetchone"):
+        return result.description is not None  # A PEP 249 cursor that has rows to read.
+    if issubclass(kind, (Iterator, AsyncIterator, Awaitable)):
+        return True
+    if issubclass(kind, (AbstractContextManager, AbstractAsyncContextManager)):
+        if kind.__module__ == "contextlib" and hasattr(result, "gen"):
+            return True  # from `contextmanager` or `asynccontextmanager`
+        inner = inspect.unwrap(fn)
+        return inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner)
+    return False
+
+
+def format_lock_name(
+    name: str | Callable[..., str], fn: Callable[..., Any], args: Any, kwargs: Any
+) -> str:
+    """Return the lock name for one call of a decorated function."""
+    if callable(name):
+        return name(*args, **kwargs)
+    if "{" not in name:
+        return name
+    bound = inspect.signature(fn).bind(*args, **kwargs)
+    bound.apply_defaults()
+    return name.format(**bound.arguments)
