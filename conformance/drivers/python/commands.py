@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import inspect
 import os
 import ssl
 import sys
@@ -16,6 +15,8 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
+from client_extras import CLIENT_EXTRAS
+from flavors import is_async, resolve
 from gen.holdfast.conformance.v1 import driver_pb as pb
 from protobuf import Oneof
 from rows import handle_to_proto, row, rows_of
@@ -46,6 +47,7 @@ FEATURES = [
     "fork",
     "fork-exit",
     "unhandled",
+    *CLIENT_EXTRAS,
 ]
 UNSUPPORTED = "UNSUPPORTED"
 CLOSED_CLIENT_RETENTION = 30  # seconds for which a case may still query a closed client
@@ -71,11 +73,6 @@ def send_event(kind: str, **fields: Any) -> None:
     send_report(event=pb.Event(kind=pb.EventKind[kind], **fields))
 
 
-async def resolve(value: Any) -> Any:
-    """Return the result of a blocking or asyncio call."""
-    return await value if inspect.isawaitable(value) else value
-
-
 async def iterate(items: Any) -> AsyncIterator[Any]:
     """Iterate over a blocking or asynchronous iterator."""
     if hasattr(items, "__anext__"):
@@ -85,10 +82,6 @@ async def iterate(items: Any) -> AsyncIterator[Any]:
     else:
         for item in items:
             yield item
-
-
-def is_async(obj: Any) -> bool:
-    return type(obj).__name__.startswith("Async")
 
 
 def options_from(message: Any, **names: str) -> dict[str, Any]:
@@ -437,6 +430,8 @@ async def execute(job: Job, result: pb.Result) -> str:
         guard.check(
             args.resource, args.token, fence.Access.READ if args.read else fence.Access.WRITE
         )
+    elif kind == "extra" and args.name in CLIENT_EXTRAS:
+        result.rows = [row(**await CLIENT_EXTRAS[args.name](clients[args.client]))]
     elif kind == "extra" and args.name in FEATURES:
         result.rows = extra(args)
     else:

@@ -10,13 +10,18 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import gc
+import os
 import queue
+import socket
 import sys
 import threading
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
-from commands import UNSUPPORTED, handle_name, is_async, run_blocking, run_job, send_report
+from client_extras import CLIENT_EXTRAS
+from commands import UNSUPPORTED, handle_name, run_blocking, run_job, send_report
+from flavors import is_async
 from gen.holdfast.conformance.v1 import driver_pb as pb
 from state import Job, clients, handles, jobs, loop, unhandled
 
@@ -68,7 +73,8 @@ def dispatch(job: Job) -> None:
         send_report(result=pb.Result(command=command.id, reason=UNSUPPORTED))
         return
     jobs[command.id] = job
-    if command.action.field in INLINE_COMMANDS and not command.line:
+    waits = command.action.field == "extra" and command.action.value.name in CLIENT_EXTRAS
+    if command.action.field in INLINE_COMMANDS and not command.line and not waits:
         run_blocking(run_job(job))
         return
     client = clients.get(getattr(command.action.value, "client", ""))
@@ -93,7 +99,25 @@ async def close_all() -> None:
                 await asyncio.to_thread(client.close, release=True)
 
 
+def resolve_from(hosts_file: Path) -> None:
+    """Resolve names below `.test` from a file in hosts format, which is read at every lookup."""
+    system = socket.getaddrinfo
+
+    def getaddrinfo(host: Any, *args: Any, **kwargs: Any) -> list[Any]:
+        if not (isinstance(host, str) and host.endswith(".test")):
+            return system(host, *args, **kwargs)
+        lines = [line.partition("#")[0].split() for line in hosts_file.read_text().splitlines()]
+        addresses = [words[0] for words in lines if host in words[1:]]
+        if not addresses:
+            raise socket.gaierror(socket.EAI_NONAME, f"{host} is not in the hosts file")
+        return [found for address in addresses for found in system(address, *args, **kwargs)]
+
+    socket.getaddrinfo = getaddrinfo
+
+
 def main() -> None:
+    if hosts_file := os.environ.get("CONFORMANCE_HOSTS_FILE"):
+        resolve_from(Path(hosts_file))
     threading.excepthook = unhandled.append
     loop.set_exception_handler(lambda _, context: unhandled.append(context))
     threading.Thread(target=loop.run_forever, daemon=True).start()

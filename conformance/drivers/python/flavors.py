@@ -1,0 +1,15 @@
+"""Lets one coroutine use either the blocking or the asyncio API."""
+
+from __future__ import annotations
+
+import inspect
+from typing import Any
+
+
+def is_async(obj: Any) -> bool:
+    return type(obj).__name__.startswith("Async")
+
+
+async def resolve(value: Any) -> Any:
+    """Return the result of a blocking or asyncio call."""
+    return await value if inspect.isawaitable(value) else value
