@@ -473,8 +473,8 @@ async def test_run_leaves_the_lock_of_a_running_task(aclient: AsyncClient, name:
 @pytest.mark.e2e
 def test_nesting_beyond_the_limit_is_rejected(client: Client, name: str) -> None:
     lock = client.lock(name)
-    innermost = lock.acquire()
+    handles = [lock.acquire()]
     for _ in range(256):
-        innermost = lock.acquire(parent=innermost, wait=0)
+        handles.append(lock.acquire(parent=handles[-1], wait=0))
     with pytest.raises(holdfast.InvalidArgumentError, match="parents"):
-        lock.acquire(parent=innermost, wait=0)
+        lock.acquire(parent=handles[-1], wait=0)

@@ -36,7 +36,7 @@ def increment():
 """
 APP = """
 def app(environ, start_response):
-    with lock, lock:
+    with lock, client.rlock(name + "/counter"):
         count = increment()
     start_response("200 OK", [])
     return [str(count).encode()]
