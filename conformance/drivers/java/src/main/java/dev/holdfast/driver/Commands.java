@@ -29,6 +29,8 @@ import dev.holdfast.driver.gen.Release;
 import dev.holdfast.driver.gen.Renew;
 import dev.holdfast.driver.gen.Result;
 import dev.holdfast.driver.gen.Run;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.fence.Access;
 import dev.holdfast.fence.Guard;
@@ -53,6 +55,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /** Executes conformance commands through the blocking API, the future-based API or a lock view. */
 final class Commands {
@@ -170,7 +173,7 @@ final class Commands {
     Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "auth", "lock-unlock-other"));
+            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy"));
     if (Runtime.version().feature() >= 21) {
       t.addFeatures("virtual-threads");
     }
@@ -484,12 +487,39 @@ final class Commands {
     switch (x.getName()) {
       case "unhandled" -> done.addRows(Rows.row("count", unhandled));
       case "virtual-threads" -> done.addRows(Rows.row("done", virtualThreads(clients.get(x.getClient()).client)));
+      case "abandon" -> {
+        boolean acquired = clients.get(x.getClient()).client.lock("abandoned").acquire().isHeld();
+        System.gc();
+        done.addRows(Rows.row("acquired", acquired));
+      }
+      case "withdraw" -> done.addRows(Rows.row("campaign", withdraw(clients.get(x.getClient()).client)));
+      case "lazy" -> done.addRows(Rows.row("refused", refusesLazyResult(clients.get(x.getClient()).client)));
       case "lock-unlock-other" -> {
         String thrown = CompletableFuture.runAsync(handles.get(x.getHandle()).view::unlock).handle((v, e) ->
             e == null ? "none" : (e.getCause() == null ? e : e.getCause()).getClass().getSimpleName()).get();
         done.addRows(Rows.row("exception", thrown));
       }
       default -> throw new Rows.CommandException("UNSUPPORTED");
+    }
+  }
+
+  private static String withdraw(HoldfastClient c) {
+    Election election = c.election("scheduler");
+    CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS).execute(election::resign);
+    try {
+      election.campaign("withdrawn");
+      return "none";
+    } catch (HoldfastException e) {
+      return e.reason().name();
+    }
+  }
+
+  private static boolean refusesLazyResult(HoldfastClient c) throws Exception {
+    try {
+      c.run(() -> Stream.of(c.lock("lazy").acquire()).map(Handle::token));
+      return false;
+    } catch (InvalidArgumentException e) {
+      return true;
     }
   }
 
