@@ -138,7 +138,7 @@ func (s *session) drain(block *Handle, deadline time.Time) {
 	defer s.unlock()
 	s.awaitLocked(deadline, func() bool {
 		for _, h := range s.holds {
-			if !enclosing[h] {
+			if !enclosing[h] && h.refs > h.abandoned {
 				return false
 			}
 		}

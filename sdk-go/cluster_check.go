@@ -32,7 +32,11 @@ type clusterCheck struct {
 // a check if one is due, and waits briefly for it.
 func (c *Client) checkCluster(ctx context.Context) error {
 	check := &c.clusterCheck
-	if len(c.transport.Endpoints()) < 2 || check.passed.Load() {
+	if check.passed.Load() {
+		return nil
+	}
+	c.transport.AwaitAddresses(ctx)
+	if len(c.transport.Endpoints()) < 2 {
 		return nil
 	}
 	ready, err := c.startClusterCheck()

@@ -18,6 +18,9 @@ type Election struct {
 
 	mu     sync.Mutex
 	handle *Handle // from the last successful Campaign; nil after Resign
+	// candidacy is shared by the campaigns since the last Resign, which cancels it. It is nil until the first.
+	candidacy context.Context
+	withdraw  context.CancelFunc
 }
 
 // Leader describes the leader of an election.
@@ -35,25 +38,48 @@ func (c *Client) Election(name string, opts ...AcquireOption) *Election {
 // Campaign blocks until this candidate is elected or ctx is done, and publishes value. Run the
 // leader's work under the handle's context, which is cancelled when leadership is lost.
 //
-// Each call is a separate candidate, so calling Campaign while leading blocks until Resign. A
-// campaign ignores the handles that enclose ctx; see [InBackground].
+// Each call is a separate candidate, so calling Campaign while leading blocks until that handle is released.
+// [Election.Resign] makes it return [ErrCancelled]. A campaign ignores the handles that enclose ctx; see [InBackground].
 func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) {
 	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), InBackground())
+	e.mu.Lock()
+	if e.candidacy == nil {
+		e.candidacy, e.withdraw = context.WithCancel(context.Background())
+	}
+	candidacy := e.candidacy
+	e.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(candidacy, func() { cancel(errResigned) })()
+
 	h, err := e.c.Lock(e.name).Acquire(ctx, opts...)
 	if err != nil {
 		return nil, err
 	}
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.handle = h
+	resigned := candidacy.Err() != nil
+	if !resigned {
+		e.handle = h
+	}
+	e.mu.Unlock()
+	if resigned {
+		h.discard()
+		return nil, interruptedError(context.Canceled, errResigned, e.name, nil)
+	}
 	return h, nil
 }
 
-// Resign releases the leadership won through this Election. It does nothing if there is none.
+var errResigned = errors.New("the candidate resigned")
+
+// Resign withdraws the pending campaigns of this Election, and releases the leadership won through it (HF-11.38).
+// It does nothing if there is neither.
 func (e *Election) Resign(ctx context.Context) error {
 	e.mu.Lock()
+	if e.candidacy != nil {
+		e.withdraw()
+	}
 	h := e.handle
-	e.handle = nil
+	e.handle, e.candidacy = nil, nil
 	e.mu.Unlock()
 	if h == nil {
 		return nil

@@ -86,3 +86,20 @@ func TestLeader(t *testing.T) {
 		}
 	})
 }
+
+// HF-11.38
+func TestResignWithdrawsPendingCampaign(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		leader, candidate := c.Election("scheduler"), c.Election("scheduler")
+		must[*Handle](t)(leader.Campaign(t.Context(), "one"))
+		time.AfterFunc(time.Second, func() { _ = candidate.Resign(t.Context()) })
+		_, err := candidate.Campaign(t.Context(), "two")
+		wantErr(t, err, ErrCancelled)
+		wantErr(t, leader.Resign(t.Context()), nil)
+		time.Sleep(time.Second)
+		if f.held() != 0 || f.waiting() != 0 {
+			t.Fatalf("%d leaders and %d candidates remain", f.held(), f.waiting())
+		}
+		must[*Handle](t)(candidate.Campaign(t.Context(), "again"))
+	})
+}

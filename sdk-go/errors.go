@@ -134,6 +134,7 @@ type Error struct {
 	cause     error
 	unknown   bool // an RPC failed, but may have been executed
 	retryable bool // an RPC failed, and the same request may still succeed
+	idle      bool // the session expired while it held no lock
 }
 
 // Error returns the message, followed by the cause and the hint if present.

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"time"
 )
@@ -14,12 +15,13 @@ type Handle struct {
 	outer       *Handle         // the handle of the acquire's context, or else its parent; may be nil
 	nesting     nesting
 	run         *runScope
-	group       *acquireGroup // may be nil
-	standIn     *owner        // what Owner returns if the group has other members; otherwise nil
-	acquiredAt  time.Time     // zero if telemetry is disabled
-	endSpan     func()        // nil unless the hold span is recorded
-	isNew       bool          // it did not re-enter a grant of its owner
-	declaration *declaration  // nil if the acquire had none
+	group       *acquireGroup   // may be nil
+	standIn     *owner          // what Owner returns if the group has other members; otherwise nil
+	acquiredAt  time.Time       // zero if telemetry is disabled
+	endSpan     func()          // nil unless the hold span is recorded
+	isNew       bool            // it did not re-enter a grant of its owner
+	declaration *declaration    // nil if the acquire had none
+	cleanup     runtime.Cleanup // see detectAbandonment
 
 	// The remaining fields are guarded by session.mu.
 	ctx               context.Context // created on demand
@@ -69,6 +71,7 @@ func (h *Handle) Lost() <-chan struct{} {
 	defer h.hold.s.unlock()
 	if h.lost == nil {
 		h.lost = make(chan struct{})
+		h.cleanup.Stop() // the channel may outlive the handle
 		if h.lostBeforeRelease || !h.released && h.hold.lost != nil {
 			close(h.lost)
 		} else if !h.released {
@@ -276,32 +279,31 @@ func (h *Handle) Drop(ctx context.Context, name string) error {
 }
 
 // discardOnPanic runs code of the application, such as a tracer, before the acquire has returned h. If
-// that code does not return, the lock is released in the background (HF-11.9), and the minimum hold of
-// a new grant is waived (HF-11.26). h may be nil.
+// that code does not return, h is discarded. h may be nil.
 func (h *Handle) discardOnPanic(fn func()) {
 	returned := false
 	defer func() {
-		if returned || h == nil {
-			return
-		}
-		s := h.hold.s
-		s.lock()
-		defer s.unlock()
-		h.markReleasedLocked()
-		o := h.hold.unrefLocked()
-		if o != nil && s.ended == nil {
-			o.unused = h.isNew
-			s.enqueueLocked(o)
-			s.flushLocked()
+		if !returned && h != nil {
+			h.discard()
 		}
 	}()
 	fn()
 	returned = true
 }
 
+// discard releases a handle that the application never received, in the background (HF-11.9). The minimum
+// hold of a new grant is waived (HF-11.26).
+func (h *Handle) discard() {
+	h.hold.s.lock()
+	defer h.hold.s.unlock()
+	h.markReleasedLocked()
+	h.hold.unrefInBackgroundLocked(h.isNew)
+}
+
 // markReleasedLocked unsubscribes the handle from losses and cancels its contexts.
 func (h *Handle) markReleasedLocked() {
 	h.released, h.lostBeforeRelease = true, h.hold.lost != nil
+	h.cleanup.Stop()
 	h.hold.lostChans = slices.DeleteFunc(h.hold.lostChans, func(lost chan struct{}) bool { return lost == h.lost })
 	if h.leaveRun != nil {
 		h.run.removeLocked(h)

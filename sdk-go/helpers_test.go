@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"runtime"
 	"testing"
 	"testing/synctest"
 
@@ -22,6 +23,7 @@ func withFakeCluster(t *testing.T, test func(t *testing.T, f *fakeCluster, c *Cl
 	})
 }
 
+// must also keeps the value reachable until the test ends, so that a handle is not abandoned (HF-11.37).
 func must[T any](t *testing.T) func(v T, err error) T {
 	t.Helper()
 	return func(v T, err error) T {
@@ -29,6 +31,7 @@ func must[T any](t *testing.T) func(v T, err error) T {
 		if err != nil {
 			t.Fatal(err)
 		}
+		t.Cleanup(func() { runtime.KeepAlive(v) })
 		return v
 	}
 }

@@ -99,7 +99,8 @@ func (l *Lock) Mode(m Mode) *Lock {
 
 // Acquire blocks until the lock is granted or ctx is done. In the latter case the client cancels
 // the wait, and releases the lock if it was granted in the meantime (HF-7.5). Prefer Do unless the
-// lock must outlive the calling function.
+// lock must outlive the calling function. Keep the handle: the client stops keeping the lock of one that
+// is garbage collected (HF-11.37).
 //
 // It returns [ErrWaitLimit] or [ErrSuspended] if the limit set by [WithWaitLimit] expires, and
 // [ErrDeadlockVictim] if the wait was aborted to break a deadlock (HF-8.4). While the cluster is unreachable, Acquire
@@ -111,7 +112,7 @@ func (l *Lock) Mode(m Mode) *Lock {
 // that would wait for an enclosing block returns [ErrSelfDeadlock] (HF-11.5). To enter that lock, use
 // [Client.ReentrantLock] or [WithParent]. To wait for it, use [InBackground].
 func (r *request) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, error) {
-	return r.acquire(ctx, r.config(opts), false)
+	return r.acquirePlain(ctx, r.config(opts))
 }
 
 // TryAcquire acquires the lock if that is possible without waiting. If another owner has the lock,
@@ -119,7 +120,7 @@ func (r *request) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, 
 func (r *request) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle, ok bool, err error) {
 	cfg := *r.config(opts)
 	cfg.waitLimit, cfg.hasLimit = 0, true
-	h, err = r.acquire(ctx, &cfg, false)
+	h, err = r.acquirePlain(ctx, &cfg)
 	if reasonOf(err) == ErrHeld {
 		return nil, false, nil
 	}
@@ -185,6 +186,15 @@ func label(claims []Claim) string {
 	return strings.Join(names, ", ")
 }
 
+// acquirePlain acquires a lock that only its handle can release.
+func (r *request) acquirePlain(ctx context.Context, cfg *acquireConfig) (*Handle, error) {
+	h, err := r.acquire(ctx, cfg, false)
+	if err == nil {
+		h.detectAbandonment(cfg.lockDelay)
+	}
+	return h, err
+}
+
 // acquire implements Acquire, TryAcquire and Do. block is true for Do.
 func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (h *Handle, err error) {
 	requestCtx := ctx
@@ -207,24 +217,28 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 	if !cfg.background {
 		sc = scopeOf(ctx, r.c)
 	}
-	var start time.Time
-	if cfg.waitLimit > 0 {
-		start = time.Now()
-	}
+	start := r.c.cfg.clock.Now()
+	waited := func() time.Duration { return r.c.cfg.clock.Now() - start }
+	r.c.live.Load().expireIfDue(start)
 	h, err = r.acquireInSession(ctx, requestCtx, sc, cfg, block)
-	if err == nil || !endedByMove(err) || sc.handle.innermostUnreleased() != nil || cfg.parent.innermostUnreleased() != nil {
+	if err == nil || sc.handle.innermostUnreleased() != nil || cfg.parent.innermostUnreleased() != nil {
 		return h, err
 	}
-	// The request continues at the new home, however long the move takes (HF-11.31).
+	moved := endedByMove(err)
+	if !moved && (!expiredIdle(err) || waited() >= r.c.cfg.ttl/2) {
+		return nil, err
+	}
+	// The request continues in a new session (HF-11.40), however long a move takes (HF-11.31).
 	for {
 		if _, err = r.c.session(ctx, 0); err == nil { // first, because this counts against the wait limit
 			rest := *cfg
 			if cfg.waitLimit > 0 {
-				rest.waitLimit = max(cfg.waitLimit-time.Since(start), time.Millisecond)
+				rest.waitLimit = max(cfg.waitLimit-waited(), time.Millisecond)
 			}
 			h, err = r.acquireInSession(ctx, requestCtx, sc, &rest, block)
 		}
-		waiting := reasonOf(err).unavailable() && (!cfg.hasLimit || time.Since(start) < cfg.waitLimit)
+		moved = moved || endedByMove(err)
+		waiting := moved && reasonOf(err).unavailable() && (!cfg.hasLimit || waited() < cfg.waitLimit)
 		if ctx.Err() != nil || !endedByMove(err) && !waiting {
 			return h, err
 		}
@@ -233,14 +247,13 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 
 // acquireInSession makes the acquire in the current session. requestCtx is ctx with the acquire's span.
 func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cfg *acquireConfig, block bool) (*Handle, error) {
-	alloc := &acquireAlloc{}
-	h := &alloc.handle
+	alloc, h := &acquireAlloc{}, &Handle{}
 	h.acquireCtx, h.declaration = ctx, cfg.declaration
 	var start time.Time
 	if cfg.waitLimit > 0 {
 		start = time.Now()
 	}
-	p, err := r.plan(ctx, sc, cfg, block, alloc)
+	p, err := r.plan(ctx, sc, cfg, block, h, alloc)
 	if h.group != nil {
 		defer h.run.settle(h)
 	}

@@ -74,7 +74,7 @@ func WithTLS(conf *tls.Config) Option { return func(c *config) { c.tls = conf } 
 
 // WithTransport replaces the default HTTP transports, which use HTTP/1.1 for batches of lock
 // operations and HTTP/2 for everything else. The replacement is responsible for its own TLS
-// configuration.
+// configuration and for resolving names, so each URL is a single endpoint.
 //
 // newTransport is called for each connection pool, and again when a pool is reset after a failure.
 // It should return a new RoundTripper each time, so that renewals never share a connection with

@@ -47,7 +47,8 @@ func (c *RPCClient) Close() {
 }
 
 // Nodes returns the endpoints of the cluster that the next call goes to. These are the configured
-// ones until a call is redirected.
+// ones until a call is redirected. A DNS name has a node for each address, all with the same URL (HF-11.39),
+// and the first call waits up to a second for them.
 func (c *RPCClient) Nodes() []Node {
 	var nodes []Node
 	for _, n := range c.router.Current().Nodes() {

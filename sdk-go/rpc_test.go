@@ -20,6 +20,9 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
+// withoutLookups keeps a client from resolving the names of its endpoints.
+var withoutLookups = WithTransport(func() http.RoundTripper { return new(http.Transport) })
+
 // rejection returns a Connect error that carries the given detail.
 func rejection(t *testing.T, want *v1.Error) error {
 	t.Helper()
@@ -35,7 +38,7 @@ func rejection(t *testing.T, want *v1.Error) error {
 // callFailing makes a call whose attempts fail with the given errors, and returns the URL of the next one.
 func callFailing(t *testing.T, idempotent bool, failures []error, opts ...Option) (string, error) {
 	t.Helper()
-	c, err := NewRPCClient(append(opts, withClock(fakeClock{time.Now()}))...)
+	c, err := NewRPCClient(append(opts, withoutLookups, withClock(fakeClock{time.Now()}))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +54,7 @@ func callFailing(t *testing.T, idempotent bool, failures []error, opts ...Option
 // A later NO_QUORUM means "no effect" and must not hide that the first attempt may have succeeded.
 func TestCallPreservesUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := NewRPCClient(Endpoints("a", "b"), withClock(fakeClock{time.Now()}))
+		c, err := NewRPCClient(Endpoints("a", "b"), withoutLookups, withClock(fakeClock{time.Now()}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +74,7 @@ func TestCallPreservesUnknownOutcome(t *testing.T) {
 }
 
 func TestCallToOneNodeKeepsTheOrderOfEndpoints(t *testing.T) {
-	c, err := NewRPCClient(Endpoints("a", "b"))
+	c, err := NewRPCClient(Endpoints("a", "b"), withoutLookups)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,13 +42,14 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 	for failures := 1; ; failures++ {
 		run := &runScope{}
 		err := run.attempt(withScope(ctx, scope{c: c, handle: outer.handle, run: run}), fn)
+		handles := run.takeHandles()
 		if !run.wasVictim(err) || outer.handle.innermostUnreleased() != nil || ctx.Err() != nil {
 			return err
 		}
 		if !clock.Sleep(ctx, transport.Backoff(failures)) {
 			return err
 		}
-		if kept := run.awaitReleases(ctx); kept != nil {
+		if kept := awaitReleases(ctx, handles); kept != nil {
 			return fmt.Errorf("%w; Run cannot retry, because its function did not release %s", err, kept.Name())
 		}
 	}
@@ -123,11 +124,17 @@ func (r *runScope) settle(h *Handle) {
 	}
 }
 
-// awaitReleases returns nil once the attempt holds no handle, or else one for which a retry might wait forever.
-func (r *runScope) awaitReleases(ctx context.Context) *Handle {
+// takeHandles returns the unreleased handles of a finished attempt, which stops keeping them reachable (HF-11.37).
+func (r *runScope) takeHandles() []*Handle {
 	r.mu.Lock()
-	handles := slices.Clone(r.handles)
-	r.mu.Unlock()
+	defer r.mu.Unlock()
+	handles := r.handles
+	r.handles, r.group = nil, nil
+	return handles
+}
+
+// awaitReleases returns nil once none of the handles is held, or else one for which a retry might wait forever.
+func awaitReleases(ctx context.Context, handles []*Handle) *Handle {
 	for waited := time.Duration(0); ; waited += runReleasePoll {
 		handles = slices.DeleteFunc(handles, func(h *Handle) bool { return h.Check() != nil })
 		if len(handles) == 0 {
@@ -176,12 +183,12 @@ func (r *runScope) recordLoss(lost *LostError) {
 
 // add registers h, so that its loss cancels the Run. block is true for Do.
 func (r *runScope) add(h *Handle, block bool) {
-	s := h.hold.s
-	s.lock()
-	defer s.unlock()
-	h.leaveRun = context.AfterFunc(h.hold.lossContextLocked(), func() {
-		r.recordLoss(h.hold.lost) // set before the loss context ends, and never changed
-		r.cancel(h.hold.lost)
+	hold := h.hold
+	hold.s.lock()
+	defer hold.s.unlock()
+	h.leaveRun = context.AfterFunc(hold.lossContextLocked(), func() {
+		r.recordLoss(hold.lost) // set before the loss context ends, and never changed
+		r.cancel(hold.lost)
 	})
 	r.mu.Lock()
 	defer r.mu.Unlock()

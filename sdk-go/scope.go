@@ -61,8 +61,8 @@ type acquirePlan struct {
 
 // plan chooses the owner of an acquire and the grants that it lists, and links the future handle to them.
 func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo bool,
-	alloc *acquireAlloc) (acquirePlan, error) {
-	h, block := &alloc.handle, sc.handle.innermostUnreleased()
+	h *Handle, alloc *acquireAlloc) (acquirePlan, error) {
+	block := sc.handle.innermostUnreleased()
 	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
 	h.nesting.external = cfg.parents
 	waitLimit := maxTimeout

@@ -62,6 +62,8 @@ type session struct {
 	// pruneDowngradesAt is the size of downgrades at which obsolete entries are next removed.
 	pruneDowngradesAt int
 
+	collected collectedHandles
+
 	batcher
 	eventState
 }
@@ -183,13 +185,16 @@ func endedByMove(err error) bool {
 	return reasonOf(err) == ErrSessionExpired && asError(err).Ended == endedMoved
 }
 
+// expiredIdle reports whether err is the expiry of a session that held no lock (HF-11.40).
+func expiredIdle(err error) bool { return reasonOf(err) == ErrSessionExpired && asError(err).idle }
+
 // markLostLocked ends the session permanently. With notifyServer it also abandons the session at
 // the server, so that waiters need not wait for its TTL (HF-11.3).
 func (s *session) markLostLocked(reason LostReason, detail string, notifyServer bool) {
 	if s.ended != nil {
 		return
 	}
-	s.endLocked(&Error{Reason: ErrSessionExpired,
+	s.endLocked(&Error{Reason: ErrSessionExpired, idle: reason == LostExpired && len(s.holds) == 0,
 		Message: fmt.Sprintf("session %d is lost: %s: %s", s.id, reason, detail)}, reason, detail)
 	if reason != LostClosed {
 		s.logLocked(slog.LevelError, "session is lost", "reason", reason, "detail", detail)

@@ -26,6 +26,7 @@ type hold struct {
 	claims         []Claim
 	claimsAt       Stamp // stamp of the response that reported claims
 	refs           int   // number of unreleased handles
+	abandoned      int   // how many of refs have become unreachable
 	depth          int   // number of releases that the server expects; at most refs
 	released       bool  // the last handle was released; the RPC may still be in flight
 	converting     bool
@@ -47,11 +48,11 @@ type hold struct {
 }
 
 // acquireAlloc combines the objects that an acquire may need into one allocation. owner and hold
-// stay unused if the acquire has an existing owner or re-enters a grant.
+// stay unused if the acquire has an existing owner or re-enters a grant. The handle is not part of it, because
+// the session would then keep the handle reachable (HF-11.37).
 type acquireAlloc struct {
-	owner  owner
-	hold   hold
-	handle Handle
+	owner owner
+	hold  hold
 }
 
 // addGrantLocked records a grant for o. It creates a hold, or adds a reference to an existing one.
@@ -306,6 +307,15 @@ func (h *hold) unrefLocked() *op {
 		h.removeLocked()
 	}
 	return releaseOp(h.owner, h.id, h.name)
+}
+
+// unrefInBackgroundLocked drops one reference, and does not wait for the release. unused waives the minimum hold.
+func (h *hold) unrefInBackgroundLocked(unused bool) {
+	if o := h.unrefLocked(); o != nil && h.s.ended == nil {
+		o.unused = unused
+		h.s.enqueueLocked(o)
+		h.s.flushLocked()
+	}
 }
 
 func releaseOp(own *owner, grantID int64, name string) *op {

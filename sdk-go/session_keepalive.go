@@ -124,11 +124,24 @@ func (s *session) checkDeadlines() {
 	wait := s.nextCheck - now
 	elapsed := s.elapsed()
 	s.warnIfBlockedLocked(elapsed)
+	s.expireAbandonedLocked()
 	if next := s.timeOutOpsLocked(elapsed); next > 0 {
 		wait = min(wait, max(next-elapsed, time.Millisecond))
 	}
 	s.nextCheckElapsed = elapsed + wait
 	s.checkTimer.Reset(wait)
+}
+
+// expireIfDue does not wait for checkDeadlines, which runs late in a process that was frozen (HF-11.40). s may be nil.
+func (s *session) expireIfDue(now time.Duration) {
+	if s == nil {
+		return
+	}
+	s.lock()
+	defer s.unlock()
+	if s.validUntilLocked(s.deadlineMS) <= now {
+		s.expireLocked()
+	}
 }
 
 // expireLocked marks the session as lost because its local deadline has passed.

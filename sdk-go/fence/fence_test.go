@@ -141,8 +141,12 @@ func TestStatements(t *testing.T) {
 	}
 }
 
+// HF-11.4
 func TestSQLCheckRequiresTransaction(t *testing.T) {
-	if err := (SQL{}).Check(t.Context(), new(sql.DB), "r", 1, Write); err == nil || !strings.Contains(err.Error(), "transaction") {
-		t.Errorf("got %v", err)
+	type wrapper struct{ *sql.DB }
+	for _, autocommit := range []Execer{new(sql.DB), new(sql.Conn), wrapper{new(sql.DB)}} {
+		if err := (SQL{}).Check(t.Context(), autocommit, "r", 1, Write); err == nil || !strings.Contains(err.Error(), "transaction") {
+			t.Errorf("%T: got %v", autocommit, err)
+		}
 	}
 }

@@ -27,6 +27,11 @@ type Execer interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 
+// beginner is implemented by everything that is outside a transaction.
+type beginner interface {
+	BeginTx(ctx context.Context, opts *sql.TxOptions) (*sql.Tx, error)
+}
+
 // CreateTable creates the table of marks if it does not exist.
 func (s SQL) CreateTable(ctx context.Context, db Execer) error {
 	_, err := db.ExecContext(ctx, s.Schema())
@@ -43,10 +48,11 @@ func (s SQL) Schema() string {
 }
 
 // Check records an access to resource, or returns a [*StaleError] if its token is stale. Roll back
-// tx on any error. Check rejects a *sql.DB, which would commit the check separately from the write.
+// tx on any error. Check rejects a *sql.DB, a *sql.Conn and their wrappers: they are in autocommit
+// mode, and would commit the check separately from the write.
 func (s SQL) Check(ctx context.Context, tx Execer, resource string, token int64, access Access) error {
-	if _, pool := tx.(*sql.DB); pool {
-		return fmt.Errorf("fence %s: pass the transaction that performs the write, not the *sql.DB", resource)
+	if _, autocommit := tx.(beginner); autocommit {
+		return fmt.Errorf("fence %s: a %T is in autocommit mode; pass the transaction that performs the write", resource, tx)
 	}
 	if token <= 0 {
 		return &StaleError{Resource: resource, Token: token}

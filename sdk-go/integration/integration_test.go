@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -44,6 +45,7 @@ func acquire(t *testing.T, l *holdfast.Lock, opts ...holdfast.AcquireOption) *ho
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { runtime.KeepAlive(h) }) // HF-11.37
 	return h
 }
 

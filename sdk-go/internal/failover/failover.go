@@ -29,8 +29,8 @@ const (
 // Monitor tracks the calls in flight at one node. Set all exported fields before the first use.
 // Its methods are safe for concurrent use.
 type Monitor struct {
-	// URL is the base URL of the node.
-	URL string
+	// IsAt reports whether a leader with this URL is certainly the node.
+	IsAt func(leader string) bool
 	// AwaitLeader calls ClusterService.AwaitLeader on the node.
 	AwaitLeader func(ctx context.Context, afterTerm uint64) (*v1.ClusterRef, error)
 	// Endpoints returns the monitors of the configured endpoints, which may include this one.
@@ -38,9 +38,9 @@ type Monitor struct {
 	// Busy reports whether a stalled call is more likely due to load, to which polls would add. term is 0 if
 	// the node has not responded yet.
 	Busy func(term uint64) bool
-	// Redirect is called before calls are aborted, with the URLs of the witness and of the leader
+	// Redirect is called before calls are aborted, with the witness and the URL of the leader
 	// that it named. The latter is empty if the witness is the leader.
-	Redirect func(witness, leader string)
+	Redirect func(witness *Monitor, leader string)
 	// Go runs a function in the background, with a context that ends when the client closes.
 	Go func(func(context.Context))
 
@@ -115,21 +115,18 @@ func (m *Monitor) knownTerm() uint64 {
 }
 
 func (m *Monitor) run(ctx context.Context) {
-	witnesses := slices.DeleteFunc(slices.Clone(m.Endpoints()), func(w *Monitor) bool { return w == m })
-	if len(witnesses) == 0 {
-		return // running stays set, so it is never started again
-	}
-	next, failures := rand.IntN(len(witnesses)), 0 //nolint:gosec // only spreads load
+	next, failures := int(rand.Int32N(1<<16)), 0 //nolint:gosec // only spreads load
 	for sleep(ctx, stallThreshold) {
 		stalled, running := m.scan()
+		witnesses := slices.DeleteFunc(slices.Clone(m.Endpoints()), func(w *Monitor) bool { return w == m })
 		switch {
 		case !running:
 			return
-		case !stalled, m.Busy(m.knownTerm()):
-		case m.consult(ctx, witnesses[next]):
+		case !stalled, len(witnesses) == 0, m.Busy(m.knownTerm()):
+		case m.consult(ctx, witnesses[next%len(witnesses)]):
 			failures = 0
 		default:
-			next = (next + 1) % len(witnesses)
+			next++
 			failures++
 			if failures%len(witnesses) == 0 {
 				sleep(ctx, witnessBackoff)
@@ -169,11 +166,11 @@ func (m *Monitor) consult(ctx context.Context, witness *Monitor) bool {
 		return false
 	}
 	witness.Observe(ref.GetTerm())
-	if ref.GetLeader() == m.URL {
+	if m.IsAt(ref.GetLeader()) {
 		m.Observe(ref.GetTerm())
 	}
 	if m.knownTerm() < ref.GetTerm() && !m.confirm(ctx, ref.GetTerm()) && ctx.Err() == nil {
-		m.Redirect(witness.URL, ref.GetLeader())
+		m.Redirect(witness, ref.GetLeader())
 		for _, c := range m.listCalls() {
 			c.aborted.Store(true)
 			c.cancel()

@@ -39,14 +39,14 @@ func monitorFirst(t *testing.T, nodes ...responder) (*Monitor, *atomic.Int32) {
 	all := make([]*Monitor, len(nodes))
 	for i, respond := range nodes {
 		all[i] = &Monitor{
-			URL: "abc"[i : i+1],
+			IsAt: func(leader string) bool { return leader == "abc"[i:i+1] },
 			AwaitLeader: func(ctx context.Context, after uint64) (*v1.ClusterRef, error) {
 				polls.Add(1)
 				return respond(ctx, after)
 			},
 			Endpoints: func() []*Monitor { return all },
 			Busy:      func(uint64) bool { return false },
-			Redirect:  func(_, _ string) {},
+			Redirect:  func(*Monitor, string) {},
 			Go:        func(run func(context.Context)) { go run(t.Context()) },
 		}
 	}

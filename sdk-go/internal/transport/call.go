@@ -155,7 +155,7 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 		e.RetryAfter = max(e.RetryAfter, t.budget.failed())
 	}
 	if ctx.Err() == nil && e.Unreachable() {
-		ep.recordFailure(t.cfg.Clock.Now(), opts.Pool, timedOut && len(t.endpoints) > 1)
+		ep.recordFailure(t.cfg.Clock.Now(), opts.Pool, timedOut && len(t.Endpoints()) > 1)
 	}
 	return resp, timing, e
 }

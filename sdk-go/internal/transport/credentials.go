@@ -43,6 +43,7 @@ func (s *Services) Do(req *http.Request) (*http.Response, error) {
 // refreshes the credential and, if that changes it, calls send once more (HF-11.16). The wait for a
 // token is not part of send, so it never counts against an endpoint.
 func (t *Transport) authenticated(ctx context.Context, opts CallOptions, send func(context.Context) error) error {
+	t.AwaitAddresses(ctx)
 	used, err := t.credential(ctx, opts, nil)
 	for retried := false; err == nil; retried = true {
 		start := time.Now()

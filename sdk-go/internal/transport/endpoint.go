@@ -5,11 +5,9 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"maps"
 	"net/netip"
 	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -42,17 +40,19 @@ const (
 	numPools
 )
 
-// Endpoint holds the connections to one URL and tracks its health. It is safe for concurrent use.
+// Endpoint holds the connections to one address of a URL and tracks its health. It is safe for concurrent use.
 type Endpoint struct {
 	// URL is the normalized base URL.
 	URL string
 
+	host      *host
 	tlsConfig func() *tls.Config
 	breaker   *breaker
 	monitor   *failover.Monitor
 	reachable atomic.Bool // it was configured or has responded, and has not failed since
 
 	// These fields are guarded by Transport.mu.
+	addr           netip.Addr // not valid if host.name is empty or has never been resolved
 	nextStreamMove time.Duration
 	nextProbe      time.Duration
 	unresponsive   chan struct{} // closed when a probe times out; created on demand
@@ -100,21 +100,21 @@ func ParseEndpoint(address string) (string, error) {
 
 func usesTLS(baseURL string) bool { return strings.HasPrefix(baseURL, "https://") }
 
-func (t *Transport) newEndpoint(baseURL string) *Endpoint {
-	ep := &Endpoint{URL: baseURL, tlsConfig: t.tlsConfig}
+func (t *Transport) newEndpoint(h *host) *Endpoint {
+	ep := &Endpoint{URL: h.url, host: h, tlsConfig: t.tlsConfig}
 	for kind := range numPools {
 		if kind == BatchPool && t.cfg.NewRoundTripper != nil {
 			ep.pools[kind] = ep.pools[DataPool]
 			continue
 		}
-		newServices := func() *Services { return t.newServices(baseURL, kind) }
+		newServices := func() *Services { return t.newServices(ep, kind) }
 		ep.pools[kind] = &connPool{services: newServices(), newServices: newServices}
 	}
 	ep.monitor = t.newMonitor(ep)
-	ep.breaker = newBreaker(baseURL, func(from, to string) {
+	ep.breaker = newBreaker(ep.URL, func(from, to string) {
 		// The caller holds mutexes that renewals need, and a log handler may block.
 		t.spawn(func(context.Context) {
-			t.cfg.Logger.Info("circuit breaker changed state", "endpoint", baseURL, "from", from, "to", to)
+			t.cfg.Logger.Info("circuit breaker changed state", "endpoint", ep.URL, "from", from, "to", to)
 		})
 	})
 	return ep
@@ -132,8 +132,14 @@ func (ep *Endpoint) services(kind PoolKind) *Services {
 	return pool.services
 }
 
+func (ep *Endpoint) closeIdle() {
+	for kind := range numPools {
+		ep.services(kind).closeIdle()
+	}
+}
+
 // recordFailure handles a network error or timeout. It resets the affected pool, so that the next RPC
-// resolves the host name again and dials; RPCs in flight keep their connections. Other pools are left
+// dials again; RPCs in flight keep their connections. Other pools are left
 // alone and resets back off exponentially, because a node that is merely overloaded would suffer from
 // thousands of clients reconnecting. For the same reason, the first two failures with mayBeSlow reset nothing.
 func (ep *Endpoint) recordFailure(now time.Duration, kind PoolKind, mayBeSlow bool) {
@@ -183,7 +189,7 @@ func (t *Transport) trimBatchPools(ep *Endpoint, err error) {
 		return
 	}
 	t.mu.Lock()
-	known := slices.Collect(maps.Values(t.byURL))
+	known := t.knownLocked()
 	t.mu.Unlock()
 	for _, other := range known {
 		if other != ep {

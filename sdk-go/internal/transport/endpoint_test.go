@@ -8,7 +8,7 @@ import (
 
 // HF-11.7
 func TestPoolResetsBackOff(t *testing.T) {
-	ep := newTestTransport(t, "n1").endpoints[0]
+	ep := newTestTransport(t, "n1").Endpoints()[0]
 	// failFor fails every 100ms and returns the seconds after start at which the pool was reset.
 	failFor := func(start, duration time.Duration) (resets []float64) {
 		for elapsed := time.Duration(0); elapsed < duration; elapsed += 100 * time.Millisecond {
@@ -30,7 +30,7 @@ func TestPoolResetsBackOff(t *testing.T) {
 }
 
 func TestOtherPoolsDoNotExtendResetInterval(t *testing.T) {
-	ep := newTestTransport(t, "n1").endpoints[0]
+	ep := newTestTransport(t, "n1").Endpoints()[0]
 	for _, kind := range []PoolKind{ControlPool, DataPool, BatchPool} {
 		ep.recordFailure(time.Hour, kind, false)
 	}
@@ -42,7 +42,7 @@ func TestOtherPoolsDoNotExtendResetInterval(t *testing.T) {
 }
 
 func TestFailureResetsOnlyAffectedPool(t *testing.T) {
-	ep := newTestTransport(t, "n1").endpoints[0]
+	ep := newTestTransport(t, "n1").Endpoints()[0]
 	batch, control, data := ep.services(BatchPool), ep.services(ControlPool), ep.services(DataPool)
 	ep.recordFailure(time.Hour, BatchPool, false)
 	if ep.services(BatchPool) == batch || ep.services(ControlPool) != control || ep.services(DataPool) != data {
@@ -56,7 +56,7 @@ func TestFailureResetsOnlyAffectedPool(t *testing.T) {
 
 // HF-11.7
 func TestFirstTimeoutsKeepConnections(t *testing.T) {
-	ep := newTestTransport(t, "n1", "n2").endpoints[0]
+	ep := newTestTransport(t, "n1", "n2").Endpoints()[0]
 	before := ep.services(ControlPool)
 	for i := range toleratedTimeouts + 1 {
 		ep.recordFailure(time.Hour, ControlPool, true)

@@ -17,7 +17,7 @@ var (
 // newMonitor returns the monitor that aborts the calls at ep if ep misses an election (HF-11.7).
 func (t *Transport) newMonitor(ep *Endpoint) *failover.Monitor {
 	return &failover.Monitor{
-		URL: ep.URL,
+		IsAt: func(leader string) bool { return t.isOnlyEndpointAt(ep, leader) },
 		AwaitLeader: func(ctx context.Context, afterTerm uint64) (*v1.ClusterRef, error) {
 			return t.awaitLeader(ctx, ep, afterTerm)
 		},
@@ -30,9 +30,9 @@ func (t *Transport) newMonitor(ep *Endpoint) *failover.Monitor {
 }
 
 func (t *Transport) monitors() []*failover.Monitor {
-	monitors := make([]*failover.Monitor, len(t.endpoints))
-	for i, ep := range t.endpoints {
-		monitors[i] = ep.monitor
+	var monitors []*failover.Monitor
+	for _, ep := range t.Endpoints() {
+		monitors = append(monitors, ep.monitor)
 	}
 	return monitors
 }
@@ -57,11 +57,12 @@ func (t *Transport) awaitLeader(ctx context.Context, ep *Endpoint, afterTerm uin
 
 // failOver routes the next attempts to the leader if it may be followed, and otherwise to the witness,
 // which is the endpoint that reported the election.
-func (t *Transport) failOver(witness, leader string) {
-	i := slices.IndexFunc(t.endpoints, func(ep *Endpoint) bool { return ep.URL == witness })
+func (t *Transport) failOver(witness *failover.Monitor, leader string) {
 	t.mu.Lock()
+	endpoints := t.Endpoints()
+	i := max(slices.IndexFunc(endpoints, func(ep *Endpoint) bool { return ep.monitor == witness }), 0)
 	t.leader, t.next = nil, i
 	t.mu.Unlock()
 	t.control.Store(nil)
-	t.observeLeader(leader, t.endpoints[i], true)
+	t.observeLeader(leader, endpoints[i], true)
 }

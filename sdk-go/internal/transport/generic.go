@@ -60,11 +60,12 @@ type Node struct {
 	routed    bool // the transport chose it, so it must be in the latest epoch (HF-11.21)
 }
 
-// Nodes returns the configured endpoints.
+// Nodes returns the result of Endpoints after AwaitAddresses.
 func (t *Transport) Nodes() []Node {
-	nodes := make([]Node, len(t.endpoints))
-	for i, ep := range t.endpoints {
-		nodes[i] = Node{transport: t, endpoint: ep}
+	t.AwaitAddresses(t.ctx)
+	var nodes []Node
+	for _, ep := range t.Endpoints() {
+		nodes = append(nodes, Node{transport: t, endpoint: ep})
 	}
 	return nodes
 }

@@ -33,13 +33,13 @@ const (
 // newRoundTripper creates a connection pool. Batches use HTTP/1.1, because they need no multiplexing
 // and net/http spends less CPU on it. Other RPCs use HTTP/2, which is negotiated over TLS and assumed
 // in plaintext.
-func (t *Transport) newRoundTripper(baseURL string, kind PoolKind) http.RoundTripper {
+func (t *Transport) newRoundTripper(ep *Endpoint, kind PoolKind) http.RoundTripper {
 	if t.cfg.NewRoundTripper != nil {
 		return t.cfg.NewRoundTripper()
 	}
 	rt := &http.Transport{
 		Proxy:               dial.Proxy,
-		DialContext:         t.dial,
+		DialContext:         t.dialer(ep),
 		TLSClientConfig:     t.tlsConfig().Clone(),
 		TLSHandshakeTimeout: dialTimeout,
 		DisableCompression:  true,
@@ -60,11 +60,11 @@ func (t *Transport) newRoundTripper(baseURL string, kind PoolKind) http.RoundTri
 		return bufferedBodyTransport{rt}
 	}
 	rt.Protocols.SetHTTP2(true)
-	rt.Protocols.SetHTTP1(usesTLS(baseURL))
-	rt.Protocols.SetUnencryptedHTTP2(!usesTLS(baseURL))
+	rt.Protocols.SetHTTP1(usesTLS(ep.URL))
+	rt.Protocols.SetUnencryptedHTTP2(!usesTLS(ep.URL))
 	rt.IdleConnTimeout = idleConnTimeout
 	rt.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingInterval, PingTimeout: pingTimeout}
-	if !usesTLS(baseURL) {
+	if !usesTLS(ep.URL) {
 		return newH2CTransport(rt)
 	}
 	return rt

@@ -71,7 +71,7 @@ func sendBatch(ctx context.Context, svc *Services, n int) error {
 }
 
 func batchServices(t *testing.T, endpoint string) *Services {
-	return newTestTransport(t, endpoint).endpoints[0].services(BatchPool)
+	return newTestTransport(t, endpoint).Endpoints()[0].services(BatchPool)
 }
 
 // connStats counts the activity on the connections of the batch pools that it instruments.
@@ -135,7 +135,7 @@ func TestOnlyBatchesUseHTTP1OverTLS(t *testing.T) {
 	tr.cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool(), NextProtos: []string{"h2", "http/1.1"}}
 	tr.cfg.TLS.RootCAs.AddCert(server.Certificate())
 	for kind, want := range map[PoolKind]int32{BatchPool: 1, ControlPool: 2, DataPool: 2} {
-		if err := sendBatch(t.Context(), tr.newServices(server.URL, kind), 1); err != nil || version.Load() != want {
+		if err := sendBatch(t.Context(), tr.newServices(tr.Endpoints()[0], kind), 1); err != nil || version.Load() != want {
 			t.Errorf("pool %d: got HTTP/%d, %v; want HTTP/%d", kind, version.Load(), err, want)
 		}
 	}
@@ -144,7 +144,7 @@ func TestOnlyBatchesUseHTTP1OverTLS(t *testing.T) {
 func TestBatchConnectionsToOtherEndpointsAreClosed(t *testing.T) {
 	tr := newTestTransport(t, serve(t, echoHandler).URL, serve(t, echoHandler).URL)
 	var stats connStats
-	for _, ep := range tr.endpoints {
+	for _, ep := range tr.Endpoints() {
 		stats.instrument(ep.services(BatchPool))
 	}
 	notLeader := &apierror.Error{Reason: apierror.NotLeader}
@@ -163,7 +163,7 @@ func TestBatchConnectionsToOtherEndpointsAreClosed(t *testing.T) {
 		{"first becomes leader", 0, nil, 4, 3},
 		{"first reuses its connection", 0, nil, 4, 3},
 	} {
-		_, _, err := Attempt(t.Context(), tr, tr.endpoints[step.endpoint], CallOptions{Pool: BatchPool},
+		_, _, err := Attempt(t.Context(), tr, tr.Endpoints()[step.endpoint], CallOptions{Pool: BatchPool},
 			func(ctx context.Context, svc *Services) (struct{}, error) {
 				return struct{}{}, errors.Join(sendBatch(ctx, svc, 1), step.err)
 			})

@@ -63,7 +63,7 @@ func invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(
 	var zero T
 	var last error // the most informative failure so far
 	for redirects := 0; ; {
-		t, endpoints := opts.round(r)
+		t, endpoints := opts.round(ctx, r)
 		delay, responded := roundInterval, false
 		for _, ep := range endpoints {
 			// If the node hung after receiving the call, the outcome would be unknown.
@@ -129,11 +129,12 @@ func invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(
 }
 
 // round returns the endpoints to try next, in order.
-func (o InvokeOptions) round(r *Router) (*Transport, []*Endpoint) {
+func (o InvokeOptions) round(ctx context.Context, r *Router) (*Transport, []*Endpoint) {
 	if o.Only != nil {
 		return o.Only.transport, []*Endpoint{o.Only.endpoint}
 	}
 	t := r.Current()
+	t.AwaitAddresses(ctx)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t, t.candidatesLocked(nil)

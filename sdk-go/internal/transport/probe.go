@@ -73,7 +73,7 @@ func (t *Transport) probe(ctx context.Context, ep *Endpoint) {
 func (t *Transport) suspect(ep *Endpoint) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.endpoints) == 1 && t.endpoints[0] == ep || t.Throttle.Busy() {
+	if endpoints := t.Endpoints(); len(endpoints) == 1 && endpoints[0] == ep || t.Throttle.Busy() {
 		return nil
 	}
 	t.startProbeLocked(ep)
@@ -118,7 +118,7 @@ func (t *Transport) ProbeClusterID(ctx context.Context, ep *Endpoint) string {
 		resp, err = svc.probe(ctx, clusterProbeLockName)
 		return err
 	})
-	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && ep != t.endpoints[0] {
+	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && ep != t.Endpoints()[0] {
 		svc.closeIdle()
 	}
 	t.observeEpoch(resp.GetCluster())
@@ -130,6 +130,6 @@ func (t *Transport) StartAt(ep *Endpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.lastResponder.Load() == nil {
-		t.next = slices.Index(t.endpoints, ep)
+		t.next = max(slices.Index(t.Endpoints(), ep), 0)
 	}
 }

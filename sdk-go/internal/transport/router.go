@@ -103,7 +103,7 @@ func (r *Router) resolveLocked(from *Transport, home *v1.NamespaceHome) (*Transp
 		return r.seed, nil
 	}
 	policy := r.seed.redirectPolicy()
-	fromTLS := slices.ContainsFunc(from.endpoints, func(ep *Endpoint) bool { return usesTLS(ep.URL) })
+	fromTLS := slices.ContainsFunc(from.Endpoints(), func(ep *Endpoint) bool { return usesTLS(ep.URL) })
 	cfg := r.seed.cfg
 	cfg.Endpoints, cfg.permit = nil, func(baseURL string) error { return policy.Check(baseURL, fromTLS) }
 	refusal := errors.New("its endpoints are unknown")
@@ -196,8 +196,8 @@ func (r *Router) Close() {
 func (t *Transport) redirectPolicy() RedirectPolicy {
 	policy := RedirectPolicy{TrustedHosts: t.cfg.TrustedHosts, TLS: t.tlsConfig(),
 		Token: t.cfg.Token != nil, InsecureAuth: t.cfg.InsecureAuth, CustomHTTP: t.cfg.NewRoundTripper != nil}
-	for _, ep := range t.endpoints {
-		policy.Endpoints = append(policy.Endpoints, ep.URL)
+	for _, h := range t.configured {
+		policy.Endpoints = append(policy.Endpoints, h.url)
 	}
 	return policy
 }

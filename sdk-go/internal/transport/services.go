@@ -38,9 +38,9 @@ type Services struct {
 	admin   lazyClient[holdfastv1connect.AdminServiceClient]
 }
 
-func (t *Transport) newServices(baseURL string, kind PoolKind) *Services {
-	return &Services{baseURL: baseURL, tls: t.tlsConfig(), transport: t, client: &http.Client{
-		Transport: t.newRoundTripper(baseURL, kind),
+func (t *Transport) newServices(ep *Endpoint, kind PoolKind) *Services {
+	return &Services{baseURL: ep.URL, tls: t.tlsConfig(), transport: t, client: &http.Client{
+		Transport: t.newRoundTripper(ep, kind),
 		// A redirect could lead the token to another host or to plaintext (HF-11.14).
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

@@ -114,7 +114,7 @@ func (t *Transport) finishStream(ctx context.Context, ep *Endpoint, pool PoolKin
 		return e
 	}
 	if e.Unreachable() {
-		ep.recordFailure(t.cfg.Clock.Now(), pool, stalled && len(t.endpoints) > 1)
+		ep.recordFailure(t.cfg.Clock.Now(), pool, stalled && len(t.Endpoints()) > 1)
 	}
 	redirected := e.Reason == apierror.NotLeader && t.followRedirect(e.Leader, ep)
 	if e.EndpointSpecific() && !redirected {

@@ -20,7 +20,9 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,6 +52,9 @@ type Config struct {
 	// NewRoundTripper, if not nil, creates the connection pools in place of the defaults in http.go.
 	NewRoundTripper func() http.RoundTripper
 
+	// LookupIP, if not nil, replaces the system's resolver.
+	LookupIP func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
 	// Generic, if not nil, configures the transport for Invoke.
 	Generic *Generic
 
@@ -66,11 +71,14 @@ type Transport struct {
 	Throttle Throttle
 
 	cfg        Config
-	endpoints  []*Endpoint // the configured endpoints; immutable
+	configured []*host // immutable
 	limiters   limiters
 	budget     retryBudget
 	dial       dialFunc
 	closeConns func() // closes every connection made by dial, including those in use
+
+	endpoints    atomic.Pointer[[]*Endpoint] // those of the configured hosts; replaced under mu
+	firstLookups func() <-chan struct{}      // see AwaitAddresses
 
 	incarnation failover.Incarnation
 
@@ -89,10 +97,10 @@ type Transport struct {
 	wg      sync.WaitGroup
 
 	mu          sync.Mutex
-	byURL       map[string]*Endpoint // configured endpoints, and leaders learned from responses
-	leader      *Endpoint            // nil if unknown
-	next        int                  // index in endpoints of the first one to try after the leader
-	lastErr     error                // the most informative error since the last success
+	hosts       map[string]*host // by URL: the configured ones, and leaders learned from responses
+	leader      *Endpoint        // nil if unknown
+	next        int              // index in endpoints of the first one to try after the leader
+	lastErr     error            // the most informative error since the last success
 	lastErrFrom *Endpoint
 }
 
@@ -102,7 +110,11 @@ func New(cfg Config) (*Transport, error) {
 		return nil, &apierror.Error{Reason: apierror.InvalidArgument, Field: "endpoints",
 			Message: "endpoints: at least one is required", Hint: `pass holdfast.Endpoints("http://127.0.0.1:7480")`}
 	}
-	t := &Transport{cfg: cfg, byURL: make(map[string]*Endpoint), limiters: newLimiters()}
+	if cfg.LookupIP == nil {
+		cfg.LookupIP = net.DefaultResolver.LookupNetIP
+	}
+	t := &Transport{cfg: cfg, hosts: make(map[string]*host), limiters: newLimiters()}
+	t.firstLookups = sync.OnceValue(t.startFirstLookups)
 	timeout := dialTimeout
 	if cfg.Generic != nil {
 		timeout = genericDialTimeout
@@ -119,34 +131,14 @@ func New(cfg Config) (*Transport, error) {
 				Message: fmt.Sprintf("endpoints: %q would connect in plaintext although TLS is configured", address),
 				Hint:    `start it with "https://", or remove the TLS options and environment variables`}
 		}
-		if t.byURL[baseURL] == nil {
-			ep := t.endpointLocked(baseURL)
-			ep.reachable.Store(true)
-			t.endpoints = append(t.endpoints, ep)
+		if t.hosts[baseURL] == nil {
+			h := t.hostLocked(baseURL)
+			h.endpoints[0].reachable.Store(true)
+			t.configured = append(t.configured, h)
 		}
 	}
+	t.listEndpointsLocked()
 	return t, nil
-}
-
-// Endpoints returns the configured endpoints. The caller must not modify the slice.
-func (t *Transport) Endpoints() []*Endpoint { return t.endpoints }
-
-// Endpoint returns the endpoint for an address, which need not be a configured one.
-func (t *Transport) Endpoint(address string) (*Endpoint, error) {
-	baseURL, err := t.permittedURL(address)
-	if err != nil {
-		return nil, err
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.endpointLocked(baseURL), nil
-}
-
-func (t *Transport) endpointLocked(baseURL string) *Endpoint {
-	if t.byURL[baseURL] == nil {
-		t.byURL[baseURL] = t.newEndpoint(baseURL)
-	}
-	return t.byURL[baseURL]
 }
 
 // pick chooses the endpoint for the next attempt, skipping those whose breaker is open. The caller
@@ -155,7 +147,7 @@ func (t *Transport) endpointLocked(baseURL string) *Endpoint {
 func (t *Transport) pick(opts CallOptions) (*Endpoint, func(Verdict), error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	candidates := t.candidatesLocked(make([]*Endpoint, 0, len(t.endpoints)+2))
+	candidates := t.candidatesLocked(make([]*Endpoint, 0, len(t.Endpoints())+2))
 	if ep := t.control.Load(); opts.Sticky && ep != nil {
 		candidates = slices.Insert(candidates, 0, ep)
 	}
@@ -184,8 +176,9 @@ func (t *Transport) candidatesLocked(list []*Endpoint) []*Endpoint {
 		leader = t.leader
 		list = append(list, leader)
 	}
-	for i := range t.endpoints {
-		if ep := t.endpoints[(t.next+i)%len(t.endpoints)]; ep != leader {
+	endpoints := t.Endpoints()
+	for i := range endpoints {
+		if ep := endpoints[(t.next+i)%len(endpoints)]; ep != leader {
 			list = append(list, ep)
 		}
 	}
@@ -222,14 +215,15 @@ func (t *Transport) rotate(ep *Endpoint, err *apierror.Error) {
 	t.skipLocked(ep)
 }
 
-// skipLocked makes pick stop preferring ep.
+// skipLocked makes pick stop preferring ep, and checks whether its name has other addresses by now.
 func (t *Transport) skipLocked(ep *Endpoint) {
+	t.resolveLocked(ep.host)
 	t.control.CompareAndSwap(ep, nil)
 	if t.leader == ep {
 		t.leader = nil
 	}
-	if t.endpoints[t.next] == ep {
-		t.next = (t.next + 1) % len(t.endpoints)
+	if endpoints := t.Endpoints(); endpoints[t.next] == ep {
+		t.next = (t.next + 1) % len(endpoints)
 	}
 }
 
@@ -245,13 +239,10 @@ func (t *Transport) resolveLeader(leader string, from *Endpoint) *Endpoint {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.cfg.Generic != nil && (t.cfg.Token != nil || t.cfg.permit != nil) && t.byURL[baseURL] == nil {
+	if t.cfg.Generic != nil && (t.cfg.Token != nil || t.cfg.permit != nil) && t.hosts[baseURL] == nil {
 		return nil // HF-14.9; any node forwards requests, so ignoring a hint is harmless
 	}
-	if ep := t.endpointLocked(baseURL); !ep.RecentlyFailed(t.cfg.Clock.Now()) {
-		return ep
-	}
-	return nil
+	return t.endpointAtLocked(baseURL, from)
 }
 
 // followRedirect adopts the leader named by a NOT_LEADER error. It reports whether that is another
@@ -325,7 +316,7 @@ func (t *Transport) raiseEpoch(ref *v1.ClusterRef) (raised bool) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, ep := range t.byURL {
+	for _, ep := range t.knownLocked() {
 		ep.monitor.ResetTerm()
 	}
 	return true
@@ -350,9 +341,7 @@ func (t *Transport) Close() {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, ep := range t.byURL {
-		for kind := range numPools {
-			ep.services(kind).closeIdle()
-		}
+	for _, ep := range t.knownLocked() {
+		ep.closeIdle()
 	}
 }

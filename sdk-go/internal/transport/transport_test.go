@@ -18,7 +18,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // newTestTransport returns a transport that is closed when the test ends.
 func newTestTransport(t *testing.T, endpoints ...string) *Transport {
 	t.Helper()
-	tr, err := New(Config{Endpoints: endpoints, FollowLeader: true, Clock: clock.System, Logger: slog.New(slog.DiscardHandler)})
+	tr, err := New(Config{Endpoints: endpoints, FollowLeader: true, Clock: clock.System, Logger: slog.New(slog.DiscardHandler),
+		LookupIP: new(resolver).lookUp})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,11 +36,11 @@ func TestBypassPrefersClosedBreaker(t *testing.T) {
 			report(VerdictFailure)
 		}
 	}
-	trip(tr.endpoints[0])
-	if ep, _, err := tr.pick(CallOptions{BypassBreaker: true}); err != nil || ep != tr.endpoints[1] {
+	trip(tr.Endpoints()[0])
+	if ep, _, err := tr.pick(CallOptions{BypassBreaker: true}); err != nil || ep != tr.Endpoints()[1] {
 		t.Fatalf("did not pick the endpoint with the closed breaker; err = %v", err)
 	}
-	trip(tr.endpoints[1])
+	trip(tr.Endpoints()[1])
 	if ep, _, err := tr.pick(CallOptions{BypassBreaker: true}); err != nil || ep == nil {
 		t.Fatalf("bypass failed with all breakers open: %v", err)
 	}
@@ -51,17 +52,17 @@ func TestBypassPrefersClosedBreaker(t *testing.T) {
 // HF-11.11. The conformance suite covers the handshakes.
 func TestNoDowngradeFromTLS(t *testing.T) {
 	tr := newTestTransport(t, "https://n1")
-	if tr.followRedirect("http://n2", tr.endpoints[0]) {
+	if tr.followRedirect("http://n2", tr.Endpoints()[0]) {
 		t.Error("followed a redirect from https to http")
 	}
-	if !tr.followRedirect("https://n2", tr.endpoints[0]) {
+	if !tr.followRedirect("https://n2", tr.Endpoints()[0]) {
 		t.Error("did not follow a redirect from https to https")
 	}
 }
 
 func TestLastErrorPrefersServerErrorToNetworkError(t *testing.T) {
 	tr := newTestTransport(t, "n1", "n2")
-	n1, n2 := tr.endpoints[0], tr.endpoints[1]
+	n1, n2 := tr.Endpoints()[0], tr.Endpoints()[1]
 	refused := apierror.From(connect.NewError(connect.CodeUnavailable, errors.New("connection refused")))
 	noQuorum := apierror.FromProto(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})
 	for i, step := range []struct {

@@ -2,6 +2,7 @@ package suite
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
@@ -78,7 +79,9 @@ func (s *Suite) durability(ctx context.Context) error {
 			return err
 		}
 		defer client.Close()
-		if err := hold(ctx, client.Callers, make([]load.Release, locks), 0); err != nil {
+		releases := make([]load.Release, locks)
+		defer runtime.KeepAlive(releases) // the SDK gives up locks whose handles are collected
+		if err := hold(ctx, client.Callers, releases, 0); err != nil {
 			return err
 		}
 		if err := h.Crash(ctx); err != nil {

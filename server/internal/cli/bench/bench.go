@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -273,7 +274,7 @@ func homeEndpoints(ctx context.Context, env *cmdutil.Env) ([]string, error) {
 	for _, n := range nodes {
 		endpoints = append(endpoints, n.URL())
 	}
-	return endpoints, err
+	return slices.Compact(endpoints), err
 }
 
 // httpsProxy chooses proxies as the SDK does: plaintext endpoints are never proxied.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -160,9 +161,11 @@ func TestForcedPromotionFromSnapshot(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range locks {
 		wg.Go(func() {
-			if _, err := client.Lock(fmt.Sprint("bulk/", i)).Acquire(b.ctx, holdfast.WithMetadata(strings.Repeat("x", metadataBytes))); err != nil {
+			h, err := client.Lock(fmt.Sprint("bulk/", i)).Acquire(b.ctx, holdfast.WithMetadata(strings.Repeat("x", metadataBytes)))
+			if err != nil {
 				t.Error(err)
 			}
+			t.Cleanup(func() { runtime.KeepAlive(h) })
 		})
 		if i%25 == 24 {
 			wg.Wait()

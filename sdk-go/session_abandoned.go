@@ -1,0 +1,83 @@
+package holdfast
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A handle that is garbage collected can never be released, but work may still be running under its lock. The
+// session therefore keeps the lock for as long as it had promised to, and no longer (HF-11.37).
+//
+// A handle whose loss is observed never counts as abandoned, because a goroutine that waits on a channel does not
+// keep the handle reachable. Handle.Lost stops the cleanup, and a hold refers to the handles that have a context.
+
+// abandonedHandle is what remains of a collected handle. It must not refer to the handle.
+type abandonedHandle struct {
+	hold      *hold
+	lockDelay time.Duration
+	callers   [2]uintptr // of Acquire or TryAcquire; the first is in this package for a campaign
+}
+
+// collectedHandles passes handles from the runtime's goroutine to checkDeadlines. The session's timers and
+// channels cannot be used there, because they may belong to a synctest bubble.
+type collectedHandles struct {
+	mu      sync.Mutex
+	handles []abandonedHandle
+}
+
+func (c *collectedHandles) take() []abandonedHandle {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	handles := c.handles
+	c.handles = nil
+	return handles
+}
+
+// detectAbandonment must be called by acquirePlain.
+func (h *Handle) detectAbandonment(lockDelay time.Duration) {
+	a := abandonedHandle{hold: h.hold, lockDelay: lockDelay}
+	runtime.Callers(4, a.callers[:])
+	cleanup := runtime.AddCleanup(h, func(a abandonedHandle) {
+		c := &a.hold.s.collected
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.handles = append(c.handles, a)
+	}, a)
+	h.hold.s.lock()
+	defer h.hold.s.unlock()
+	h.cleanup = cleanup
+}
+
+// expireAbandonedLocked logs the collected handles, and schedules their release for when the session would expire.
+func (s *session) expireAbandonedLocked() {
+	for _, a := range s.collected.take() {
+		h := a.hold
+		if h.lost != nil {
+			continue
+		}
+		h.abandoned++
+		delay := s.validUntilLocked(s.deadlineMS) - s.clock.Now() + a.lockDelay
+		s.warnLocked("a held lock was garbage collected and is about to be released; keep its handle and call Release, or use Do",
+			"lock", h.name, "acquired", a.place(), "in", delay.Round(time.Second))
+		time.AfterFunc(delay, func() {
+			s.lock()
+			defer s.unlock()
+			h.abandoned--
+			h.unrefInBackgroundLocked(false)
+		})
+		s.notifyCloseLocked()
+	}
+}
+
+// place returns the file and line of the acquire.
+func (a abandonedHandle) place() string {
+	frames := runtime.CallersFrames(a.callers[:])
+	frame, _ := frames.Next()
+	if strings.HasSuffix(frame.Function, ".(*Election).Campaign") {
+		frame, _ = frames.Next()
+	}
+	return fmt.Sprintf("%s:%d", frame.File, frame.Line)
+}

@@ -1,0 +1,80 @@
+package holdfast
+
+import (
+	"context"
+	"runtime"
+	"testing"
+	"time"
+)
+
+// dropped is must without the reference that it keeps.
+func dropped(h *Handle, err error) *Handle {
+	if err != nil {
+		panic(err)
+	}
+	return h
+}
+
+// awaitWarnings collects garbage until n warnings name this file. Virtual time passes only once they are due.
+func (b *logBuffer) awaitWarnings(t *testing.T, c *Client, n int) {
+	t.Helper()
+	collected := &c.live.Load().collected
+	for i, found := 0, 0; found < n; i++ {
+		if i == 1000 {
+			t.Fatalf("%d handles were collected, want %d", found, n)
+		}
+		runtime.GC()
+		collected.mu.Lock()
+		found = len(collected.handles)
+		collected.mu.Unlock()
+	}
+	time.Sleep(2 * maxCheckInterval)
+	if got := len(b.matching("session_abandoned_test.go:")); got != n {
+		t.Fatalf("got %d warnings with the place of the acquire, want %d: %q", got, n, b.matching(""))
+	}
+}
+
+// HF-11.37
+func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
+	var log logBuffer
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		kept := must[*Handle](t)(c.Lock("kept").Acquire(t.Context()))
+		lost := dropped(c.Lock("observed by its channel").Acquire(t.Context())).Lost()
+		done := dropped(c.Lock("observed by its context").Acquire(t.Context())).Context().Done()
+		dropped(c.Lock("plain").Acquire(t.Context()))
+		dropped(c.Lock("delayed").Acquire(t.Context(), WithLockDelay(time.Minute)))
+		dropped(c.Election("election").Campaign(t.Context(), ""))
+		wantErr(t, c.Run(t.Context(), func(ctx context.Context) error {
+			_, _, err := c.Lock("in a run").TryAcquire(ctx)
+			return err
+		}), nil)
+		log.awaitWarnings(t, c, 4)
+
+		for _, step := range []struct {
+			after time.Duration
+			held  int
+		}{{defaultTTL - 5*time.Second, 7}, {5 * time.Second, 4}, {time.Minute, 3}} {
+			time.Sleep(step.after)
+			if got := f.held(); got != step.held {
+				t.Fatalf("%d locks are held, want %d", got, step.held)
+			}
+		}
+		if kept.Check() != nil || isClosed(lost) || isClosed(done) {
+			t.Error("a handle that was still in use has ended")
+		}
+	}, log.option())
+}
+
+// HF-11.37
+func TestCollectedHandleDoesNotDelayClose(t *testing.T) {
+	var log logBuffer
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		dropped(c.Lock("a").Acquire(t.Context()))
+		log.awaitWarnings(t, c, 1)
+		start := time.Now()
+		wantErr(t, c.Close(t.Context()), nil)
+		if took := time.Since(start); took > time.Second || f.held() != 1 {
+			t.Errorf("Close took %v and left %d locks, want no wait and a lock that expires", took, f.held())
+		}
+	}, log.option())
+}
