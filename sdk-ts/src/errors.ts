@@ -121,6 +121,8 @@ export class HoldfastError extends Error {
   permanent = false;
   /** @internal True if the error came from the network or a proxy instead of the server. */
   networkFailure = false;
+  /** @internal True if the session expired while it held no lock (HF-11.40). */
+  expiredIdle = false;
 
   constructor(reason: Reason, message = "", details: ErrorDetails = {}) {
     super(
@@ -132,7 +134,7 @@ export class HoldfastError extends Error {
     this.hint = details.hint ?? "";
     this.field = details.field ?? "";
     this.limit = details.limit ?? "";
-    for (const internal of ["leader", "home", "permanent", "networkFailure"]) {
+    for (const internal of ["leader", "home", "permanent", "networkFailure", "expiredIdle"]) {
       Object.defineProperty(this, internal, { enumerable: false });
     }
   }

@@ -118,14 +118,31 @@ export async function compareAndSet<Version>(
   }
 }
 
-/** Executes a SQL statement and returns the number of affected rows. */
+/**
+ * Executes a SQL statement and returns the number of affected rows. Pass `parameters` on as a whole, because it is
+ * empty for the statements that detect autocommit mode.
+ */
 export type Execute<Changed> = (statement: string, parameters: [string, bigint, bigint]) => Changed;
+
+const withoutParameters = (statement: string): Parameters<Execute<unknown>> => [statement, [] as never];
 
 /** Interprets the upsert's row count. Any other value, such as a driver's result object, is an error. */
 function admitted(resource: string, changed: unknown): boolean {
   if (changed === 1 || changed === 1n) return true;
   if (changed === 0 || changed === 0n) return false;
   throw new TypeError(`fence ${resource}: execute must return the number of affected rows, got ${String(changed)}`);
+}
+
+/** Yields the statements to execute, and receives their results or errors. */
+type Steps<T> = Generator<Parameters<Execute<unknown>>, T, unknown>;
+
+function* succeeds(statement: string): Steps<boolean> {
+  try {
+    yield withoutParameters(statement);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Options for {@link Sql}. */
@@ -138,7 +155,8 @@ export interface SqlOptions {
 
 /**
  * Stores marks in a SQLite or PostgreSQL table next to the protected data. Call `check` at the
- * start of the transaction that accesses the data, so that both commit atomically.
+ * start of the transaction that accesses the data, so that both commit atomically. Outside a transaction,
+ * it throws a `TypeError`.
  */
 export class Sql {
   readonly #table: string;
@@ -165,20 +183,52 @@ export class Sql {
     token: bigint,
     access: Access = "write",
   ): Promise<void> {
-    if (token > 0n) {
-      const changed = await execute(this.statement(access), this.parameters(resource, token, access));
-      if (admitted(resource, changed)) return;
+    const steps = this.#steps(resource, token, access);
+    for (let step = steps.next(); !step.done; ) {
+      const { value } = step;
+      step = await (async () => execute(...value))().then(steps.next.bind(steps), steps.throw.bind(steps));
     }
-    throw new StaleError(resource, token);
   }
 
   /** Like `check`, for synchronous database drivers. */
   checkSync(execute: Execute<number>, resource: string, token: bigint, access: Access = "write"): void {
+    const steps = this.#steps(resource, token, access);
+    for (let step = steps.next(); !step.done; ) {
+      let changed: unknown;
+      try {
+        changed = execute(...step.value);
+      } catch (e) {
+        step = steps.throw(e);
+        continue;
+      }
+      step = steps.next(changed);
+    }
+  }
+
+  *#steps(resource: string, token: bigint, access: Access): Steps<void> {
     if (token > 0n) {
-      const changed = execute(this.statement(access), this.parameters(resource, token, access));
-      if (admitted(resource, changed)) return;
+      const upsert = this.statement(access);
+      yield* this.#requireTransaction(resource);
+      if (admitted(resource, yield [upsert, this.parameters(resource, token, access)])) return;
     }
     throw new StaleError(resource, token);
+  }
+
+  /** Asks the database, because `execute` hides the connection. */
+  *#requireTransaction(resource: string): Steps<void> {
+    const message = `fence ${resource}: no transaction is open, so the check would commit before the write; begin one first`;
+    try {
+      yield withoutParameters("SAVEPOINT holdfast_fence"); // PostgreSQL refuses this outside a transaction
+    } catch (cause) {
+      if (!(yield* succeeds("SELECT 1"))) return; // execute insists on three parameters, so there is no way to ask
+      throw new TypeError(`${message} (${String(cause)})`, { cause });
+    }
+    yield withoutParameters("RELEASE SAVEPOINT holdfast_fence");
+    // SQLite refuses BEGIN only inside a transaction. PostgreSQL behind a driver that uses `?` accepts both.
+    if (this.#values.startsWith("?") && (yield* succeeds("BEGIN")) && !(yield* succeeds("BEGIN"))) {
+      yield withoutParameters("ROLLBACK");
+      throw new TypeError(message);
+    }
   }
 
   /**

@@ -2,6 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2";
 import { bytesToHex } from "@noble/hashes/utils";
 
+import { invalidArgument } from "./errors.js";
 import type { Claim } from "./types.js";
 import { checkValue, STRING } from "./validate.js";
 
@@ -81,4 +82,13 @@ function ancestors(name: string): string[] {
   const found: string[] = [];
   for (let i = name.indexOf("/"); i >= 0; i = name.indexOf("/", i + 1)) found.push(name.slice(0, i));
   return found;
+}
+
+/** Throws `INVALID_ARGUMENT` for a name with an object's default text, which all such objects share (HF-11.36). */
+export function checkNames(claims: readonly Claim[]): void {
+  for (const { name } of claims) {
+    if (!/\[object [A-Z]\w*\]/.test(name)) continue;
+    const hint = "build it from a value that identifies the object, such as its ID, and await a promise first";
+    throw invalidArgument("name", `${JSON.stringify(name)} contains an object's default text: ${hint}`, { hint });
+  }
 }

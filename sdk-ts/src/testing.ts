@@ -16,6 +16,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 
 import { asyncDispose } from "./platform/dispose.js";
+import { real } from "./platform/timers.js";
 import { checkOptions, checkValue, INTEGER, STRING } from "./validate.js";
 
 /** Time between SIGTERM and SIGKILL. It exceeds the time that `holdfast dev` allows its nodes to stop. */
@@ -93,9 +94,9 @@ export class Server implements AsyncDisposable {
   /** Stops the server and deletes its data. Idempotent. */
   async stop(): Promise<void> {
     this.process.kill("SIGTERM");
-    const killTimer = setTimeout(() => this.process.kill("SIGKILL"), STOP_TIMEOUT_MS);
+    const killTimer = real.setTimeout(() => this.process.kill("SIGKILL"), STOP_TIMEOUT_MS);
     await this.#exited;
-    clearTimeout(killTimer);
+    real.clearTimeout(killTimer);
   }
 
   /** Stops the server at the end of an `await using` block. */

@@ -65,7 +65,7 @@ describe("HF-6.4", () => {
     await runScenario((token, access) => compareAndSet(store, "r", token, access));
   });
 
-  test("Sql rejects stale tokens", async () => {
+  test("HF-11.4: Sql rejects stale tokens, and a connection in autocommit mode", async () => {
     const SQL = await initSqlJs();
     for (const sync of [true, false]) {
       const db = new SQL.Database();
@@ -76,11 +76,17 @@ describe("HF-6.4", () => {
         db.run(statement, parameters as never); // sql.js accepts bigint, but its typings do not
         return db.getRowsModified();
       };
-      await runScenario((token, access) =>
+      const check = async (token: bigint, access?: Access): Promise<void> =>
         sync
           ? guard.checkSync(execute, "r", token, access)
-          : guard.check((s, p) => Promise.resolve(execute(s, p)), "r", token, access),
-      );
+          : await guard.check((s, p) => Promise.resolve(execute(s, p)), "r", token, access);
+      await assert.rejects(check(BASE + 9n), { name: "TypeError", message: /no transaction is open/ });
+      db.run("BEGIN");
+      await runScenario(check);
+      const bindThree = (statement: string, [name, seen, written]: [string, bigint, bigint]): number =>
+        execute(statement, [name, seen, written]);
+      assert.throws(() => guard.checkSync(bindThree, "r", BASE), StaleError);
+      db.run("COMMIT");
       const [rows] = db.exec("SELECT CAST(seen AS TEXT), typeof(seen) FROM marks");
       assert.deepEqual(rows?.values, [[String(BASE + 4n), "integer"]]);
     }

@@ -21,8 +21,12 @@ ts-test: build ts-setup
 
 # Requires Chromium on PATH, or its location in CHROMIUM.
 .PHONY: ts-e2e
-ts-e2e: build ts-setup
+ts-e2e: build ts-setup sdk-ts/test/runtimes/node_modules/ready
 	cd sdk-ts && npm run --silent test:e2e
+
+sdk-ts/test/runtimes/node_modules/ready: sdk-ts/test/runtimes/package-lock.json
+	cd sdk-ts/test/runtimes && npm ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
 
 .PHONY: ts-lint
 ts-lint: ts-driver

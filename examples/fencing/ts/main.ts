@@ -39,8 +39,8 @@ function deposit(db: Database, token: bigint, amount: number): void {
   db.run("BEGIN");
   try {
     guard.checkSync(
-      (statement, [name, seen, written]) => {
-        db.run(statement, [name, String(seen), String(written)]); // bind bigints as strings
+      (statement, parameters) => {
+        db.run(statement, parameters.map(String)); // bind bigints as strings
         return db.getRowsModified();
       },
       resource,

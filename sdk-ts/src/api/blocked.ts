@@ -1,7 +1,8 @@
 /** Warns about acquires that wait for their own client, which may be a deadlock that nobody can prove (HF-11.5). */
-import { startInterval, type Timer } from "../platform/timers.js";
+import { real, startInterval, type Timer } from "../platform/timers.js";
 import { type Claim, formatClaims } from "../types.js";
-import type { Handle, Owner } from "./interfaces.js";
+import type { HandleRef } from "./abandoned.js";
+import type { Owner } from "./interfaces.js";
 import { overlapping } from "./ownership.js";
 
 const TICK_MS = 500;
@@ -17,7 +18,7 @@ interface Waiter {
 export class BlockedWaits {
   readonly #waiters = new Set<Waiter>();
   /** The handles that no warning has named yet, with the time of their grant. */
-  readonly #handles = new Map<Handle, number>();
+  readonly #handles = new Map<HandleRef, number>();
   /** The time for which the timer has run. */
   #now = 0;
   #timer: Timer | undefined;
@@ -32,11 +33,11 @@ export class BlockedWaits {
     return () => void this.#waiters.delete(waiter);
   }
 
-  add(handle: Handle): void {
+  add(handle: HandleRef): void {
     this.#handles.set(handle, this.#now);
   }
 
-  delete(handle: Handle): void {
+  delete(handle: HandleRef): void {
     this.#handles.delete(handle);
   }
 
@@ -49,25 +50,26 @@ export class BlockedWaits {
     const wanted = overlapping(overdue.flatMap((waiter) => waiter.claims));
     for (const [handle, since] of this.#handles) {
       // A recent grant shows that the queue is moving.
-      if (since >= cutoff || !wanted(handle)) continue;
-      const overlaps = overlapping(handle.claims);
+      if (since >= cutoff || !wanted(handle.hold)) continue;
+      const overlaps = overlapping(handle.hold.claims);
       const waiter = overdue.find((w) => overlaps(w) && !mayEnter(w.owner, handle));
       if (waiter === undefined) continue;
       this.#handles.delete(handle);
       this.warn(
         `an acquire of ${formatClaims(waiter.claims)} has waited for ${WARN_AFTER_MS / 1000} s while this client holds ` +
-          `${formatClaims(handle.claims)} (grant ${handle.ref}). If the holder is waiting too, this is a deadlock: ` +
-          "nest the locks with using, or take them with lockAll. If the wait is intended, pass { background: true }",
+          `${formatClaims(handle.hold.claims)} (grant ${handle.hold.id}-${handle.hold.session.id}). ` +
+          "If the holder is waiting too, this is a deadlock: nest the locks with using, or take them with lockAll. " +
+          "If the wait is intended, pass { background: true }",
       );
     }
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    real.clearInterval(this.#timer);
     this.#timer = undefined;
   }
 }
 
-function mayEnter(owner: Owner, handle: Handle): boolean {
-  return owner.identity === handle.owner.identity || owner.parents.some((parent) => parent.hold === handle.hold);
+function mayEnter(owner: Owner, handle: HandleRef): boolean {
+  return owner.identity === handle.identity || owner.parents.some((parent) => parent.hold === handle.hold);
 }

@@ -7,6 +7,7 @@ import { create } from "@bufbuild/protobuf";
 import { HoldfastError, invalidArgument, reachedWaitLimit } from "../errors.js";
 import { OpenSessionRequestSchema } from "../gen/holdfast/v1/session_pb.js";
 import { type Logger, safeLogger } from "../logger.js";
+import { checkNames } from "../names.js";
 import { Deadline, raceAbort, sleep } from "../platform/abort.js";
 import { type AsyncContext, newNonce, type Platform } from "../platform/platform.js";
 import { ProcessRef } from "../platform/timers.js";
@@ -26,6 +27,7 @@ import { Router } from "../transport/router.js";
 import { Transport } from "../transport/transport.js";
 import { RedirectPolicy } from "../transport/trust.js";
 import { type Claim, formatClaims, type Mode } from "../types.js";
+import type { HandleRef } from "./abandoned.js";
 import { BlockedWaits } from "./blocked.js";
 import type { DeclarationScope } from "./declaration.js";
 import { HandleImpl } from "./handle.js";
@@ -43,7 +45,7 @@ import { continuesWork, conversionParents, listGrants, place, type Placement, se
 import { awaitPause, openWithinLimit } from "./pause.js";
 import type { AcquireSpec } from "./scope.js";
 import { HeldHandles, isUnsettled, settle } from "./shutdown.js";
-import { acrossMoves, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
+import { acrossSessions, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
 const MIN_RELEASE_TIMEOUT_MS = 5000;
@@ -83,7 +85,7 @@ export class Core {
     const warn = (message: string): void => safeLogger(config.logger ?? console).warn?.(message);
     this.#held = new HeldHandles(this, warn);
     this.#blocked = new BlockedWaits(warn);
-    this.clusterCheck = new ClusterCheck(new Set(this.#baseUrls), platform, credentials, this.log, this.lifetime.signal);
+    this.clusterCheck = new ClusterCheck(platform, credentials, this.log, this.lifetime.signal);
     this.#redirectPolicy = new RedirectPolicy(this.#baseUrls, config.trustedHosts, credentials);
     const warning = shortTtlWarning(config.ttlMs);
     if (warning !== undefined) this.log.warn?.(warning);
@@ -277,14 +279,16 @@ export class Core {
   }
 
   /** Records that a handle was released or lost. */
-  forget(handle: Handle): void {
-    this.#held.delete(handle);
-    this.#blocked.delete(handle);
+  forget(ref: HandleRef): void {
+    this.#held.delete(ref);
+    this.#blocked.delete(ref);
   }
 
   async acquire(spec: AcquireSpec, options: AcquireOptions): Promise<Handle> {
     const { claims } = spec;
     if (claims.length === 0) throw invalidArgument("claims", "a lock needs at least one name");
+    checkNames(claims);
+    const origin = spec.block ? undefined : { site: new Error(), lockDelayMs: options.lockDelayMs ?? 0 };
     const placement = place(this, spec, options);
     const { owner, outer, group } = placement;
     const { attempt } = owner;
@@ -305,7 +309,7 @@ export class Core {
         throwIfCancelled(signals, formatClaims(claims));
         return this.session([wait.signal, closed]);
       };
-      hold = await this.processRef.until(acrossMoves(this.platform.clock, wait, reopen, send));
+      hold = await this.processRef.until(acrossSessions(this, wait, reopen, send));
     } catch (e) {
       unreserve();
       span?.end({ error: e instanceof HoldfastError ? e : undefined });
@@ -322,10 +326,10 @@ export class Core {
       throwIfCancelled([attempt?.signal, closed], formatClaims(claims));
     }
     hold.used = true;
-    this.#held.add(handle);
-    this.#blocked.add(handle);
+    this.#held.add(handle.clientRef, origin);
+    this.#blocked.add(handle.clientRef);
     if (attempt === undefined) return handle;
-    handle.addEventListener("lost", (e) => attempt.onLost(e.error));
+    handle.onLost((error) => attempt.onLost(error));
     if (hold.lost !== undefined) attempt.onLost(hold.lost);
     attempt.add(handle, spec.block === true, unreserve);
     return handle;

@@ -2,6 +2,7 @@
 import { type AsyncContext, newNonce } from "../platform/platform.js";
 import type { Claim } from "../types.js";
 import { checkValue, FUNCTION } from "../validate.js";
+import { checkEagerFunction } from "./lazy.js";
 
 /** One call of `Declaration.run`. Timers and promises that it left behind still carry it after it has ended. */
 export interface DeclarationScope {
@@ -32,6 +33,7 @@ export class Declaration {
    */
   async run<T>(fn: () => T | Promise<T>): Promise<T> {
     checkValue("fn", fn, FUNCTION);
+    checkEagerFunction(fn);
     const scope: DeclarationScope = { declaration: this.context.get()?.declaration ?? this };
     try {
       return await this.context.run(scope, fn);

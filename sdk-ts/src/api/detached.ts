@@ -4,6 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { endedByMove, HoldfastError, reachedWaitLimit } from "../errors.js";
 import { type AcquireResponse, AcquireResponseSchema, ReleaseRequestSchema, RenewRequestSchema } from "../gen/holdfast/v1/lock_pb.js";
 import { EndReason, Outcome } from "../gen/holdfast/v1/types_pb.js";
+import { checkNames } from "../names.js";
 import { sleep } from "../platform/abort.js";
 import { newNonce } from "../platform/platform.js";
 import { durationToProto, endReasonName, grantFromProto } from "../protoconv.js";
@@ -25,6 +26,7 @@ import { checkDuration, type DetachedOptions, requestTimeout, resolveWait } from
  * would keep returning the same outcome.
  */
 export async function acquire(core: Core, claims: readonly Claim[], options: DetachedOptions): Promise<DetachedGrant> {
+  checkNames(claims);
   const wait = resolveWait(options);
   const { clock } = core.platform;
   const waitDeadline = clock() + wait.waitMs;

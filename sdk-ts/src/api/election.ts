@@ -1,4 +1,5 @@
 /** Leader election on top of an exclusive lock. */
+import { cancellationError, Deadline } from "../platform/abort.js";
 import type { Leader } from "../types.js";
 import { checkOptions, checkValue, STRING } from "../validate.js";
 import type { Core } from "./core.js";
@@ -13,6 +14,8 @@ import * as schemas from "./schemas.js";
  */
 export class Election {
   #handle: Handle | undefined;
+  /** Aborted by `resign`, which withdraws the campaigns since the last one. */
+  #candidacy = new AbortController();
   readonly #core: Core;
 
   /** @internal */
@@ -32,12 +35,26 @@ export class Election {
     checkValue("value", value, STRING);
     const merged = mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN));
     const claims = [{ name: this.name, mode: "exclusive" }] as const;
-    this.#handle = await this.#core.acquire({ claims }, { ...merged, metadata: value, background: true });
-    return this.#handle;
+    const { signal: resigned } = this.#candidacy;
+    const either = new Deadline(Infinity, [merged.signal, resigned]);
+    const handle = await this.#core
+      .acquire({ claims }, { ...merged, signal: either.signal, metadata: value, background: true })
+      .finally(() => either.dispose());
+    if (resigned.aborted) {
+      await this.#core.releaseQuietly(handle);
+      throw cancellationError(resigned, `the campaign for ${this.name}`);
+    }
+    this.#handle = handle;
+    return handle;
   }
 
-  /** Releases the leadership won by this object's last campaign. Does nothing if there is none. */
+  /**
+   * Withdraws this object's pending campaigns, which reject with `CANCELLED`, and releases the leadership won by its
+   * last one (HF-11.38). Does nothing if there is neither.
+   */
   async resign(): Promise<void> {
+    this.#candidacy.abort(new Error("the candidate resigned"));
+    this.#candidacy = new AbortController();
     const handle = this.#handle;
     this.#handle = undefined;
     await handle?.release();

@@ -7,6 +7,7 @@ import type { Hold, HoldWatcher } from "../session/state.js";
 import type { HoldSpan } from "../telemetry.js";
 import { type Claim, formatClaims, type Mode, type ReleaseRequest } from "../types.js";
 import { checkOptions } from "../validate.js";
+import { HandleRef } from "./abandoned.js";
 import type { Declaration } from "./declaration.js";
 import { LostEvent } from "./handle_events.js";
 import type { ConvertOptions, Handle, Owner, RenewOptions } from "./interfaces.js";
@@ -23,7 +24,7 @@ interface HandleCore extends LockCore {
   convert(handle: Handle, name: string, mode: Mode | "drop", options: ConvertOptions): Promise<void>;
   convertAll(handle: Handle, mode: Mode, options: ConvertOptions): Promise<void>;
   runOutsideScope(fn: () => void): void;
-  forget(handle: Handle): void;
+  forget(ref: HandleRef): void;
 }
 
 /** What an acquire has produced. */
@@ -40,6 +41,7 @@ export class HandleImpl extends EventTarget implements Handle {
   /** This handle's hold and those of its blocks and parents. */
   readonly #holds: ReadonlySet<Hold>;
   readonly #watcher: HoldWatcher;
+  readonly #ref: HandleRef;
   /** Aborts `signal` when any of `#holds` is lost. */
   readonly #signalWatcher: HoldWatcher = { lost: () => this.#abortIfLost(), atRisk: () => undefined };
   #controller: AbortController | undefined;
@@ -56,7 +58,6 @@ export class HandleImpl extends EventTarget implements Handle {
     this.#watcher = {
       lost: () => {
         if (hold.lost === undefined) return;
-        core.forget(this);
         this.span?.end(hold.lost.lostReason);
         this.#abort(hold.lost);
         this.#dispatch(new LostEvent(hold.lost));
@@ -66,7 +67,8 @@ export class HandleImpl extends EventTarget implements Handle {
       releaseRequested: () => core.platform.defer(() => this.#dispatchReleaseRequest()),
       released: () => void this.markReleased(),
     };
-    hold.watchers.add(this.#watcher);
+    this.#ref = new HandleRef(hold, acquired.owner.identity, this.#watcher, core);
+    hold.watchers.add(this.#ref);
     // Defer the event so that the caller can add a listener first.
     if (hold.lost !== undefined) core.platform.defer(() => hold.notify("lost"));
     if (hold.notice !== undefined) this.#watcher.releaseRequested?.();
@@ -74,6 +76,10 @@ export class HandleImpl extends EventTarget implements Handle {
 
   get hold(): Hold {
     return this.#acquired.hold;
+  }
+
+  get clientRef(): HandleRef {
+    return this.#ref;
   }
 
   get owner(): Owner {
@@ -90,6 +96,18 @@ export class HandleImpl extends EventTarget implements Handle {
 
   get acquiredAt(): number {
     return this.#acquiredAt;
+  }
+
+  /** A listener does not keep the handle reachable by itself. */
+  override addEventListener(...args: Parameters<EventTarget["addEventListener"]>): void {
+    this.#ref.pin();
+    super.addEventListener(...args);
+  }
+
+  onLost(callback: (error: LostError) => void): void {
+    super.addEventListener("lost", (event) => {
+      if (event instanceof LostEvent) callback(event.error);
+    });
   }
 
   #dispatchReleaseRequest(): void {
@@ -202,11 +220,11 @@ export class HandleImpl extends EventTarget implements Handle {
   markReleased(): boolean {
     if (this.#released) return false;
     this.#released = true;
-    this.#core.forget(this);
+    this.#core.forget(this.#ref);
     this.span?.end(this.lostReason);
     // Hand-over-hand locking would otherwise retain every handle of the chain.
     this.owner.prune();
-    this.hold.watchers.delete(this.#watcher);
+    this.hold.watchers.delete(this.#ref);
     for (const hold of this.#holds) hold.watchers.delete(this.#signalWatcher);
     // Capturing a stack trace is expensive, so create the error only if the signal is in use.
     if (this.#controller !== undefined) this.#abort(releasedError(this.hold));

@@ -8,6 +8,7 @@ import type { Session } from "../session/session.js";
 import type { Hold, OwnerState } from "../session/state.js";
 import type { HoldSpan } from "../telemetry.js";
 import type { Claim, DeadlockAction, Mode, ReleaseRequest } from "../types.js";
+import type { HandleRef } from "./abandoned.js";
 import type { Identity, RunAttempt } from "./attempt.js";
 import type { Declaration } from "./declaration.js";
 import type { HandleEvents } from "./handle_events.js";
@@ -226,6 +227,12 @@ export interface Handle extends EventTarget, AsyncDisposable {
 
   /** @internal */
   readonly declaration: Declaration | undefined;
+
+  /** @internal */
+  readonly clientRef: HandleRef;
+
+  /** @internal Like a listener for `lost`, but it lets the handle be garbage collected. */
+  onLost(callback: (error: LostError) => void): void;
 
   /** @internal Aborts `signal` when `other` is aborted. Returns a function that unlinks them. */
   abortWith(other: AbortSignal | undefined): () => void;

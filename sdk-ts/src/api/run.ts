@@ -6,6 +6,7 @@ import { formatClaims } from "../types.js";
 import { RunAttempt } from "./attempt.js";
 import type { Core } from "./core.js";
 import type { Handle, Owner, Scope } from "./interfaces.js";
+import { checkEagerFunction, checkEagerResult } from "./lazy.js";
 import { OwnerImpl } from "./owner.js";
 import { activeScope, enter } from "./scope.js";
 
@@ -15,6 +16,7 @@ const RELEASE_POLL_MS = 20;
 
 /** Retries only outside any scope, because an enclosing scope may hold a lock of the cycle. */
 export async function run<T>(core: Core, fn: (owner: Owner) => Promise<T>): Promise<T> {
+  checkEagerFunction(fn);
   const outer = activeScope(core);
   for (let failures = 1; ; failures++) {
     const attempt = new RunAttempt(outer?.attempt);
@@ -52,7 +54,7 @@ async function runOnce<T>(
   const owner = new OwnerImpl(core, attempt.identity, [], [], attempt);
   let result: T;
   try {
-    result = await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner));
+    result = checkEagerResult(await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner)));
   } catch (e) {
     await Promise.all(end(attempt).map((handle) => core.releaseQuietly(handle)));
     throw e;

@@ -4,6 +4,7 @@ import type { ProcessRef } from "../platform/timers.js";
 import type { Claim } from "../types.js";
 import { hasMethod } from "../validate.js";
 import type { AcquireOptions, Handle, Scope } from "./interfaces.js";
+import { checkEagerFunction, checkEagerResult } from "./lazy.js";
 
 /** What to acquire, and how. */
 export interface AcquireSpec {
@@ -87,6 +88,7 @@ export function enter<T>(core: LockCore, scope: Scope, fn: () => T | PromiseLike
 
 /** Runs a function in the scope of a handle. */
 export function within<T>(core: LockCore, handle: Handle, fn: () => T | PromiseLike<T>): T | Promise<T> {
+  checkEagerFunction(fn);
   return enter(core, scopeOf(handle, activeScope(core)), fn);
 }
 
@@ -97,6 +99,7 @@ export async function withLock<T>(
   options: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
+  checkEagerFunction(fn);
   const handle = await core.acquire({ ...spec, block: true }, options);
   // If the enclosing `run` ends first, it aborts the signal but leaves the lock held until `fn`
   // ends.
@@ -105,7 +108,7 @@ export async function withLock<T>(
   let result: T;
   try {
     handle.check();
-    result = await enter(core, scope, () => fn(handle));
+    result = checkEagerResult(await enter(core, scope, () => fn(handle)));
   } catch (e) {
     await core.releaseQuietly(handle);
     throw e;

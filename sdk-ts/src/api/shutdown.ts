@@ -3,7 +3,7 @@ import { Deadline, sleep } from "../platform/abort.js";
 import type { Platform } from "../platform/platform.js";
 import type { Session } from "../session/session.js";
 import { formatClaims } from "../types.js";
-import type { Handle } from "./interfaces.js";
+import { AbandonedHandles, type HandleRef, type Origin } from "./abandoned.js";
 import { activeScope, handlesOf, type LockCore, runningBlocks } from "./scope.js";
 
 /** How long pending cancels and releases may delay a close. */
@@ -12,8 +12,17 @@ const SETTLE_POLL_MS = 5;
 
 /** The handles of a client that are neither released nor lost. */
 export class HeldHandles {
-  readonly #handles = new Set<Handle>();
-  #onDelete: ((handle: Handle) => void) | undefined;
+  readonly #handles = new Set<HandleRef>();
+  /** Those that were garbage collected, for which a close does not wait (HF-11.37). */
+  readonly #abandoned = new Set<HandleRef>();
+  readonly #detector = new AbandonedHandles(
+    (message) => this.warn(message),
+    (handle) => {
+      this.delete(handle);
+      this.#abandoned.add(handle);
+    },
+  );
+  #onDelete: ((handle: HandleRef) => void) | undefined;
 
   constructor(
     private readonly core: LockCore & { readonly platform: Platform },
@@ -24,11 +33,15 @@ export class HeldHandles {
     return this.#handles.size;
   }
 
-  add(handle: Handle): void {
+  /** `origin` is undefined for the handle of a block. */
+  add(handle: HandleRef, origin: Origin | undefined): void {
     this.#handles.add(handle);
+    if (origin !== undefined) this.#detector.watch(handle, origin);
   }
 
-  delete(handle: Handle): void {
+  delete(handle: HandleRef): void {
+    this.#detector.forget(handle);
+    this.#abandoned.delete(handle);
     this.#handles.delete(handle);
     this.#onDelete?.(handle);
   }
@@ -40,7 +53,7 @@ export class HeldHandles {
   async drain(timeoutMs: number): Promise<void> {
     const scope = activeScope(this.core);
     const callers = [...handlesOf(runningBlocks(scope)), ...(scope?.attempt?.newest(Infinity) ?? [])];
-    const own = new Set(callers.filter((handle) => this.#handles.has(handle)));
+    const own = new Set(callers.map((handle) => handle.clientRef).filter((handle) => this.#handles.has(handle)));
     const deadline = new Deadline(timeoutMs, []);
     const removeExitHook = this.core.platform.onExit?.(() => {
       for (const handle of this.#handles) handle.hold.markReleased();
@@ -60,7 +73,8 @@ export class HeldHandles {
 
   /** If handles remain, ends their session without closing it. */
   leaveToExpire(session: Session | undefined): void {
-    const claims = [...this.#handles].filter((handle) => handle.held).flatMap((handle) => handle.claims);
+    const holds = [...this.#handles, ...this.#abandoned].map((handle) => handle.hold);
+    const claims = holds.filter((hold) => hold.check() === undefined).flatMap((hold) => hold.claims);
     if (session === undefined || claims.length === 0) return;
     session.stop();
     this.warn(`closed while holding ${formatClaims(claims)}; these locks expire with session ${session.id}`);

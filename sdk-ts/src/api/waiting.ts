@@ -1,6 +1,7 @@
 /** Helpers for calls that wait for a session operation. */
 import { endedByMove, HoldfastError } from "../errors.js";
 import { cancellationError, Deadline } from "../platform/abort.js";
+import type { Platform } from "../platform/platform.js";
 import type { ProcessRef } from "../platform/timers.js";
 import { attachBlockers } from "../session/outcome.js";
 import type { Hold, Op, SessionView } from "../session/state.js";
@@ -69,21 +70,29 @@ export async function lockConversion(core: WaitCore, hold: Hold, name: string, w
   throw deadline.toError(undefined, `convert ${name} (queued behind another conversion)`, undefined);
 }
 
-/** Runs an acquire. If its namespace moves, it continues at the new home, however long that takes (HF-11.31). */
-export async function acrossMoves<T>(
-  clock: () => number,
+/**
+ * Runs an acquire. If its namespace moves, it continues at the new home, however long that takes (HF-11.31). It also
+ * continues in a new session if an idle one was about to expire when it began, as in a frozen process (HF-11.40).
+ */
+export async function acrossSessions<T>(
+  core: WaitCore & { readonly platform: Platform },
   wait: WaitParams,
   openSession: () => Promise<unknown>,
   send: (rest: WaitParams) => Promise<T>,
 ): Promise<T> {
-  const deadline = wait.hasWaitLimit ? clock() + wait.waitMs : Infinity;
-  for (let moved = false; ; moved = true) {
+  const { clock } = core.platform;
+  const start = clock();
+  const deadline = wait.hasWaitLimit ? start + wait.waitMs : Infinity;
+  for (let first = true, moved = false; ; first = false) {
     try {
-      if (!moved) return await send(wait);
+      if (first) return await send(wait);
       await openSession(); // first, because this counts against the wait limit
       return await send({ ...wait, waitMs: Math.min(wait.waitMs, Math.max(1, deadline - clock())) });
     } catch (e) {
-      if (!endedByMove(e) && !(moved && HoldfastError.is(e) && e.unavailable && clock() < deadline)) throw e;
+      if (!HoldfastError.is(e)) throw e;
+      moved ||= endedByMove(e);
+      const thawed = first && e.expiredIdle && clock() - start < core.config.ttlMs / 2;
+      if (!thawed && !endedByMove(e) && !(moved && e.unavailable && clock() < deadline)) throw e;
     }
   }
 }

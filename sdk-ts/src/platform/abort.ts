@@ -1,6 +1,6 @@
 /** Cancellation and timeout helpers built on `AbortSignal`. */
 import { HoldfastError } from "../errors.js";
-import { MAX_TIMER_MS, startTimer, type Timer } from "./timers.js";
+import { MAX_TIMER_MS, real, startTimer, type Timer } from "./timers.js";
 
 /** The callbacks registered for one signal. */
 class AbortCallbacks extends Set<() => void> {
@@ -44,7 +44,7 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<boolean> {
   if (signal?.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
     const done = (slept: boolean): void => {
-      clearTimeout(timer);
+      real.clearTimeout(timer);
       unsubscribe();
       resolve(slept);
     };
@@ -130,7 +130,7 @@ export class Deadline {
   }
 
   dispose(): void {
-    clearTimeout(this.#timer);
+    real.clearTimeout(this.#timer);
     for (const unsubscribe of this.#unlink) unsubscribe();
   }
 }

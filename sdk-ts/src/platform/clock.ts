@@ -1,4 +1,5 @@
 /** Monotonic clocks that account for system suspend, used to check lease deadlines (HF-11.2). */
+import { real } from "./timers.js";
 
 /** Returns milliseconds since an arbitrary origin, including time spent suspended. */
 export type Clock = () => number;
@@ -16,8 +17,8 @@ export const SUSPEND_JUMP_MS = 31 * 24 * 3_600_000;
  * been suspended for an unknown time, so the clock jumps forward and every held lock expires.
  */
 export function suspendDetectingClock(
-  monotonic: Clock = () => performance.now(),
-  wall: Clock = () => Date.now(),
+  monotonic: Clock = real.monotonicNow,
+  wall: Clock = real.wallNow,
 ): Clock {
   let offset = 0;
   let lastMono = monotonic();
@@ -44,8 +45,8 @@ export function suspendDetectingClock(
  */
 export function bootClock(
   uptime: Clock,
-  monotonic: Clock = () => performance.now(),
-  wall: Clock = () => Date.now(),
+  monotonic: Clock = real.monotonicNow,
+  wall: Clock = real.wallNow,
   toleranceMs = 20,
 ): Clock {
   const bootOffset = uptime() - monotonic();

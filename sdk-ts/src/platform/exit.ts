@@ -1,5 +1,8 @@
 /** Runs hooks when a Node process or worker thread has nothing left to do. All clients share one listener. */
 
+/** `setImmediate` as it was before any test mocked it. */
+export const defer: (fn: () => void) => void = setImmediate;
+
 const hooks = new Set<() => void>();
 let deferred = false;
 
@@ -10,7 +13,7 @@ let deferred = false;
 function beforeExit(): void {
   deferred = !deferred;
   if (deferred) {
-    setImmediate(() => undefined);
+    defer(() => undefined);
     return;
   }
   for (const hook of [...hooks]) {

@@ -1,6 +1,6 @@
 /** The Node platform: HTTP connections, async context and the system clock. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import * as dns from "node:dns";
+import dns from "node:dns";
 import * as http from "node:http";
 import type { ClientHttp2Stream } from "node:http2";
 import * as https from "node:https";
@@ -12,10 +12,10 @@ import type { Transport as ConnectTransport } from "@connectrpc/connect";
 import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect-node";
 
 import { bootClock, type Clock, suspendDetectingClock } from "./clock.js";
-import { onExit } from "./exit.js";
+import { defer, onExit } from "./exit.js";
 import { processMetadata } from "./metadata.js";
 import type { AsyncContext, Channel, ConnectionPool, Platform } from "./platform.js";
-import { startTimer } from "./timers.js";
+import { real, startTimer } from "./timers.js";
 
 /** TLS settings for server verification and client certificates, as in Node's `tls.connect`. */
 export type TlsOptions = Pick<
@@ -50,8 +50,8 @@ interface Connection {
 const ignore = (): void => undefined;
 
 /**
- * Shuffles DNS results so that one unreachable node does not hide the others (HF-11.7). Addresses
- * of the system's preferred family stay first.
+ * Shuffles DNS results so that clients spread over the nodes (HF-11.39). Addresses of the system's preferred
+ * family stay first.
  */
 export function shuffleAddresses(addresses: readonly dns.LookupAddress[]): dns.LookupAddress[] {
   return addresses
@@ -60,11 +60,20 @@ export function shuffleAddresses(addresses: readonly dns.LookupAddress[]): dns.L
     .map(({ address }) => address);
 }
 
-const lookup: LookupFunction = (host, options, callback) => {
-  dns.lookup(host, options, (e, address, family) => {
-    callback(e, Array.isArray(address) ? shuffleAddresses(address) : address, family);
-  });
-};
+/** The socket options that select one address of a name. */
+interface Route {
+  readonly lookup: LookupFunction;
+}
+
+function lookUpAs(resolve: () => Promise<string>): LookupFunction {
+  return (_, { all }, callback) => {
+    resolve().then(
+      // Outside the promise, as for a real lookup: Node attaches its error handling in the current tick.
+      (address) => defer(() => callback(null, all ? [{ address, family: isIP(address) }] : address, isIP(address))),
+      (e: unknown) => defer(() => callback(e as NodeJS.ErrnoException, "")),
+    );
+  };
+}
 
 /** Destroys a socket that does not emit `readyEvent` in time. It would otherwise block every call. */
 function withConnectTimeout(socket: Socket, readyEvent: "connect" | "secureConnect"): Socket {
@@ -73,20 +82,21 @@ function withConnectTimeout(socket: Socket, readyEvent: "connect" | "secureConne
   // Mark timeouts and TLS failures like refused connections, after which no request can have been sent.
   const onError = (e: NodeJS.ErrnoException): unknown => (e.syscall = "connect");
   const stop = (): void => {
-    clearTimeout(timer);
+    real.clearTimeout(timer);
     socket.off("error", onError);
   };
   return socket.prependOnceListener("error", onError).once(readyEvent, stop).once("close", stop);
 }
 
 /** Opens the TCP or TLS socket of an HTTP/2 connection. */
-function dial(url: URL, tls: TlsOptions): Socket {
+function dial(url: URL, tls: TlsOptions, route: Route | undefined): Socket {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
   if (url.protocol === "http:")
-    return withConnectTimeout(connect({ host, port: Number(url.port || 80), lookup }), "connect");
-  const servername = tls.servername ?? (isIP(host) === 0 ? host : "");
+    return withConnectTimeout(connect({ host, port: Number(url.port || 80), ...route }), "connect");
+  // An IP address must not be sent as the server name, and Deno rejects an empty one.
+  const sni = isIP(host) === 0 ? { servername: tls.servername ?? host } : {};
   const port = Number(url.port || 443);
-  const socket = connectTls({ host, port, lookup, ALPNProtocols: ["h2"], ...tls, servername });
+  const socket = connectTls({ host, port, ...route, ALPNProtocols: ["h2"], ...tls, ...sni });
   return withConnectTimeout(socket, "secureConnect");
 }
 
@@ -135,6 +145,7 @@ class NodeConnectionPool implements ConnectionPool {
   constructor(
     private readonly baseUrl: string,
     private readonly tls: () => TlsOptions,
+    private readonly route: Route | undefined,
   ) {}
 
   #connection(channel: Channel): Connection {
@@ -162,7 +173,7 @@ class NodeConnectionPool implements ConnectionPool {
     let closed = false;
     const createConnection = (url: URL): Socket => {
       if (closed) throw new Error("closed"); // Connect redials if it is closed during a ping
-      const socket = unrefPermanently(dial(url, this.tls()));
+      const socket = unrefPermanently(dial(url, this.tls(), this.route));
       sockets.add(socket);
       socket.once("end", () => {
         // Connect waits for a ping response or an error, and does not notice a clean close.
@@ -197,7 +208,7 @@ class NodeConnectionPool implements ConnectionPool {
   }
 
   #http1(): Connection {
-    const options = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, lookup };
+    const options = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, ...this.route };
     const agent = this.baseUrl.startsWith("https:")
       ? new NoDelayTlsAgent({ ...options, ...this.tls() })
       : new PlainAgent(options);
@@ -256,8 +267,9 @@ export function nodePlatform(tls: () => TlsOptions = () => ({})): Platform {
   return {
     clock: systemClock(),
     metadata: processMetadata(),
-    defer: (fn) => void setImmediate(fn),
-    connect: (baseUrl) => new NodeConnectionPool(baseUrl, tls),
+    defer: (fn) => defer(fn),
+    lookup: async (name) => shuffleAddresses(await dns.promises.lookup(name, { all: true })).map(({ address }) => address),
+    connect: (baseUrl, address) => new NodeConnectionPool(baseUrl, tls, address && { lookup: lookUpAs(address) }),
     createContext: <T>() => new NodeAsyncContext<T>(),
     onExit,
   };

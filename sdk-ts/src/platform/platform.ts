@@ -17,10 +17,7 @@ export interface ConnectionPool {
   transport(channel: Channel): ConnectTransport;
   /** Connects ahead of a call if the platform can. A failure is reported by the call that follows. */
   connected(channel: Channel): Promise<unknown>;
-  /**
-   * Makes the next call on the channel resolve the host name and open a new connection. Calls in
-   * flight finish on the old one.
-   */
+  /** Makes the next call on the channel open a new connection. Calls in flight finish on the old one. */
   redial(channel: Channel): void;
   close(): void;
 }
@@ -37,7 +34,10 @@ export interface Platform {
   readonly metadata?: string;
   /** Runs `fn` in a macrotask, after all pending promise callbacks. */
   defer(fn: () => void): void;
-  connect(baseUrl: string): ConnectionPool;
+  /** Returns the addresses of a DNS name, at least one, in the order in which to try them. Absent in browsers. */
+  lookup?: ((name: string) => Promise<string[]>) | undefined;
+  /** With `address`, the connections go there instead of to whatever the host name resolves to. */
+  connect(baseUrl: string, address?: () => Promise<string>): ConnectionPool;
   createContext<T>(): AsyncContext<T>;
   /** Registers a hook for the natural exit of the process, and returns a function that removes it. Absent in browsers. */
   onExit?(hook: () => void): () => void;

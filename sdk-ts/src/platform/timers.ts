@@ -8,16 +8,30 @@
 /** The longest delay that `setTimeout` accepts. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
+/**
+ * The timers and clocks as they were when the SDK was loaded. A test that mocks them must neither stop the client's
+ * batches and renewals, nor expire its locks.
+ */
+export const real = {
+  setTimeout: setTimeout.bind(globalThis),
+  clearTimeout: clearTimeout.bind(globalThis),
+  setInterval: setInterval.bind(globalThis),
+  clearInterval: clearInterval.bind(globalThis),
+  queueMicrotask: queueMicrotask.bind(globalThis),
+  monotonicNow: performance.now.bind(performance),
+  wallNow: Date.now.bind(Date),
+};
+
 export type Timer = ReturnType<typeof setTimeout>;
 
 /** `setTimeout` that does not keep the process alive. */
 export function startTimer(fn: () => void, ms: number): Timer {
-  return unref(setTimeout(fn, ms));
+  return unref(real.setTimeout(fn, ms));
 }
 
 /** `setInterval` that does not keep the process alive. */
 export function startInterval(fn: () => void, ms: number): Timer {
-  return unref(setInterval(fn, ms));
+  return unref(real.setInterval(fn, ms));
 }
 
 function unref(timer: Timer): Timer {
@@ -31,7 +45,7 @@ export class ProcessRef {
 
   /** Keeps the process alive until the promise settles. */
   async until<T>(promise: PromiseLike<T>): Promise<T> {
-    if (this.#pending++ === 0) this.#timer = setInterval(() => undefined, MAX_TIMER_MS);
+    if (this.#pending++ === 0) this.#timer = real.setInterval(() => undefined, MAX_TIMER_MS);
     try {
       return await promise;
     } finally {
@@ -54,6 +68,6 @@ export class ProcessRef {
 
   /** Lets the process exit even though promises are pending. */
   stop(): void {
-    clearInterval(this.#timer);
+    real.clearInterval(this.#timer);
   }
 }

@@ -19,7 +19,7 @@ import {
   type OperationResult,
 } from "../gen/holdfast/v1/lock_pb.js";
 import type { Stamp } from "../gen/holdfast/v1/types_pb.js";
-import { startTimer, type Timer } from "../platform/timers.js";
+import { real, startTimer, type Timer } from "../platform/timers.js";
 import { durationFromProto, durationToProto, errorFromProto } from "../protoconv.js";
 import { BATCH } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
@@ -405,7 +405,7 @@ export class Batcher {
 
   /** Fails every pending operation with `e` and stops the timers. */
   failAll(e: HoldfastError): void {
-    for (const timer of this.#timers) clearTimeout(timer);
+    for (const timer of this.#timers) real.clearTimeout(timer);
     this.#timers.clear();
     const queued = [...this.#retryQueue, ...this.#newQueue];
     this.#retryQueue = [];

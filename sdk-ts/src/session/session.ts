@@ -16,7 +16,8 @@ import {
   type OpenSessionResponse,
 } from "../gen/holdfast/v1/session_pb.js";
 import type { ClusterRef, Deadlines, Stamp } from "../gen/holdfast/v1/types_pb.js";
-import { startTimer, type Timer } from "../platform/timers.js";
+import { Deadline } from "../platform/abort.js";
+import { real, startTimer, type Timer } from "../platform/timers.js";
 import { durationFromProto, lostReasonFromName } from "../protoconv.js";
 import { CONTROL } from "../transport/policy.js";
 import type { Timing } from "../transport/transport.js";
@@ -148,7 +149,7 @@ export class Session implements SessionControl {
 
   /** Checks the deadlines now and schedules the next check. */
   monitorDeadlines(): void {
-    clearTimeout(this.#timer);
+    real.clearTimeout(this.#timer);
     const wait = this.checkDeadlines();
     if (wait !== undefined) this.#timer = startTimer(() => this.monitorDeadlines(), wait);
   }
@@ -215,25 +216,29 @@ export class Session implements SessionControl {
   markLost(reason: LostReason, detail: string, notifyServer: boolean): void {
     if (this.ended !== undefined) return;
     const message = `session ${this.id} is lost: ${reason}: ${detail}`;
-    this.#end(new HoldfastError("SESSION_EXPIRED", message), reason, detail);
+    const error = new HoldfastError("SESSION_EXPIRED", message);
+    error.expiredIdle = reason === "expired" && this.holds.size === 0;
+    this.#end(error, reason, detail);
     this.context.log.error?.(message);
     if (notifyServer) this.abandoning = this.#abandon();
   }
 
   async #abandon(): Promise<void> {
-    const timeout = AbortSignal.timeout(ABANDON_TIMEOUT_MS);
+    const deadline = new Deadline(ABANDON_TIMEOUT_MS, []);
     try {
-      await this.closeAtServer(true, timeout);
+      await this.closeAtServer(true, deadline.signal);
     } catch (e) {
       // The server will expire the session at its deadline.
       this.context.log.info?.(`failed to abandon session ${this.id}: ${String(e)}`);
+    } finally {
+      deadline.dispose();
     }
   }
 
   /** Ends the session locally. */
   #end(error: HoldfastError, reason: LostReason, detail: string): void {
     this.ended = error;
-    clearTimeout(this.#timer);
+    real.clearTimeout(this.#timer);
     for (const hold of [...this.holds.values()]) hold.markLost(reason, detail);
     this.batcher.failAll(error);
     this.lifetime.abort(error);

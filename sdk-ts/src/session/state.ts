@@ -16,6 +16,7 @@ import type { Blocker, Deadlines, Grant, ReleaseNotice, Stamp } from "../gen/hol
 import type { Logger } from "../logger.js";
 import { earlier, mergeNotice, type Notice } from "../notice.js";
 import type { Platform } from "../platform/platform.js";
+import { real } from "../platform/timers.js";
 import { claimsFromProto, lostReasonFromName, stampFromProto } from "../protoconv.js";
 import type { TraceContext } from "../telemetry.js";
 import type { Transport } from "../transport/transport.js";
@@ -399,7 +400,7 @@ export class Hold {
 
   /** Notifies the watchers in a microtask, so that user code never runs during a state update. */
   notify(event: "lost" | "atrisk"): void {
-    queueMicrotask(() => {
+    real.queueMicrotask(() => {
       for (const watcher of [...this.watchers]) {
         if (event === "lost") watcher.lost();
         else if (this.lost === undefined && this.session.atRisk) watcher.atRisk();

@@ -95,3 +95,7 @@ function failedToConnect(e: unknown): boolean {
   if (syscall === "connect" || syscall === "getaddrinfo") return true;
   return e instanceof AggregateError ? e.errors.every(failedToConnect) : failedToConnect(e.cause);
 }
+
+export function cancelledError(signal: AbortSignal | undefined): HoldfastError {
+  return new HoldfastError("CANCELLED", "the call was cancelled", { cause: signal?.reason });
+}

@@ -4,6 +4,7 @@ import type { Logger } from "../logger.js";
 import { Deadline, raceAbort, sleep } from "../platform/abort.js";
 import type { Platform } from "../platform/platform.js";
 import type { Credentials } from "./credentials.js";
+import type { Endpoint } from "./endpoint.js";
 import type { Transport } from "./transport.js";
 
 const PROBE_NAME = "holdfast/cluster-id";
@@ -15,20 +16,17 @@ const INTERVAL_MS = 1000;
 
 export class ClusterCheck {
   /** Whether `verify` may be skipped from now on. */
-  passed: boolean;
+  passed = false;
   #ready = Promise.resolve();
   #nextAt = Number.NEGATIVE_INFINITY;
   #mismatch: string | undefined;
 
   constructor(
-    private readonly baseUrls: ReadonlySet<string>,
     private readonly platform: Platform,
     private readonly credentials: Credentials,
     private readonly log: Logger,
     private readonly closed: AbortSignal,
-  ) {
-    this.passed = baseUrls.size < 2;
-  }
+  ) {}
 
   /** Rejects with `FORKED` if the endpoints are known to differ. Starts a check if one is due, and waits briefly for it. */
   async verify(transport: Transport, signal: AbortSignal): Promise<void> {
@@ -43,15 +41,17 @@ export class ClusterCheck {
   }
 
   async #run(transport: Transport, unblock: () => void): Promise<void> {
+    await transport.addresses.pending();
+    const { configured } = transport.addresses;
     const clusters = new Set<string>();
     const memberships: string[] = [];
-    const probes = [...this.baseUrls].map(async (baseUrl, i) => {
-      const id = await this.#probe(transport, baseUrl, i === 0);
+    const probes = (configured.length > 1 ? configured : []).map(async (endpoint, i) => {
+      const id = await this.#probe(transport, endpoint, i === 0);
       if (id === "") return;
-      if (i === 0 || clusters.size === 0) transport.startAt(i); // so that an unresponsive first endpoint costs no attempt
+      if (i === 0 || clusters.size === 0) transport.startAt(endpoint); // so that an unresponsive first endpoint costs no attempt
       void sleep(GRACE_MS, this.closed).then(unblock);
       clusters.add(id);
-      memberships.push(`${baseUrl} is in ${id}`);
+      memberships.push(`${endpoint.baseUrl} is in ${id}`);
       if (clusters.size > 1)
         this.#mismatch = `endpoints belong to different clusters: ${memberships.sort().join(", ")}`;
     });
@@ -66,8 +66,8 @@ export class ClusterCheck {
    * The cluster ID of an endpoint, or "". This affects neither routing nor breakers. Only the connection to the first
    * endpoint stays open, because the session is likely to need it.
    */
-  async #probe(transport: Transport, baseUrl: string, first: boolean): Promise<string> {
-    const endpoint = first ? transport.endpoint(baseUrl) : transport.newEndpoint(baseUrl);
+  async #probe(transport: Transport, configured: Endpoint, first: boolean): Promise<string> {
+    const endpoint = first ? configured : transport.newEndpoint(configured.baseUrl, configured.address);
     const deadline = new Deadline(PROBE_TIMEOUT_MS, [this.closed]);
     try {
       await raceAbort(deadline.signal, endpoint.connected("control"));

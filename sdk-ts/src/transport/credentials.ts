@@ -3,6 +3,7 @@ import type { Transport as ConnectTransport } from "@connectrpc/connect";
 
 import { HoldfastError, invalidArgument } from "../errors.js";
 import { Deadline, raceAbort } from "../platform/abort.js";
+import { real } from "../platform/timers.js";
 import { Incarnation } from "./incarnation.js";
 import type { CallPolicy } from "./policy.js";
 import type { TokenSource } from "./token_source.js";
@@ -94,12 +95,12 @@ export class Credentials {
     if (pending !== undefined) await pending;
     for (let retried = false; ; retried = true) {
       const used = this.#cached(false);
-      const started = performance.now();
+      const started = real.monotonicNow();
       try {
         return await send();
       } catch (e) {
         // A call that blocked may outlive any number of credentials.
-        const blocked = policy.longRunning && performance.now() - started >= MIN_BLOCKED_MS;
+        const blocked = policy.longRunning && real.monotonicNow() - started >= MIN_BLOCKED_MS;
         if ((retried && !blocked) || !(await this.#replaced(e, used, signal, policy.maxTimeoutMs))) throw e;
       }
     }

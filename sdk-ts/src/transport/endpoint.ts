@@ -51,9 +51,10 @@ export class Endpoint {
     readonly breaker: Breaker,
     platform: Platform,
     readonly credentials: Credentials,
+    readonly address?: () => Promise<string>,
   ) {
     this.#tls = credentials.tls?.();
-    this.#pool = platform.connect(baseUrl);
+    this.#pool = platform.connect(baseUrl, address);
   }
 
   services(channel: Channel): Services {
@@ -92,8 +93,8 @@ export class Endpoint {
   }
 
   /**
-   * Starts the cooldown and, unless it did so recently, redials the channel with a new DNS lookup. `mayBeSlow` marks
-   * a timeout that may be tolerated.
+   * Starts the cooldown and, unless it did so recently, redials the channel. `mayBeSlow` marks a timeout that may be
+   * tolerated.
    */
   recordNetworkFailure(channel: Channel, now: number, mayBeSlow: boolean): void {
     this.#cooldownUntil = now + COOLDOWN_MS;
@@ -120,6 +121,7 @@ export class Endpoint {
   }
 
   close(): void {
+    this.#services.clear();
     this.#pool.close();
   }
 }

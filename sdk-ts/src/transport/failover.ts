@@ -7,7 +7,8 @@
  */
 import type { ClusterRef } from "../gen/holdfast/v1/types_pb.js";
 import { linkAbort, raceAbort, sleep } from "../platform/abort.js";
-import { startTimer } from "../platform/timers.js";
+import { real, startTimer } from "../platform/timers.js";
+import type { Addresses } from "./addresses.js";
 import type { Endpoint } from "./endpoint.js";
 import type { Throttle } from "./throttle.js";
 
@@ -29,7 +30,7 @@ export class Failover {
   readonly #closed = new AbortController();
 
   constructor(
-    private readonly endpoints: readonly Endpoint[],
+    private readonly addresses: Addresses,
     private readonly throttle: Throttle,
     private readonly redirect: (witness: Endpoint, leader: string) => void,
   ) {}
@@ -39,7 +40,7 @@ export class Failover {
    * that is true; call `wake` when it becomes so.
    */
   track(endpoint: Endpoint, abort: () => void, awaited?: () => boolean): () => void {
-    const call = { started: performance.now(), abort, awaited };
+    const call = { started: real.monotonicNow(), abort, awaited };
     const calls = this.#callsAt(endpoint).add(call);
     this.wake(endpoint);
     return () => void calls.delete(call);
@@ -47,9 +48,11 @@ export class Failover {
 
   /** Starts the node's monitor unless it is running. It stops when no call is awaited. */
   wake(endpoint: Endpoint): void {
-    if (this.#monitored.has(endpoint)) return;
-    const witnesses = this.endpoints.filter((other) => other !== endpoint);
-    if (witnesses.length > 0) void this.#monitor(endpoint, witnesses);
+    if (!this.#monitored.has(endpoint) && this.#witnesses(endpoint).length > 0) void this.#monitor(endpoint);
+  }
+
+  #witnesses(endpoint: Endpoint): Endpoint[] {
+    return this.addresses.configured.filter((other) => other !== endpoint);
   }
 
   close(): void {
@@ -62,22 +65,23 @@ export class Failover {
     return calls;
   }
 
-  async #monitor(endpoint: Endpoint, witnesses: readonly Endpoint[]): Promise<void> {
+  async #monitor(endpoint: Endpoint): Promise<void> {
     this.#monitored.add(endpoint);
-    let index = Math.floor(Math.random() * witnesses.length);
+    let index = Math.floor(Math.random() * this.#witnesses(endpoint).length);
     let failures = 0;
     while (await sleep(STALL_THRESHOLD_MS, this.#closed.signal)) {
       const oldest = [...this.#callsAt(endpoint)].find((call) => call.awaited?.() ?? true);
-      if (oldest === undefined) break;
+      const witnesses = this.#witnesses(endpoint);
+      if (oldest === undefined || witnesses.length === 0) break;
       // A timer may fire a millisecond early.
-      if (performance.now() - oldest.started < STALL_THRESHOLD_MS - 1) continue;
+      if (real.monotonicNow() - oldest.started < STALL_THRESHOLD_MS - 1) continue;
       // A first call may just be waiting for its connection, and polls would add to an overload.
       if (endpoint.term === 0n || this.throttle.busy) continue;
-      if (await this.#consultWitness(endpoint, witnesses[index]!)) {
+      if (await this.#consultWitness(endpoint, witnesses[index % witnesses.length]!)) {
         failures = 0;
         continue;
       }
-      index = (index + 1) % witnesses.length;
+      index++;
       if (++failures % witnesses.length === 0) await sleep(WITNESS_BACKOFF_MS, this.#closed.signal);
     }
     this.#monitored.delete(endpoint);
@@ -88,7 +92,7 @@ export class Failover {
     const after = endpoint.term;
     const ref = await this.#poll(witness, after, POLL_TIMEOUT_MS);
     if (ref === undefined) return false;
-    if (ref.leader === endpoint.baseUrl) endpoint.observeTerm(ref.term);
+    if (ref.leader === endpoint.baseUrl && this.addresses.at(ref.leader).length === 1) endpoint.observeTerm(ref.term);
     if (endpoint.term < ref.term) {
       void this.#poll(endpoint, ref.term - 1n, CONFIRM_TIMEOUT_MS);
       // The full time: a node that refuses new calls may still complete those in flight.
@@ -124,7 +128,7 @@ export class Failover {
     } catch {
       return undefined;
     } finally {
-      clearTimeout(timer);
+      real.clearTimeout(timer);
       unlink();
     }
   }

@@ -6,6 +6,7 @@ import { createSecureContext } from "node:tls";
 
 import { HoldfastError, invalidArgument } from "../errors.js";
 import type { TlsOptions } from "../platform/node.js";
+import { real } from "../platform/timers.js";
 import type { AuthTokenProvider } from "../types.js";
 import { isLocalPlaintext } from "./credentials.js";
 import { parseEndpoint } from "./endpoint.js";
@@ -32,7 +33,7 @@ function watchFiles<T>(field: string, paths: (string | undefined)[], parse: (con
   let contents: string[] = [];
   let value: T;
   const load = (): void => {
-    checkedAt = performance.now();
+    checkedAt = real.monotonicNow();
     const current = absolute.map((path) => (path ? readFileSync(path, "utf8") : ""));
     if (current.some((text, i) => text !== contents[i])) [value, contents] = [parse(current), current];
   };
@@ -43,7 +44,7 @@ function watchFiles<T>(field: string, paths: (string | undefined)[], parse: (con
   }
   return (reload) => {
     try {
-      if (reload || performance.now() - checkedAt >= FILE_CHECK_INTERVAL_MS) load();
+      if (reload || real.monotonicNow() - checkedAt >= FILE_CHECK_INTERVAL_MS) load();
     } catch {
       // A rotation may be in progress.
     }

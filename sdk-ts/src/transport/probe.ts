@@ -6,7 +6,7 @@
  * verify a leader's advertised address before calls are routed to it.
  */
 import type { Clock } from "../platform/clock.js";
-import { startInterval } from "../platform/timers.js";
+import { real, startInterval } from "../platform/timers.js";
 import type { Call, Endpoint } from "./endpoint.js";
 import type { Throttle } from "./throttle.js";
 
@@ -47,7 +47,7 @@ export class Prober {
     const timer = startInterval(() => this.suspect(endpoint), MONITOR_INTERVAL_MS);
     endpoint.longCalls.add(call);
     return () => {
-      clearInterval(timer);
+      real.clearInterval(timer);
       endpoint.longCalls.delete(call);
     };
   }

@@ -1,6 +1,7 @@
 /** Validation and caching of bearer tokens (HF-11.14). */
 import { HoldfastError, invalidArgument } from "../errors.js";
 import { Deadline, raceAbort, sleep } from "../platform/abort.js";
+import { real } from "../platform/timers.js";
 import type { AuthTokenProvider } from "../types.js";
 
 const CALLBACK_TIMEOUT_MS = 10_000;
@@ -65,8 +66,8 @@ class CallbackToken implements TokenSource {
   }
 
   async #fetch(closed: AbortSignal): Promise<void> {
-    await sleep(this.#startedAt + MIN_CALLBACK_INTERVAL_MS - performance.now(), closed);
-    this.#startedAt = performance.now();
+    await sleep(this.#startedAt + MIN_CALLBACK_INTERVAL_MS - real.monotonicNow(), closed);
+    this.#startedAt = real.monotonicNow();
     const deadline = new Deadline(CALLBACK_TIMEOUT_MS, [closed]);
     try {
       closed.throwIfAborted();

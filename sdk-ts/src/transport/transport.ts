@@ -4,10 +4,11 @@ import type { ClusterRef } from "../gen/holdfast/v1/types_pb.js";
 import type { Logger } from "../logger.js";
 import { linkAbort, onAbort, raceAbort, sleep } from "../platform/abort.js";
 import type { Channel, Platform } from "../platform/platform.js";
-import { startTimer } from "../platform/timers.js";
+import { real, startTimer } from "../platform/timers.js";
 import { AdaptiveTimeout } from "./adaptive_timeout.js";
+import { Addresses } from "./addresses.js";
 import { type Attempt, Breaker, classify } from "./breaker.js";
-import { callError, mayBeProxyRejection, networkError } from "./call_error.js";
+import { callError, cancelledError, mayBeProxyRejection, networkError } from "./call_error.js";
 import { Credentials } from "./credentials.js";
 import { type Call, Endpoint, parseEndpoint, type Services } from "./endpoint.js";
 import { Failover } from "./failover.js";
@@ -51,12 +52,12 @@ export class Transport {
   /** The most recent attempt failure, reported as the cause of timeouts. A success clears it. */
   lastError: HoldfastError | undefined;
   readonly throttle: Throttle;
+  readonly addresses: Addresses;
   readonly #timeouts = new AdaptiveTimeout();
   readonly #budget = new RetryBudget();
   readonly #limiters = { reads: new Limiter(MAX_CONCURRENT_CALLS), detached: new Limiter(MAX_CONCURRENT_CALLS) };
   readonly #startLimiter = new Limiter(MAX_STARTS_PER_TICK);
   readonly #stopLimiter = new Limiter(MAX_STARTS_PER_TICK);
-  readonly #byUrl = new Map<string, Endpoint>();
   readonly #endpoints: readonly Endpoint[];
   readonly #prober: Prober;
   readonly #failover: Failover;
@@ -65,7 +66,8 @@ export class Transport {
   /** Last served a sticky call or the event stream, and has not failed since. Its connection is already open. */
   #control: Endpoint | undefined;
   #eventStream: { endpoint: Endpoint; controller: AbortController } | undefined;
-  #next = 0;
+  /** The configured endpoint to try first. Undefined, or one that is no longer listed, stands for the first. */
+  #next: Endpoint | undefined;
   #permitsLeader: (baseUrl: string) => boolean = () => true;
   /** Called when a response raises the epoch. The latest session sets it. */
   onEpoch: ((ref: ClusterRef) => void) | undefined;
@@ -78,15 +80,15 @@ export class Transport {
     private readonly credentials = new Credentials(),
     private readonly streamIdleTimeoutMs = STREAM_IDLE_TIMEOUT_MS,
   ) {
-    this.#endpoints = [...new Set(baseUrls)].map((baseUrl) => this.endpoint(baseUrl));
-    for (const endpoint of this.#endpoints) endpoint.reachable = true;
+    this.addresses = new Addresses(new Set(baseUrls), platform, this.newEndpoint.bind(this));
+    this.#endpoints = this.addresses.configured;
     this.throttle = new Throttle(platform.clock);
     this.#prober = new Prober(this.#endpoints, platform.clock, this.throttle, (endpoint, call, signal) =>
       this.attempt(endpoint, PROBE, call, signal),
     );
-    this.#failover = new Failover(this.#endpoints, this.throttle, this.#redirect.bind(this));
+    this.#failover = new Failover(this.addresses, this.throttle, this.#redirect.bind(this));
     // Terms of different epochs are not comparable.
-    credentials.incarnation.listeners.push(() => this.#byUrl.forEach((endpoint) => (endpoint.term = 0n)));
+    credentials.incarnation.listeners.push(() => this.addresses.all().forEach((endpoint) => (endpoint.term = 0n)));
     credentials.incarnation.listeners.push((ref) => this.onEpoch?.(ref));
   }
 
@@ -111,28 +113,33 @@ export class Transport {
     return this.#leader?.baseUrl ?? "";
   }
 
-  /** Returns the endpoint for a base URL, creating it on first use. */
+  /** Returns an endpoint for a base URL, if possible one that has not failed recently. */
   endpoint(baseUrl: string): Endpoint {
-    if (!this.#byUrl.has(baseUrl)) this.#byUrl.set(baseUrl, this.newEndpoint(baseUrl));
-    return this.#byUrl.get(baseUrl)!;
+    const endpoints = this.addresses.at(baseUrl);
+    return endpoints.find((endpoint) => endpoint.healthy(this.platform.clock())) ?? endpoints[0]!;
   }
 
   /** Returns an endpoint with its own connections, which the caller must close. */
-  newEndpoint(baseUrl: string): Endpoint {
+  newEndpoint(baseUrl: string, address?: () => Promise<string>): Endpoint {
     const breaker = new Breaker(this.platform.clock, (from, to) => {
       this.log.info?.(`circuit breaker for ${baseUrl} changed from ${from} to ${to}`);
     });
-    return new Endpoint(baseUrl, breaker, this.platform, this.credentials);
+    return new Endpoint(baseUrl, breaker, this.platform, this.credentials, address);
   }
 
-  /** Routes calls to the configured endpoint with this index, unless a call has already succeeded. */
-  startAt(index: number): void {
-    if (this.#lastResponder === undefined) this.#next = index;
+  /** Routes calls to a configured endpoint, unless a call has already succeeded. */
+  startAt(endpoint: Endpoint): void {
+    if (this.#lastResponder === undefined) this.#next = endpoint;
+  }
+
+  /** Returns the configured endpoints in the order in which to try them. */
+  #rotation(): Endpoint[] {
+    const start = Math.max(0, this.#endpoints.indexOf(this.#next!));
+    return [...this.#endpoints.slice(start), ...this.#endpoints.slice(0, start)];
   }
 
   #pick(bypassBreaker: boolean, sticky = false): { endpoint: Endpoint; attempt: Attempt | undefined } {
-    const n = this.#endpoints.length;
-    const candidates = this.#endpoints.map((_, i) => this.#endpoints[(this.#next + i) % n]!);
+    const candidates = this.#rotation();
     if (this.#leader?.healthy(this.platform.clock())) candidates.unshift(this.#leader);
     if (sticky && this.#control !== undefined) candidates.unshift(this.#control);
     for (const endpoint of candidates) {
@@ -164,13 +171,15 @@ export class Transport {
   #avoid(endpoint: Endpoint): void {
     if (this.#control === endpoint) this.#control = undefined;
     if (this.#leader === endpoint) this.#leader = undefined;
-    if (this.#endpoints[this.#next % this.#endpoints.length] === endpoint) this.#next++;
+    const [first, second] = this.#rotation();
+    if (first === endpoint) this.#next = second;
+    this.addresses.refresh(endpoint);
   }
 
   /** Routes the next attempts to the leader if it may be followed, and otherwise to the witness. */
   #redirect(witness: Endpoint, leader: string): void {
     this.#leader = this.#control = undefined;
-    this.#next = this.#endpoints.indexOf(witness);
+    this.#next = witness;
     this.#observeLeader(leader, witness, true);
   }
 
@@ -186,7 +195,8 @@ export class Transport {
     // Never follow a hint from HTTPS to plaintext.
     if (source.baseUrl.startsWith("https:") && !baseUrl.startsWith("https:")) return undefined;
     if (!this.#permitsLeader(baseUrl)) return undefined;
-    const endpoint = this.endpoint(baseUrl);
+    // If several nodes advertise one name, the address that works is as good as any.
+    const endpoint = source.baseUrl === baseUrl ? source : this.endpoint(baseUrl);
     return endpoint.healthy(this.platform.clock()) ? endpoint : undefined;
   }
 
@@ -270,6 +280,8 @@ export class Transport {
   }
 
   async #route<T extends object>(policy: CallPolicy, call: Call<T>, signal?: AbortSignal): Promise<[T, Timing]> {
+    const resolving = this.addresses.pending();
+    if (resolving !== undefined) await resolving;
     // Do not reconnect if the client was closed while the call waited for a permit.
     if (signal?.aborted) throw cancelledError(signal);
     for (let redirects = 0; ; redirects++) {
@@ -335,7 +347,7 @@ export class Transport {
       if (failure.networkFailure && policy === PROBE) this.#handleProbeFailure(endpoint, timedOut);
       throw failure;
     } finally {
-      clearTimeout(timer);
+      real.clearTimeout(timer);
       stopProbing?.();
       unlink();
     }
@@ -414,6 +426,8 @@ export class Transport {
     awaited?: () => boolean,
   ): AsyncGenerator<T, void, undefined> {
     if (channel !== "control") await this.#throttleStart(signal);
+    const resolving = this.addresses.pending();
+    if (resolving !== undefined) await resolving;
     if (signal.aborted) throw cancelledError(signal);
     const sticky = awaited?.() === false;
     const picked = this.#pick(false, sticky);
@@ -434,7 +448,7 @@ export class Transport {
     try {
       for await (const message of open(endpoint.services(channel), controller.signal)) {
         signal.throwIfAborted(); // a cancelled watch stays open until #stopWatch aborts it
-        clearTimeout(timer);
+        real.clearTimeout(timer);
         const first = attempt !== undefined;
         if (attempt !== undefined) endpoint.breaker.report(attempt, "success");
         attempt = undefined;
@@ -455,7 +469,7 @@ export class Transport {
       this.#handleStreamFailure(endpoint, channel, failure as HoldfastError, timedOut);
       throw failure;
     } finally {
-      clearTimeout(timer);
+      real.clearTimeout(timer);
       untrack();
       unlink();
       controller.abort();
@@ -480,10 +494,6 @@ export class Transport {
     this.stopProbes();
     this.#failover.close();
     this.credentials.close();
-    for (const endpoint of this.#byUrl.values()) endpoint.close();
+    this.addresses.close();
   }
-}
-
-function cancelledError(signal: AbortSignal | undefined): HoldfastError {
-  return new HoldfastError("CANCELLED", "the call was cancelled", { cause: signal?.reason });
 }

@@ -5,6 +5,7 @@ import { test, type TestContext } from "node:test";
 import type { ClientOptions } from "../../src/index.js";
 import { ClientFixture } from "../support/client_fixture.js";
 import { queued, settle } from "../support/session_fixture.js";
+import "../support/mock_timers.js";
 
 /** Returns a client that holds `orders`, and in which acquires of `orders/1` wait. */
 async function blockedClient(t: TestContext, options: Partial<ClientOptions> = {}) {

@@ -29,6 +29,19 @@ after(async () => {
 });
 
 describe("elections", () => {
+  test("HF-11.38: resigning withdraws a pending campaign", async () => {
+    const n = uniqueName();
+    const leading = await other.election(n).campaign();
+    const election = client.election(n);
+    const withdrawn = assert.rejects(election.campaign(), { reason: "CANCELLED" });
+    await waitForWaiters(other, n, 1);
+    await election.resign();
+    await withdrawn;
+    await leading.release();
+    await eventually(async () => (await election.leader()) === undefined);
+    await (await election.campaign()).release();
+  });
+
   test("an observer sees successive leaders", async () => {
     const n = uniqueName();
     const election = client.election(n);

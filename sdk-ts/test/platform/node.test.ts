@@ -16,6 +16,7 @@ import { createClient, HoldfastError } from "../../src/index.js";
 import { nodePlatform } from "../../src/platform/node.js";
 import type { ConnectionPool } from "../../src/platform/platform.js";
 import { settle } from "../support/session_fixture.js";
+import "../support/mock_timers.js";
 
 test("createClient rejects empty or missing endpoints", () => {
   const expected = { reason: "INVALID_ARGUMENT", message: "endpoints: at least one is required" };

@@ -17,6 +17,7 @@ import { convertOp, renewOp } from "../../src/session/requests.js";
 import type { Hold } from "../../src/session/state.js";
 import { callError } from "../../src/transport/call_error.js";
 import { closeFixtures, granted, queued, results, SessionFixture, settle } from "../support/session_fixture.js";
+import "../support/mock_timers.js";
 
 const operationKinds = (batch: ExecuteRequest) => batch.operations.map((options) => options.operation.case);
 /** Returns the grant IDs of all releases sent, in order. */
@@ -141,7 +142,7 @@ for (const deadline of ["leaseMs", "maxHoldMs"]) {
 test("an acquire that re-enters an expiring orphan backs off so that the orphan can be released", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const f = new SessionFixture();
-  const core = new Core(resolveConfig({ endpoints: "one:1" }), nodePlatform());
+  const core = new Core(resolveConfig({ endpoints: "one:1" }), { ...nodePlatform(), lookup: undefined });
   t.mock.method(core, "session", () => Promise.resolve(f.session));
   const acquired = core.acquire({ claims: [{ name: "a", mode: "exclusive" }] }, {});
   const responder = ({ operations }: ExecuteRequest): ExecuteResponse =>

@@ -26,6 +26,7 @@ import {
   SessionFixture,
   settle,
 } from "../support/session_fixture.js";
+import "../support/mock_timers.js";
 
 const stamp = (index: bigint, timeMs: bigint) => create(StampSchema, { index, timeMs });
 const deadline = (sessionMs: bigint) => create(DeadlinesSchema, { sessionMs });

@@ -73,6 +73,7 @@ export class ClientFixture {
   readonly #platform: Platform = {
     ...nodePlatform(),
     clock: () => this.now,
+    lookup: undefined,
     connect: () => ({
       transport: () => this.#transport,
       connected: () => Promise.resolve(),

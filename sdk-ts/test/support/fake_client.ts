@@ -19,7 +19,7 @@ export function fakeClient(t: TestContext, routes: (router: ConnectRouter) => vo
     close: () => undefined,
   });
   const client = new Client(
-    new Core(resolveConfig({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), connect }),
+    new Core(resolveConfig({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), lookup: undefined, connect }),
   );
   t.after(() => client.close({ release: true }));
   return client;

@@ -28,7 +28,7 @@ describe("HF-11.12: concurrency limits", () => {
   let transport: Transport;
   beforeEach(() => {
     started = 0;
-    transport = new Transport([ENDPOINT], { ...nodePlatform(), connect: () => fakePool }, {}, true);
+    transport = new Transport([ENDPOINT], { ...nodePlatform(), lookup: undefined, connect: () => fakePool }, {}, true);
   });
 
   const hang: Call<object> = (_, signal) => {

@@ -15,6 +15,7 @@ import { Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
 import type { Platform } from "../../src/platform/platform.js";
 import { BATCH } from "../../src/transport/policy.js";
 import { settle } from "../support/session_fixture.js";
+import "../support/mock_timers.js";
 
 const [ONE, TWO] = ["http://one:1", "http://two:2"];
 

@@ -1,0 +1,55 @@
+/** HF-11.36: work does not escape its block, and a name identifies its object. */
+import assert from "node:assert/strict";
+import { PassThrough, Readable } from "node:stream";
+import { afterEach, beforeEach, test } from "node:test";
+
+import { ClientFixture } from "../support/client_fixture.js";
+
+let f: ClientFixture;
+beforeEach(() => (f = new ClientFixture()));
+afterEach(() => f.client.close({ release: true }));
+
+function* rows(): Generator<number> {
+  yield 1;
+}
+
+async function* asyncRows(): AsyncGenerator<number> {
+  yield await Promise.resolve(1);
+}
+
+const REFUSED = { reason: "INVALID_ARGUMENT", field: "fn" };
+
+test("a generator function is refused before the lock is acquired", async () => {
+  for (const fn of [rows, asyncRows, asyncRows.bind(undefined)]) {
+    await assert.rejects(f.client.lock("a").using<unknown>(fn), REFUSED);
+    await assert.rejects(f.client.run(fn as never), REFUSED);
+  }
+  assert.deepEqual(f.requests, []);
+  const handle = await f.acquire("a");
+  assert.throws(() => handle.within(rows), REFUSED);
+});
+
+test("a lazy result is refused, and the lock is released", async () => {
+  const observable = { subscribe: () => undefined, pipe: () => undefined };
+  for (const lazy of [rows(), asyncRows(), Readable.from([]), new ReadableStream(), observable]) {
+    await assert.rejects(f.client.lock("a").using(() => lazy), REFUSED);
+    await assert.rejects(f.client.run(() => Promise.resolve(lazy)), REFUSED);
+  }
+  assert.equal(f.held.size, 0);
+});
+
+test("a collection or a connection is returned", async () => {
+  for (const value of [[1], new Map(), "text", null, { next: () => 1 }, new PassThrough()]) {
+    assert.equal(await f.client.lock("a").using(() => value), value);
+  }
+});
+
+test("a name with an object's default text is refused", async () => {
+  for (const name of ["orders/[object Object]", "[object Promise]/1"]) {
+    const refused = { reason: "INVALID_ARGUMENT", field: "name" };
+    await assert.rejects(f.acquire(name), refused);
+    await assert.rejects(f.client.acquireDetached(name), refused);
+    await assert.rejects(f.client.election(name).campaign(), refused);
+  }
+  assert.deepEqual(f.requests, []);
+});

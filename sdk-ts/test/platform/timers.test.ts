@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { createClient } from "../../src/index.js";
+import { suspendDetectingClock } from "../../src/platform/clock.js";
+import { Server } from "../support/server.js";
+
+test("the client works while a test mocks its timers", { timeout: 60_000 }, async (t) => {
+  await using server = await Server.start();
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"], now: Date.now() });
+  await using client = createClient({ endpoints: server.url });
+  await client.lock("a").using(async (handle) => {
+    t.mock.timers.tick(3_600_000);
+    await assert.rejects(client.lock("a").acquire({ background: true, waitMs: 50 }), { reason: "WAIT_LIMIT_REACHED" });
+    handle.check();
+  });
+  assert.equal((await client.getLock("a")).holders.length, 0);
+});
+
+test("a mocked date is not taken for a suspend", (t) => {
+  const clock = suspendDetectingClock();
+  const before = clock();
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"], now: Date.now() + 3_600_000 });
+  assert.ok(clock() - before < 3_600_000);
+});
