@@ -20,6 +20,7 @@ require (
 	github.com/holdfast-dev/holdfast/proto v0.0.0
 	github.com/holdfast-dev/holdfast/sdk-go v0.0.0
 	go.yaml.in/yaml/v3 v3.0.5
+	golang.org/x/net v0.61.0
 	golang.org/x/sys v0.49.0
 	google.golang.org/protobuf v1.36.12
 )

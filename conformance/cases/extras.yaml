@@ -50,6 +50,33 @@ cases:
       - A: extra worker -> row acquired=true
       - A: check $a -> held
 
+  - name: collected handle does not keep its lock
+    clauses: [HF-11.37]
+    extra: [abandon]
+    steps:
+      - A: open ttl=6s
+      - A: acquire orders/42 -> granted $a
+      - A: extra abandon -> row acquired=true
+      - B: try abandoned -> HELD
+      - server lock abandoned within=15s -> no holder
+      - A: check $a -> held
+
+  - name: resigning withdraws a pending campaign
+    clauses: [HF-11.38]
+    extra: [withdraw]
+    steps:
+      - B: campaign scheduler meta=beta -> granted $b
+      - A: extra withdraw -> row campaign=CANCELLED
+      - B: resign $b -> ok
+      - server lock scheduler within=5s -> no holder
+
+  - name: block refuses a lazy result
+    clauses: [HF-11.36]
+    extra: [lazy]
+    steps:
+      - A: extra lazy -> row refused=true
+      - B: try lazy -> granted
+
   - name: loss causes no unhandled errors
     clauses: [HF-11.3]
     extra: [unhandled]

@@ -50,6 +50,29 @@ cases:
       - A: acquire orders/42 -> granted $b
       - expect $b.session != $a.session
 
+  - name: idle client acquires at once after resume
+    clauses: [HF-11.40]
+    steps:
+      - A: open ttl=5s
+      - A: acquire orders/42 -> granted $a
+      - A: release $a -> ok
+      - pause A
+      - server sessions within=15s -> no session
+      - A: try orders/42 -> pending $w
+      - resume A
+      - await $w -> granted $b
+      - expect $b.session != $a.session
+
+  - name: idle client learns of its expiry from an acquire
+    clauses: [HF-11.40]
+    allow: [leaked-sessions]
+    steps:
+      - A: acquire orders/42 -> granted $a
+      - A: release $a -> ok
+      - fault A acquire error=SESSION_EXPIRED
+      - A: try orders/42 -> granted $b
+      - expect $b.session != $a.session
+
   - name: waiter fails if its session expired
     clauses: [HF-2.3, HF-7.5]
     allow: [lost-handles]

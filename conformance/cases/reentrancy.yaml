@@ -35,6 +35,17 @@ cases:
       - A: release $b -> ok
       - B: try orders/42 -> granted
 
+  - name: plain lock does not enter the lock of its thread
+    clauses: [HF-11.5]
+    level: core
+    steps:
+      - A@one: acquire orders/42 -> granted $a
+      - A: try orders/42 inside=$a -> HELD # unsupported by flavors whose threads are explicit owners
+      - A@one: try orders/42 -> HELD
+      - A@one: try orders/42/items -> HELD
+      - A: release $a -> ok
+      - A@one: try orders/42 -> granted
+
   - name: another thread does not re-enter
     clauses: [HF-2.4, HF-11.5]
     level: core

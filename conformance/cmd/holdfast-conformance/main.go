@@ -20,6 +20,7 @@ import (
 	"syscall"
 
 	"github.com/holdfast-dev/holdfast/conformance"
+	"github.com/holdfast-dev/holdfast/conformance/internal/hosts"
 	"github.com/holdfast-dev/holdfast/conformance/internal/report"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	"github.com/holdfast-dev/holdfast/conformance/internal/suite"
@@ -58,6 +59,11 @@ func runCommand(ctx context.Context, name string, args []string) (ok bool, err e
 		if err != nil {
 			return false, err
 		}
+		removeHosts, err := hosts.Create()
+		if err != nil {
+			return false, err
+		}
+		defer removeHosts()
 		cases, err := o.cases()
 		if err != nil {
 			return false, err

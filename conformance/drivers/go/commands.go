@@ -23,7 +23,8 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Driver: &pb.Driver{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
-			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "auth", "context", "context-cause"}}}
+			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "auth", "context", "context-cause",
+				"abandon", "withdraw"}}}
 	case *pb.Command_Open:
 		return d.open(a.Open)
 	case *pb.Command_Close:
@@ -66,7 +67,7 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 		}
 		return result(d.guard.Check(a.Fence.GetResource(), a.Fence.GetToken(), access))
 	case *pb.Command_Extra:
-		return d.extra(a.Extra)
+		return d.extra(ctx, a.Extra)
 	}
 	return &pb.Result{Reason: unsupported}
 }
@@ -377,21 +378,6 @@ func (d *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
 	})
 	r := result(err)
 	r.Attempts = attempts
-	return r
-}
-
-func (d *driver) extra(x *pb.Extra) *pb.Result {
-	if x.GetName() != "context-cause" {
-		return &pb.Result{Reason: unsupported}
-	}
-	cells := map[string]string{}
-	r := d.withHandle(x.GetHandle(), func(h *namedHandle) error {
-		cause := context.Cause(h.Context())
-		cells["cause"] = result(cause).GetReason()
-		cells["lost"] = result(cause).GetFailure().GetLost()
-		return nil
-	})
-	r.Rows = []*pb.Row{{Cells: cells}}
 	return r
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/hosts"
 	"github.com/holdfast-dev/holdfast/conformance/internal/wire"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -54,6 +55,9 @@ type worker struct {
 }
 
 func main() {
+	if path := os.Getenv(hosts.Variable); path != "" {
+		resolveFrom(path)
+	}
 	d := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},
 		workers: map[string]*worker{}, cancels: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{},
 		jobs: map[[2]string]context.Context{}, callTimeouts: map[string]time.Duration{}}

@@ -10,6 +10,7 @@ import * as node from "@holdfast/client";
 import { Guard, StaleError } from "@holdfast/client/fence";
 import * as web from "@holdfast/client/web";
 
+import { CLIENT_EXTRAS } from "./extras.js";
 import {
   type Acquire,
   type Claim,
@@ -37,7 +38,7 @@ interface Held {
 }
 
 const UNSUPPORTED = "UNSUPPORTED";
-const EXTRAS = ["context", "context-cause", "worker", "unhandled"];
+const EXTRAS = ["context", "context-cause", "worker", "unhandled", ...Object.keys(CLIENT_EXTRAS)];
 const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "auth", ...EXTRAS];
 
 /** The objects created by earlier commands, keyed by the names that the runner assigned. */
@@ -95,8 +96,8 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
   open: (request) => {
     const { endpoints, namespace, authority, identity } = request;
     const metadata = request.metadata === "" ? undefined : request.metadata;
-    // Browsers do not accept a custom CA and cannot read files.
-    const nodeOnly = authority || request.caFile || request.authTokenFile;
+    // Browsers do not accept a custom CA, cannot read files, and resolve names themselves.
+    const nodeOnly = authority || request.caFile || request.authTokenFile || endpoints.some((url) => url.includes(".test:"));
     if (nodeOnly && request.flavor === "web") return { reason: "UNSUPPORTED" };
     const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const options = definedFields(request, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader", "trustedHosts");
@@ -184,6 +185,8 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
       const { reason, failure } = errorResult(handles.get(x.handle)!.handle.signal.reason);
       return { rows: [row({ cause: reason ?? "", lost: failure?.lost ?? "" })] };
     }
+    const action = CLIENT_EXTRAS[x.name];
+    if (action !== undefined) return { rows: [row(await action(clients.get(x.client)!.client))] };
     if (x.name !== "worker") return { reason: UNSUPPORTED };
     const { endpoints, namespace } = clients.get(x.client)!.open;
     const worker = new Worker(new URL("worker.js", import.meta.url), { workerData: { endpoints, namespace } });

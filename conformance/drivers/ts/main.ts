@@ -6,6 +6,10 @@ import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/p
 
 import { execute, closeAll, Job } from "./calls.js";
 import { CommandSchema, ReportSchema } from "./gen/holdfast/conformance/v1/driver_pb.js";
+import { resolveFrom } from "./resolver.js";
+
+const hostsFile = process.env["CONFORMANCE_HOSTS_FILE"];
+if (hostsFile !== undefined) resolveFrom(hostsFile);
 
 /** The completion of each task's last command. Commands of the same task run sequentially. */
 const taskQueues = new Map<string, Promise<void>>();

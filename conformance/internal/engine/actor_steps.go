@@ -105,6 +105,9 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 	a.link.RedirectTo(s.Opt("redirect-to"))
 	o := &pb.Open{Client: a.client, Flavor: a.variant.Flavor, Endpoints: a.link.URLs(nodes),
 		Namespace: ex.env.Namespace, Metadata: a.metadata(), TrustedHosts: strings.Fields(strings.ReplaceAll(s.Opt("trusted-hosts"), ",", " "))}
+	if s.Opt("dns") != "" {
+		o.Endpoints = []string{a.link.NamedURL()}
+	}
 	if s.Opt("default-meta") != "" {
 		o.Metadata = ""
 	}

@@ -220,7 +220,11 @@ func (ex *execution) addActor(name string, variant Variant) error {
 	if err != nil {
 		return err
 	}
-	tlsSetup, err := ex.tlsOf(name)
+	var dnsName string
+	if slices.ContainsFunc(ex.testCase.Steps, func(s *scenario.Step) bool { return s.Actor == name && s.Opt("dns") != "" }) {
+		dnsName = proxy.NewName()
+	}
+	tlsSetup, err := ex.tlsOf(name, dnsName)
 	if err != nil {
 		return err
 	}
@@ -228,7 +232,7 @@ func (ex *execution) addActor(name string, variant Variant) error {
 	if err != nil {
 		return err
 	}
-	link, err := proxy.NewLink(backends, tlsSetup, ex.env.Servers.Security.ClientTLS())
+	link, err := proxy.NewLink(backends, dnsName, tlsSetup, ex.env.Servers.Security.ClientTLS())
 	if err != nil {
 		return err
 	}
@@ -240,10 +244,10 @@ func (ex *execution) addActor(name string, variant Variant) error {
 }
 
 // tlsOf returns the TLS setup requested by the actor's open step, or nil for plaintext.
-func (ex *execution) tlsOf(actor string) (*proxy.TLS, error) {
+func (ex *execution) tlsOf(actor, dnsName string) (*proxy.TLS, error) {
 	for _, s := range ex.testCase.Steps {
 		if kind := s.Opt("tls"); s.Actor == actor && kind != "" {
-			return proxy.NewTLS(kind)
+			return proxy.NewTLS(kind, dnsName)
 		}
 	}
 	return nil, nil

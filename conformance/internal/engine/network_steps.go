@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -32,6 +33,11 @@ func (ex *execution) networkStep(s *scenario.Step) error {
 		a.frozen = true
 	case "heal":
 		a.link.Heal()
+	case "resolve":
+		if nodes == nil && s.Opt("none") == "" {
+			nodes = slices.Collect(maps.Keys(ex.env.Servers.URLs()))
+		}
+		return a.link.Resolve(nodes)
 	case "clear-faults":
 		if rules := a.link.Unapplied(); len(rules) > 0 {
 			return fmt.Errorf("no call triggered the fault %s %s", rules[0].Op, rules[0].Action)

@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"crypto/tls"
+	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -53,6 +55,9 @@ type Link struct {
 	TLS   *TLS // nil for plaintext
 	start time.Time
 
+	name      string       // the DNS name; empty if the endpoints are addressed by their ports
+	portOwner net.Listener // reserves the port of a link with a name
+
 	mu         sync.Mutex
 	rules      []*Rule
 	calls      []*Call
@@ -64,9 +69,9 @@ type Link struct {
 }
 
 // NewLink starts an endpoint for each entry of nodes, which maps node names to base URLs.
-// backendTLS is used for those that start with https.
-func NewLink(nodes map[string]string, tlsSetup *TLS, backendTLS *tls.Config) (*Link, error) {
-	l := &Link{TLS: tlsSetup, start: time.Now()}
+// backendTLS is used for those that start with https. dnsName is empty or from NewName.
+func NewLink(nodes map[string]string, dnsName string, tlsSetup *TLS, backendTLS *tls.Config) (*Link, error) {
+	l := &Link{TLS: tlsSetup, start: time.Now(), name: dnsName}
 	names := make([]string, 0, len(nodes))
 	for name := range nodes {
 		names = append(names, name)
@@ -80,7 +85,22 @@ func NewLink(nodes map[string]string, tlsSetup *TLS, backendTLS *tls.Config) (*L
 		}
 		l.endpoints = append(l.endpoints, ep)
 	}
+	if dnsName != "" {
+		if err := l.Resolve(names); err != nil {
+			l.Close()
+			return nil, err
+		}
+	}
 	return l, nil
+}
+
+// urlAt returns the URL of a host with the port of a listener.
+func (l *Link) urlAt(host string, ln net.Listener) string {
+	address := net.JoinHostPort(host, strconv.Itoa(ln.Addr().(*net.TCPAddr).Port))
+	if l.TLS != nil {
+		return "https://" + address
+	}
+	return "http://" + address
 }
 
 // URL returns the proxy URL for a node, or "" if the node is unknown.
@@ -190,5 +210,8 @@ func (l *Link) Close() {
 	l.Clear()
 	for _, ep := range l.endpoints {
 		ep.close()
+	}
+	if l.portOwner != nil {
+		_ = l.portOwner.Close()
 	}
 }

@@ -6,7 +6,7 @@ import "testing"
 func TestEndpointsDoNotReusePorts(t *testing.T) {
 	seen := map[string]int{}
 	for i := range 1000 {
-		l, err := NewLink(map[string]string{"n1": "http://127.0.0.1:1"}, nil, nil)
+		l, err := NewLink(map[string]string{"n1": "http://127.0.0.1:1"}, "", nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,6 @@ import (
 	"net/http"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -33,6 +32,7 @@ type endpoint struct {
 	link      *Link
 	node      string
 	url       string
+	address   string // the IP address of its listener
 	backend   string
 	gate      *gate
 	streams   *gate // applies to streaming responses only
@@ -42,12 +42,18 @@ type endpoint struct {
 }
 
 func newEndpoint(l *Link, node, backend string, backendTLS *tls.Config) (*endpoint, error) {
-	inner, err := listen()
+	open, host := listen, "127.0.0.1"
+	if l.name != "" {
+		open, host = l.listenForName, node+"."+l.name
+	} else if l.TLS != nil {
+		host = serverName
+	}
+	inner, err := open()
 	if err != nil {
 		return nil, err
 	}
 	ep := &endpoint{link: l, node: node, backend: backend, gate: newGate(), streams: newGate(),
-		url: "http://" + inner.Addr().String(), errors: connect.NewErrorWriter()}
+		url: l.urlAt(host, inner), address: inner.Addr().(*net.TCPAddr).IP.String(), errors: connect.NewErrorWriter()}
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
 	protocols.SetHTTP2(true)
@@ -62,7 +68,6 @@ func newEndpoint(l *Link, node, backend string, backendTLS *tls.Config) (*endpoi
 	if l.TLS != nil {
 		serverProtocols.SetHTTP2(true)
 		ln = tls.NewListener(ln, l.TLS.config)
-		ep.url = "https://" + net.JoinHostPort(serverName, strconv.Itoa(inner.Addr().(*net.TCPAddr).Port))
 	}
 	go func() { _ = ep.server.Serve(ln) }() // returns on close
 	return ep, nil

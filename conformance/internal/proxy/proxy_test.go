@@ -68,7 +68,7 @@ func setup(t *testing.T, options []connect.ClientOption) (*fakeNode, *Link, hold
 	server.Start()
 	t.Cleanup(server.Close)
 	n.url = server.URL
-	l, err := NewLink(map[string]string{"n1": server.URL}, nil, nil)
+	l, err := NewLink(map[string]string{"n1": server.URL}, "", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

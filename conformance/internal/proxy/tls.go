@@ -40,8 +40,9 @@ var tlsKinds = map[string]struct {
 	"wrong-name":     {name: "elsewhere.invalid"},
 }
 
-// NewTLS generates keys and certificates for a value of the tls option (see CASES.md).
-func NewTLS(kind string) (*TLS, error) {
+// NewTLS generates keys and certificates for a value of the tls option (see CASES.md). dnsName is
+// that of the link, or empty.
+func NewTLS(kind, dnsName string) (*TLS, error) {
 	k, known := tlsKinds[kind]
 	if !known {
 		return nil, fmt.Errorf("tls=%s: must be one of trusted, mutual, slow, no-client-cert, untrusted-ca, wrong-name", kind)
@@ -51,8 +52,13 @@ func NewTLS(kind string) (*TLS, error) {
 	if k.untrustedCA {
 		signer = certs.New("untrusted-ca", nil)
 	}
+	server := certs.New(k.name, signer, func(c *x509.Certificate) {
+		if dnsName != "" && k.name == serverName {
+			c.DNSNames = []string{dnsName, "*." + dnsName}
+		}
+	})
 	t := &TLS{CA: certs.CertPEM(ca), config: &tls.Config{
-		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*certs.New(k.name, signer)},
+		NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*server},
 	}}
 	if k.slow {
 		t.config.GetConfigForClient = t.delayHandshake

@@ -36,9 +36,9 @@ var (
 // verbs defines the scenario language. Keep CASES.md in sync with it.
 var verbs = map[string]verb{
 	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=] [auth=] [direct] [default-meta] " +
-		"[trusted-hosts=] [redirect-to=]",
+		"[trusted-hosts=] [redirect-to=] [dns]",
 		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "tls", "scheme", "auth", "direct", "default-meta",
-			"trusted-hosts", "redirect-to"},
+			"trusted-hosts", "redirect-to", "dns"},
 		hasOutcome: true, outcomeOptional: true, canFail: true, outcomes: []string{"ok"}},
 	"warm-up": {usage: "A: warm-up", actor: true},
 	"close": {usage: "A: close [timeout=] [release] -> ok | pending $c", actor: true, opts: []string{"timeout", "release"},
@@ -117,7 +117,8 @@ var verbs = map[string]verb{
 	"cut":        {usage: "cut A [nodes=n1]", minArgs: 1, maxArgs: 1, opts: []string{"nodes"}},
 	"freeze": {usage: "freeze A [nodes=n1] [streams]",
 		minArgs: 1, maxArgs: 1, opts: []string{"nodes", "streams"}},
-	"heal": {usage: "heal A", minArgs: 1, maxArgs: 1},
+	"resolve": {usage: "resolve A [nodes=n1] [none]", minArgs: 1, maxArgs: 1, opts: []string{"nodes", "none"}},
+	"heal":    {usage: "heal A", minArgs: 1, maxArgs: 1},
 	"fault": {usage: "fault A OPERATION drop-request | drop-response | duplicate | delay-request=1s | delay-response=1s | " +
 		"throttle-time=1s | error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
 		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "throttle-time", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
