@@ -66,7 +66,7 @@ lint: ## Run all linters, and check documents, generated files and API compatibi
 	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test generate-check)
 
 E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e \
-             integrations-python integrations-postgres integrations-schedulers adapters-test earlier-drivers
+             integrations-python integrations-postgres integrations-schedulers adapters-test install-e2e earlier-drivers
 
 .PHONY: e2e
 e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.

@@ -187,8 +187,14 @@ func main() {
 }
 `
 
-// The README's install steps and first example work in a new module outside the repository.
-func TestReadmeInstallSteps(t *testing.T) {
+const useClone = `
+go mod edit -replace github.com/holdfast-dev/holdfast/sdk-go=../holdfast/sdk-go \
+            -replace github.com/holdfast-dev/holdfast/proto=../holdfast/proto
+go get github.com/holdfast-dev/holdfast/sdk-go@v0.0.0
+`
+
+// The README's first example works in a new module that uses the SDK from a checkout.
+func TestReadmeExampleWithCheckout(t *testing.T) {
 	t.Parallel()
 	clone, err := filepath.Abs("..")
 	if err != nil {
@@ -196,7 +202,7 @@ func TestReadmeInstallSteps(t *testing.T) {
 	}
 	example := strings.ReplaceAll(codeBlocks(t, "go")[0][1], "http://127.0.0.1:7480", holdfasttest.Start(t).URL())
 	setup := `ln -s "$CLONE" holdfast; mkdir app; cd app; go mod init example.com/app; cat > main.go`
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", setup+"\n"+codeBlocks(t, "sh")[0][1]+"go run .")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", setup+useClone+"go run .")
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(cmd.Environ(), "GOWORK=off", "CLONE="+clone)
 	cmd.Stdin = strings.NewReader(strings.Replace(firstProgram, "HOLD", example, 1))

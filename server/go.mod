@@ -104,8 +104,3 @@ require (
 	golang.org/x/oauth2 v0.37.0 // indirect
 	golang.org/x/tools v0.51.0 // indirect
 )
-
-replace (
-	github.com/holdfast-dev/holdfast/proto => ../proto
-	github.com/holdfast-dev/holdfast/sdk-go => ../sdk-go
-)

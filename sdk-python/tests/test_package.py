@@ -90,17 +90,3 @@ def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> No
     )
     run(theirs, "-m", "pip", "check", cwd=tmp_path)
     assert run(theirs, "-W", "error", "-c", PROGRAM, url, name, env, cwd=tmp_path) == "works\n"
-
-
-@pytest.mark.e2e
-def test_readme_install_and_first_example(url: str, tmp_path: Path) -> None:
-    readme = (SDK / "README.md").read_text()
-    install, example = (
-        readme.split(f"```{kind}\n")[1].split("```")[0] for kind in ("sh", "python")
-    )
-    (tmp_path / "clone").symlink_to(SDK.parent)
-    (tmp_path / "pins.txt").write_text((SDK / "requirements-dev.txt").read_text())
-    (tmp_path / "first.py").write_text(example.replace("http://127.0.0.1:7480", url))
-    script = install.replace("/path/to/holdfast", "./clone") + "python first.py"
-    output = run("env", "PIP_CONSTRAINT=pins.txt", "sh", "-ec", script, cwd=tmp_path)
-    assert output.splitlines()[-1].startswith("held with token ")

@@ -33,6 +33,14 @@ const (
 //go:embed all:dist
 var embedded embed.FS
 
+// Missing says why the console is not available. It is empty if this build includes the console.
+func Missing() string {
+	if _, err := fs.Stat(embedded, appDir+"index.html"); err == nil {
+		return ""
+	}
+	return "This build has no web console. To include it, install Node.js and run `make build` in a clone of the repository."
+}
+
 // securityHeaders are sent with every response, along with the content security policy (HF-21.2).
 var securityHeaders = map[string]string{
 	"Cross-Origin-Opener-Policy":   "same-origin",

@@ -17,7 +17,7 @@ DASHBOARDS := server/deploy/monitoring/dashboards
 dashboards-generate: .bin/dashboards
 	.bin/dashboards $(DASHBOARDS)
 
-GENERATED := $(DASHBOARDS) proto/gen docs/reference/openapi docs/reference/errors.md docs/reference/cli.md docs/reference/configuration.md \
+GENERATED := package.json $(DASHBOARDS) proto/gen docs/reference/openapi docs/reference/errors.md docs/reference/cli.md docs/reference/configuration.md \
 	sdk-python/src/holdfast/_gen sdk-ts/src/gen server/console/src/gen conformance/drivers/python/gen conformance/drivers/ts/gen \
 	server/deploy/helm/holdfast/rules server/deploy/aws/setting-types.json
 

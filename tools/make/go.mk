@@ -5,8 +5,8 @@ GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runner
 # go-lint runs vet.
 GO_TEST       := go test -vet=off
 E2E_PACKAGES  := server/test/(chaos|crash|formats|history|cmd|monitoring|recovery|security|sharding|stats)
-# Only deploy-test and overload run these.
-SEPARATE_PACKAGES := server/test/(deploy/|overload)
+# Only deploy-test, install-e2e and overload run these.
+SEPARATE_PACKAGES := server/test/(deploy/|install|overload)
 
 # The adapters are outside go.work, so that their dependencies cannot change the server's. client-go's
 # elector imports every Kubernetes API group, which is compiled without optimization to save time.
@@ -41,7 +41,7 @@ adapters-test: build
 	for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(ADAPTER_ENV) $(GO_TEST) -count=1 -parallel 16 ./...; done
 
 # The type check for macOS covers the files that Linux excludes.
-# The last command verifies that each module lists its dependencies without relying on go.work.
+# The last commands verify that each module lists its dependencies without relying on go.work.
 .PHONY: go-lint
 go-lint: .bin/golangci-lint
 	GOWORK=$(ROOT)/go.work $(GOLANGCI_LINT) $(MODULES:%=./%/...)
@@ -49,7 +49,19 @@ go-lint: .bin/golangci-lint
 	cd tools/dashboards && GOWORK=off $(GOLANGCI_LINT)
 	for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(ADAPTER_ENV) $(GOLANGCI_LINT); done
 	$(PROJECT_TOOL) ./typecheck $(ROOT) darwin ./server/... ./sdk-go/... ./conformance/...
-	@for module in $(MODULES) $(ADAPTERS); do GOWORK=off go -C $$module mod tidy -diff; done
+	@for module in $(filter-out server,$(MODULES)) $(ADAPTERS); do GOWORK=off go -C $$module mod tidy -diff; done
+	@tools/make/modules.sh tidy -diff
+	@tools/make/modules.sh check
+
+# Run this after committing a change to the Go code in proto or sdk-go.
+.PHONY: pin-modules
+pin-modules:
+	tools/make/modules.sh pin
+
+# Installs HEAD from a Git URL, as users do.
+.PHONY: install-e2e
+install-e2e:
+	$(GO_TEST) -count=1 ./server/test/install
 
 # The Go 1.26 race detector crashes when two threads fire timers in one synctest bubble
 # (golang/go#78156), so packages that use synctest run with -cpu 1. Races are still detected,

@@ -19,6 +19,8 @@ step-python-test step-python-e2e: build python-setup
 step-java-test step-java-e2e: build java-driver
 # Two Maven builds must not compile the same module at the same time.
 step-integrations-java: build | step-java-e2e
+# The install test reuses what the adapters' tests compile.
+step-install-e2e: | step-adapters-test
 step-ts-test step-ts-e2e: build ts-setup
 step-console-test: $(CONSOLE_READY)
 step-console-e2e: build

@@ -37,6 +37,7 @@ ts-generate: $(TS_READY) $(BUF)
 	$(BUF) generate proto $(SDK_PROTOS) --template sdk-ts/buf.gen.yaml
 	$(BUF) generate proto $(CONSOLE_PROTOS) --template server/console/buf.gen.yaml
 	$(BUF) generate proto --path proto/holdfast/conformance/v1 --template conformance/drivers/ts/buf.gen.yaml
+	node sdk-ts/scripts/root-package.js > package.json
 
 .PHONY: ts-driver
 ts-driver: ts-setup

@@ -1,5 +1,5 @@
 /**
- * Installs the packed package in an empty project by following the README. Then uses it from ESM,
+ * Installs the packed package in an empty project. Then uses it from ESM,
  * CommonJS and TypeScript, and runs the examples and the README's snippets.
  */
 import assert from "node:assert/strict";
@@ -16,7 +16,7 @@ const run = promisify(execFile);
 const TSC = path.join(PACKAGE, "node_modules/typescript/bin/tsc");
 const EXAMPLES = ["quickstart", "fencing", "election", "readwrite", "hierarchy", "web-locks"];
 const README = readFileSync(path.join(PACKAGE, "README.md"), "utf8");
-const INSTALL = /```sh\n(.*?)```/s.exec(README)![1]!;
+const INSTALL = `npm pack "$HOLDFAST/sdk-ts" --ignore-scripts && npm install ./holdfast-client-*.tgz`;
 const SNIPPETS = [...README.matchAll(/```[jt]s\n(.*?)```/gs)].map((found) => found[1]!);
 
 let server: Server;

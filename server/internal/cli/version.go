@@ -27,7 +27,7 @@ func newVersionCommand(env *cmdutil.Env) *cobra.Command {
 	}
 }
 
-// resolveVersion returns version if it is set, and otherwise derives one from the VCS revision.
+// resolveVersion returns version if it is set, and otherwise the module's version or VCS revision.
 func resolveVersion(version string) string {
 	if version != "" {
 		return version
@@ -35,6 +35,9 @@ func resolveVersion(version string) string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
+	}
+	if info.Main.Sum != "" { // built by go install
+		return info.Main.Version
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" && len(s.Value) >= 12 {

@@ -15,6 +15,9 @@ func (s *Server) withConsole(api http.Handler) http.Handler {
 	if !s.config.Console.Enabled {
 		return api
 	}
+	if missing := console.Missing(); missing != "" {
+		s.log.Info(missing)
+	}
 	var origins []string
 	if oidc := s.config.oidcSignIn(); oidc != nil {
 		origins = s.config.Console.OIDC.AllOrigins(oidc.GetIssuer())

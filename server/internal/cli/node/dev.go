@@ -297,7 +297,9 @@ func printDevBanner(env *cmdutil.Env, group devcluster.Group, dir, redisURL stri
 		t.Row(n.Name, strconv.Itoa(n.PID()), n.ClientURL, n.PeerAddr, n.AdminURL)
 	}
 	_ = t.Flush() // writing to a strings.Builder cannot fail
-	if url := consoleURL(cluster); url != "" {
+	if url, missing := consoleURL(cluster), console.Missing(); url != "" && missing != "" {
+		fmt.Fprintf(&b, "\n%s\n", missing)
+	} else if url != "" {
 		fmt.Fprintf(&b, "\nWeb console: %s\n", url)
 		if c := cluster.Credentials; c != nil {
 			fmt.Fprintf(&b, "Have your browser trust %s, and sign in with the token in %s\n", c.CAFile, c.AdminTokenFile)
